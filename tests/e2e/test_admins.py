@@ -18,10 +18,11 @@ from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.signing import Ed25519Key
 from pknd.base.errors import DomainError
 from tests.support import machines
-from tests.support.inside import Inside, until, until_so
+from tests.support.inside import Inside
 from tests.support.links import on_disk
-from tests.support.machines import another_machine, befriend, key, meet, until_read, write
-from tests.support.office import Office, can_open, circles, invite, join, open_office, until_members
+from tests.support.machines import another_machine, befriend, key, meet, readable, write
+from tests.support.office import Office, can_open, circles, invite, join, open_office
+from tests.support.settling import settle
 from tests.support.titles import titles
 
 YEAR_MS = 365 * 24 * 3_600_000
@@ -34,9 +35,8 @@ async def office(tmp_path: Path) -> AsyncIterator[Office]:
         yield opened
 
 
-async def until_size(at: Inside, size: int) -> None:
-    people = at.daemon.social.people
-    await until(f"{size} people", lambda: [len(one.people) for one in people.view.teams.values()] == [size])
+def sizes(at: Inside) -> list[int]:
+    return [len(one.people) for one in at.daemon.social.people.view.teams.values()]
 
 
 async def test_a_newcomer_has_all_a_year_after_the_founder_and_the_author_have_gone(
@@ -45,13 +45,15 @@ async def test_a_newcomer_has_all_a_year_after_the_founder_and_the_author_have_g
     anna, bruno, chiara, dario = office.people
     await circles(anna).leave("aero")
     await office.stop(anna)
-    await until_members(chiara, bruno, chiara)
+    await settle()
+    assert office.members(chiara) == {bruno, chiara}
     data = random.Random(1).randbytes(5_000_000)
     (tmp_path / "tunnel.bin").write_bytes(data)
     publish = chiara.daemon.library.items.publish
     await publish(PublishRequest(text="Lift and drag.\n", title="Wings", kind=Kind.PAGE, audience="aero"))
     await publish(PublishRequest(path=str(tmp_path / "tunnel.bin"), title="Tunnel", audience="aero"))
-    await until_read(bruno, "Handbook", "Wings", "Tunnel")
+    await settle()
+    assert {"Handbook", "Wings", "Tunnel"} <= readable(bruno)
     await circles(bruno).remove("aero", CircleRequest(("Chiara",)))
     await office.stop(bruno, chiara, dario)
     for one in office.people:
@@ -60,11 +62,13 @@ async def test_a_newcomer_has_all_a_year_after_the_founder_and_the_author_have_g
     await bruno.daemon.network.maintain()
     assert await join(dario, await invite(bruno)) is JoinState.JOINED
     await write(bruno, "Secret rudder", "aero")
-    await until_read(dario, "Handbook", "Wings", "Tunnel", "Secret rudder")
+    await settle()
+    assert {"Handbook", "Wings", "Tunnel", "Secret rudder"} <= readable(dario)
     await office.start(chiara)
     for one in (bruno, dario):
         await meet(chiara, one)
-    await until_members(chiara)
+    await settle()
+    assert office.members(chiara) == set()
     assert not can_open(chiara, bruno) and not on_disk(chiara, b"Secret rudder")
     with pytest.raises(DomainError, match="last admin"):
         await circles(bruno).leave("aero")
@@ -80,8 +84,9 @@ async def test_any_admin_admits_by_a_link_of_the_founder_who_left(office: Office
     if way == "a member refers":
         await meet(dario, chiara)
     assert await join(dario, link) is JoinState.JOINED
-    await until_members(chiara, bruno, chiara, dario)
-    await until_read(dario, "Handbook")
+    await settle()
+    assert office.members(chiara) == {bruno, chiara, dario}
+    assert "Handbook" in readable(dario)
 
 
 async def test_links_end_for_all_admins_and_members_leave_and_return_without_the_founder(
@@ -98,15 +103,18 @@ async def test_links_end_for_all_admins_and_members_leave_and_return_without_the
     with pytest.raises(DomainError, match="no other admin"):
         await circles(bruno).leave("aero")
     await circles(chiara).leave("aero")
-    await until_members(bruno, anna, bruno)
+    await settle()
+    assert office.members(bruno) == {anna, bruno}
     await circles(chiara).join("aero")
-    await until_members(bruno, anna, bruno, chiara)
+    await settle()
+    assert office.members(bruno) == {anna, bruno, chiara}
     await circles(bruno).remove("aero", CircleRequest(("Anna",)))
     with pytest.raises(DomainError, match="member was removed"):
         await join(dario, link)
     await bruno.daemon.social.people.block(key(anna))
     await write(bruno, "Later", "aero")
-    await until_read(chiara, "Later")
+    await settle()
+    assert "Later" in readable(chiara)
 
 
 async def test_a_guest_of_an_admin_who_is_being_removed_is_out_until_added_again(office: Office) -> None:
@@ -116,7 +124,8 @@ async def test_a_guest_of_an_admin_who_is_being_removed_is_out_until_added_again
     await office.stop(dario)
     await office.start(chiara)
     await meet(chiara, anna)
-    await until_members(chiara, *office.people)
+    await settle()
+    assert office.members(chiara) == set(office.people)
     await office.stop(anna, chiara)
     for one in office.people:
         one.offset = 3_600_000
@@ -128,16 +137,15 @@ async def test_a_guest_of_an_admin_who_is_being_removed_is_out_until_added_again
     await office.start(chiara, dario)
     await meet(chiara, bruno)
     await meet(dario, chiara)
-    await until_members(dario)
+    await settle()
+    assert office.members(dario) == set()
     await bruno.daemon.network.changes.compare(*bruno.daemon.social.people.view.teams)
-
-    async def voided() -> list[str]:
-        return [one.name for one in (await circles(bruno).circle("aero")).voided]
-
-    await until_so("the voided guest", voided, ["Dario"])
+    await settle()
+    assert [one.name for one in (await circles(bruno).circle("aero")).voided] == ["Dario"]
     await circles(bruno).add("aero", CircleRequest(("Dario",)))
     await write(bruno, "Welcome", "aero")
-    await until("the new note", lambda: "Welcome" in titles(dario))
+    await settle()
+    assert "Welcome" in titles(dario)
     assert "Meanwhile" not in titles(dario)
 
 
@@ -148,8 +156,8 @@ async def test_a_restored_admin_admits_nobody_before_comparing(office: Office, t
     await office.start(anna)
     await meet(anna, bruno)
     await anna.daemon.network.invitations.remove(1)
-    people = bruno.daemon.social.people
-    await until("the link's end", lambda: not any(one.open_links(0) for one in people.view.teams.values()))
+    await settle()
+    assert not any(one.open_links(0) for one in bruno.daemon.social.people.view.teams.values())
     await office.stop(anna, bruno, chiara)
     anna.folder = tmp_path / "copy"
     await office.start(anna)
@@ -177,17 +185,21 @@ async def test_a_stolen_machine_of_the_founder_takes_only_the_thiefs_guests_alon
     )
     await office.start(laptop)
     await meet(laptop, bruno)
-    await until_read(laptop, "Handbook")
-    await until_size(laptop, 3)
+    await settle()
+    assert "Handbook" in readable(laptop)
+    assert sizes(laptop) == [3]
     stolen = anna.now()
     await join(dario, office.link)
     await circles(anna).admin("aero", CircleRequest(("Dario",)))
-    await until_members(laptop, *office.people)
+    await settle()
+    assert office.members(laptop) == set(office.people)
     request = RemoveDeviceRequest(since=stolen, force=True)
     await laptop.daemon.network.device_removal.remove_device(anna.env.keys.device.hex(), request)
-    await until_members(chiara, anna, bruno, chiara)
+    await settle()
+    assert office.members(chiara) == {anna, bruno, chiara}
     await write(chiara, "Afterwards", "aero")
-    await until_read(laptop, "Afterwards")
+    await settle()
+    assert "Afterwards" in readable(laptop)
     assert not can_open(anna, chiara) and not can_open(dario, chiara)
 
 
@@ -198,31 +210,37 @@ async def test_a_member_makes_a_key_without_an_admin_after_losing_a_machine(offi
     await machines.join(laptop, chiara)
     await office.start(laptop)
     await meet(laptop, chiara)
-    await until_members(laptop, anna, bruno, chiara)
+    await settle()
+    assert office.members(laptop) == {anna, bruno, chiara}
     await chiara.daemon.network.device_removal.remove_device(
         laptop.env.keys.device.hex(), RemoveDeviceRequest(force=True)
     )
     await write(chiara, "Afterwards", "aero")
     await office.start(bruno)
     await meet(bruno, chiara)
-    await until("the note", lambda: "Afterwards" in titles(bruno))
-    await until("the removal", lambda: bool(bruno.daemon.social.people.view.removed))
+    await settle()
+    assert "Afterwards" in titles(bruno)
+    assert bruno.daemon.social.people.view.removed
     assert not can_open(laptop, chiara)
 
 
 async def test_a_circle_takes_500_people_and_no_more(office: Office) -> None:
     anna, bruno, chiara, dario = office.people
     await circles(bruno).add("aero", CircleRequest(tuple(STRANGERS[3:])))
-    await until_size(anna, 500)
+    await settle()
+    assert sizes(anna) == [500]
     with pytest.raises(DomainError, match="at most 500"):
         await circles(anna).add("aero", CircleRequest((STRANGERS[0],)))
     with pytest.raises(DomainError, match="is full"):
         await join(dario, office.link)
     await circles(anna).remove("aero", CircleRequest((STRANGERS[3],)))
-    await until_size(bruno, 499)
+    await settle()
+    assert sizes(bruno) == [499]
     await befriend(bruno, dario)
     await circles(bruno).add("aero", CircleRequest(("Dario",), past=True))
-    await until_read(dario, "Handbook")
+    await settle()
+    assert "Handbook" in readable(dario)
     await dario.daemon.social.people.untrust("Bruno")
     await write(dario, "Hello", "aero")
-    await until_read(chiara, "Hello")
+    await settle()
+    assert "Hello" in readable(chiara)

@@ -19,9 +19,10 @@ from pknd.social.circles.rosters import take_rosters
 from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.store.social.circles import epochs
 from tests.support import machines
-from tests.support.inside import Inside, until, until_so
-from tests.support.machines import another_machine, key, meet, until_read, write
-from tests.support.office import Office, can_open, circles, invite, join, open_office, until_members
+from tests.support.inside import Inside
+from tests.support.machines import another_machine, key, meet, readable, write
+from tests.support.office import Office, can_open, circles, invite, join, open_office
+from tests.support.settling import settle
 from tests.support.titles import titles
 
 DAY_MS = 24 * 3_600_000
@@ -33,19 +34,11 @@ async def office(tmp_path: Path) -> AsyncIterator[Office]:
         yield opened
 
 
-async def until_changes(at: Inside) -> None:
-    await until("the changes", lambda: bool(at.daemon.social.people.view.teams))
-
-
 async def compare(one: Inside, other: Inside) -> None:
-    async def is_done() -> bool:
-        # A connection that is replaced meanwhile compares nothing.
-        done = await one.daemon.network.changes.compare(*one.daemon.social.people.view.teams)
-        return other.env.keys.author in done
-
     await meet(one, other)
-    await until_changes(one)
-    await until_so("the comparison", is_done, True)
+    await settle()
+    teams = one.daemon.social.people.view.teams
+    assert teams and other.env.keys.author in await one.daemon.network.changes.compare(*teams)
 
 
 async def laptop_of(office: Office, owner: Inside) -> Inside:
@@ -53,7 +46,8 @@ async def laptop_of(office: Office, owner: Inside) -> Inside:
     await machines.join(laptop, owner)
     await office.start(laptop)
     await meet(laptop, owner)
-    await until_read(laptop, "Handbook")
+    await settle()
+    assert "Handbook" in readable(laptop)
     return laptop
 
 
@@ -61,10 +55,11 @@ async def test_rosters_of_a_machine_that_missed_the_second_admin_count(tmp_path:
     async with open_office(tmp_path, admin=False) as office:
         anna, bruno, chiara, dario = office.people
         laptop = await laptop_of(office, anna)
-        await until_members(laptop, anna, bruno, chiara)
+        assert office.members(laptop) == {anna, bruno, chiara}
         await office.stop(laptop)
         await circles(anna).admin("aero", CircleRequest(("Bruno",)))
-        await until_changes(bruno)
+        await settle()
+        assert bruno.daemon.social.people.view.teams
         await office.stop(*office.people)
         await office.start(laptop)
         await circles(laptop).remove("aero", CircleRequest(("Chiara",)))
@@ -73,9 +68,10 @@ async def test_rosters_of_a_machine_that_missed_the_second_admin_count(tmp_path:
         await office.start(bruno, chiara)
         await meet(chiara, bruno)
         await meet(laptop, bruno)
-        await until_read(bruno, "Without her")
-        await until_members(bruno, anna, bruno, dario)
-        await until_members(chiara)
+        await settle()
+        assert "Without her" in readable(bruno)
+        assert office.members(bruno) == {anna, bruno, dario}
+        assert office.members(chiara) == set()
         assert not can_open(chiara, laptop)
 
 
@@ -88,7 +84,8 @@ async def test_a_founder_restored_to_the_rosters_admits_again(tmp_path: Path, da
         await office.start(anna)
         await meet(anna, bruno)
         await circles(anna).admin("aero", CircleRequest(("Bruno",)))
-        await until_changes(bruno)
+        await settle()
+        assert bruno.daemon.social.people.view.teams
         await office.stop(anna, bruno, chiara)
         anna.folder = tmp_path / "copy"
         await office.start(anna)
@@ -96,7 +93,8 @@ async def test_a_founder_restored_to_the_rosters_admits_again(tmp_path: Path, da
         await office.start(bruno)
         await compare(anna, bruno)
         await write(bruno, "Meanwhile", "aero")
-        await until_read(anna, "Meanwhile")
+        await settle()
+        assert "Meanwhile" in readable(anna)
         await anna.env.store.pause.end()
         await compare(anna, bruno)
         await office.stop(bruno)
@@ -113,17 +111,19 @@ async def test_a_removed_admin_writes_nothing_through_a_guest(office: Office) ->
     await meet(chiara, anna)
     await join(dario, await invite(anna))
     await write(dario, "Smuggled", "aero")
-    await until_read(chiara, "Smuggled")
+    await settle()
+    assert "Smuggled" in readable(chiara)
     await office.start(bruno)
     await compare(bruno, chiara)
-    await until("the note to be withheld", lambda: "Smuggled" not in titles(chiara))
+    await settle()
+    assert "Smuggled" not in titles(chiara)
     await circles(bruno).add("aero", CircleRequest(("Dario",)))
-    await until_read(bruno, "Smuggled")
+    await settle()
+    assert "Smuggled" in readable(bruno)
 
 
 async def test_a_removed_founder_cannot_move_the_past_into_another_circle(office: Office) -> None:
     anna, bruno, chiara, dario = office.people
-    await until_read(bruno, "Handbook")
     await circles(bruno).remove("aero", CircleRequest(("Anna",)))
     readers = {bruno.env.keys.author: 0}
     old = anna.env.store.read_now(epochs)
@@ -141,25 +141,28 @@ async def test_a_removed_founder_cannot_move_the_past_into_another_circle(office
     await office.stop(anna, chiara)
     await bruno.env.store.write(lambda db: take_rosters(db, bruno.env, given))
     await join(dario, await invite(bruno))
-    await until_read(dario, "Handbook")
+    await settle()
+    assert "Handbook" in readable(dario)
 
 
 async def test_a_thief_gains_nothing_by_a_clock_that_is_behind(office: Office) -> None:
     anna, bruno, chiara, dario = office.people
     laptop = await laptop_of(office, anna)
-    await until_changes(laptop)
+    assert laptop.daemon.social.people.view.teams
     await office.stop(anna)
     stolen, laptop.offset = anna.now(), -60_000
     await meet(laptop, bruno)
     await circles(laptop).add("aero", CircleRequest((key(dario),)))
-    await until_members(bruno, *office.people)
+    await settle()
+    assert office.members(bruno) == set(office.people)
     await office.stop(laptop, bruno, chiara, dario)
     await office.start(anna)
     request = RemoveDeviceRequest(since=stolen, force=True)
     await anna.daemon.network.device_removal.remove_device(laptop.env.keys.device.hex(), request)
     await office.start(bruno)
     await meet(anna, bruno)
-    await until_members(bruno, anna, bruno, chiara)
+    await settle()
+    assert office.members(bruno) == {anna, bruno, chiara}
 
 
 async def test_an_admin_whose_clock_is_ahead_ends_the_links(office: Office) -> None:
@@ -177,15 +180,18 @@ async def test_a_restore_does_not_bring_a_leaver_back(office: Office, tmp_path: 
     await office.start(chiara)
     await compare(chiara, bruno)
     await circles(chiara).leave("aero")
-    await until_members(bruno, anna, bruno)
+    await settle()
+    assert office.members(bruno) == {anna, bruno}
     await office.stop(chiara)
     chiara.folder = tmp_path / "copy"
     await office.start(chiara)
     await meet(chiara, bruno)
-    await until_members(chiara)
+    await settle()
+    assert office.members(chiara) == set()
     assert not await chiara.env.store.read(chiara.daemon.network.seats._due)
     await office.stop(bruno)
     assert not (await circles(chiara).join("aero")).joined
     await office.start(bruno)
     await meet(chiara, bruno)
-    await until_members(bruno, anna, bruno, chiara)
+    await settle()
+    assert office.members(bruno) == {anna, bruno, chiara}

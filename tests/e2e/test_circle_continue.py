@@ -14,9 +14,10 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pknd.base.errors import DomainError
 from pknd.storage.store.social.teams import continuations
-from tests.support.inside import Inside, until, until_so
-from tests.support.machines import another_machine, join, key, meet, until_read, write
-from tests.support.sharing import keep_up, keys_at, until_titles
+from tests.support.inside import Inside
+from tests.support.machines import another_machine, join, key, meet, readable, write
+from tests.support.settling import settle
+from tests.support.sharing import keep_up, keys_at
 from tests.support.titles import titles
 
 YES = CircleRequest(yes=True)
@@ -33,15 +34,12 @@ async def aero(person: Inside) -> Circle:
     return await person.daemon.social.circles.circle("aero")
 
 
-async def until_offered(person: Inside) -> None:
-    await until("the continuation", lambda: bool(person.env.store.read_now(continuations)))
+def is_offered(person: Inside) -> bool:
+    return bool(person.env.store.read_now(continuations))
 
 
-async def until_people(number: int, *people: Inside) -> None:
-    def counted(one: Inside) -> int:
-        return sum(len(circle.people) for circle in one.daemon.social.people.view.circles.values())
-
-    await until(f"{number} members", lambda: all(counted(one) == number for one in people))
+def size(person: Inside) -> int:
+    return sum(len(circle.people) for circle in person.daemon.social.people.view.circles.values())
 
 
 @pytest.fixture
@@ -55,10 +53,11 @@ async def team(tmp_path: Path) -> AsyncIterator[Team]:
             PublishRequest(text="# Handbook", audience="aero", kind=Kind.PAGE)
         )
         await admit(anna, bruno, chiara)
-        await until_people(3, bruno, chiara)
         await meet(bruno, chiara)
+        await settle()
+        assert size(bruno) == size(chiara) == 3
         for one in (bruno, chiara):
-            await until_read(one, "Handbook")
+            assert "Handbook" in readable(one)
         yield anna, bruno, chiara, page.item, annas
 
 
@@ -69,19 +68,22 @@ async def test_a_circle_goes_on_without_its_owner_and_a_newcomer_edits_her_page(
     with pytest.raises(DomainError, match="admin of aero is online"):
         await bruno.daemon.social.circles.continue_("aero", CircleRequest())
     await annas.aclose()
-    await until("Anna to be gone", lambda: [*bruno.daemon.network.channel.links] == [chiara.env.keys.device])
+    await settle()
+    assert [*bruno.daemon.network.channel.links] == [chiara.env.keys.device]
     continued = await bruno.daemon.social.circles.continue_("aero", CircleRequest())
     assert (continued.admin, [one.name for one in continued.members]) == (True, ["Chiara"])
     await write(bruno, "Plans", "aero")
     await write(chiara, "Meanwhile", "aero")
-    await until_read(bruno, "Meanwhile")
-    await until_offered(chiara)
+    await settle()
+    assert "Meanwhile" in readable(bruno)
+    assert is_offered(chiara)
     assert [one.code for one in await chiara.daemon.network.mirror.alerts()] == ["circle-continued"]
     assert (await aero(chiara)).owner.name == "Anna"
     with pytest.raises(DomainError, match="Bruno already continued"):
         await chiara.daemon.social.circles.continue_("aero", CircleRequest())
     assert (await chiara.daemon.social.circles.join("aero")).owner.name == "Bruno"
-    await until_read(chiara, "Plans")
+    await settle()
+    assert "Plans" in readable(chiara)
     assert not await chiara.daemon.network.mirror.alerts()
 
     nadia, laptop = Inside("Nadia", tmp_path), another_machine(chiara)
@@ -89,16 +91,26 @@ async def test_a_circle_goes_on_without_its_owner_and_a_newcomer_edits_her_page(
     async with nadia.running() as n, laptop.running(), anna.running():
         await meet(anna, chiara)
         await admit(bruno, nadia)
-        await until_read(nadia, "Handbook", "Plans", "Meanwhile")
+        await settle()
+        assert {"Handbook", "Plans", "Meanwhile"} <= readable(nadia)
         await n.library.items.edit(page, EditRequest(text="# Manual"))
-        await until_titles({"Manual", "Plans", "Meanwhile"}, bruno, chiara, nadia, laptop)
+        await settle()
+        assert (
+            titles(bruno)
+            == titles(chiara)
+            == titles(nadia)
+            == titles(laptop)
+            == {"Manual", "Plans", "Meanwhile"}
+        )
         assert not titles(anna) & {"Manual", "Plans"}
         assert keys_at(nadia) - keys_at(anna)
         await bruno.daemon.social.circles.add("aero", CircleRequest((key(anna),), past=True))
         await meet(anna, bruno)
-        await until_offered(anna)
+        await settle()
+        assert is_offered(anna)
         await anna.daemon.social.circles.join("Bruno/aero")
-        await until_read(anna, "Manual", "Plans")
+        await settle()
+        assert {"Manual", "Plans"} <= readable(anna)
         await keep_up(nadia, 365)
         assert (await n.library.items.show(page, fetch=False, timeout_s=1)).versions == 2
 
@@ -107,21 +119,25 @@ async def test_removed_members_continue_a_circle_that_an_admin_has_emptied(team:
     anna, bruno, chiara, _, _ = team
     await anna.daemon.social.circles.admin("aero", CircleRequest(("Bruno",)))
     await bruno.daemon.social.circles.remove("aero", CircleRequest(("Anna", "Chiara"), yes=True))
-    await until_people(0, anna, chiara)
+    await settle()
+    assert size(anna) == size(chiara) == 0
     await anna.daemon.social.circles.continue_("aero", CircleRequest())
     await admit(anna, chiara)
     await write(chiara, "Again", "aero")
-    await until_titles({"Handbook", "Again"}, anna, chiara)
+    await settle()
+    assert titles(anna) == titles(chiara) == {"Handbook", "Again"}
     assert titles(bruno) == {"Handbook"}
 
 
 async def test_a_removed_member_lures_nobody_out_of_a_sound_circle(team: Team) -> None:
     anna, bruno, chiara, _, _ = team
     await anna.daemon.social.circles.remove("aero", CircleRequest(("Bruno",)))
-    await until_people(0, bruno)
-    await until_people(2, chiara)
+    await settle()
+    assert size(bruno) == 0
+    assert size(chiara) == 2
     await bruno.daemon.social.circles.continue_("aero", YES)
-    await until_offered(chiara)
+    await settle()
+    assert is_offered(chiara)
     await admit(bruno, chiara)
     shown = await chiara.daemon.social.circles.join("aero")
     assert (shown.owner.name, shown.continuations) == ("Anna", ())
@@ -136,17 +152,21 @@ async def test_a_member_declines_comes_along_and_goes_back_and_gains_no_past(
         await d.social.people.trust(key(anna), petname="Anna")
         await meet(dario, anna)
         await anna.daemon.social.circles.add("aero", CircleRequest((key(dario),)))
-        await until_people(4, bruno, dario)
+        await settle()
+        assert size(bruno) == size(dario) == 4
         await bruno.daemon.social.circles.continue_("aero", YES)
-        await until_offered(dario)
+        await settle()
+        assert is_offered(dario)
         await d.social.circles.leave((await aero(dario)).continuations[0].name)
         assert ((await aero(dario)).joined, (await aero(dario)).continuations) == (True, ())
         await d.social.circles.join("Bruno/aero")
         await write(bruno, "Plans", "aero")
-        await until_titles({"Plans"}, dario)
+        await settle()
+        assert titles(dario) == {"Plans"}
         assert (await d.social.circles.join("Anna/aero")).owner.name == "Anna"
         await write(dario, "Back", "aero")
-        await until_titles({"Handbook", "Back"}, anna)
+        await settle()
+        assert titles(anna) == {"Handbook", "Back"}
         assert "Handbook" not in titles(dario)
 
 
@@ -158,11 +178,13 @@ async def test_joining_by_the_name_alone_prefers_the_circle_to_a_members_continu
     async with dario.running() as d:
         await anna.daemon.social.circles.add("aero", CircleRequest((key(dario),), past=True))
         await meet(dario, anna)
-        await until("the circle", lambda: bool(d.social.people.view.offered))
-        await until_people(4, bruno)
+        await settle()
+        assert d.social.people.view.offered
+        assert size(bruno) == 4
         await bruno.daemon.social.circles.continue_("aero", YES)
         await meet(dario, bruno)
-        await until_offered(dario)
+        await settle()
+        assert is_offered(dario)
         shown = await d.social.circles.join("aero")
         assert (shown.owner.id, shown.joined, len(shown.continuations)) == (key(anna), True, 1)
 
@@ -174,7 +196,8 @@ async def test_a_second_machine_follows_a_founder_who_joined_while_it_was_off(
     nadia, laptop = Inside("Nadia", tmp_path), another_machine(chiara)
     await join(laptop, chiara)
     async with laptop.running():
-        await until_people(3, laptop)
+        await settle()
+        assert size(laptop) == 3
     await annas.aclose()
     await chiara.daemon.social.circles.continue_("aero", YES)
     async with nadia.running() as n:
@@ -182,11 +205,9 @@ async def test_a_second_machine_follows_a_founder_who_joined_while_it_was_off(
         await n.social.circles.continue_("aero", YES)
         await admit(nadia, chiara)
         await write(nadia, "Plans", "aero")
-        await until_read(chiara, "Plans")
+        await settle()
+        assert "Plans" in readable(chiara)
         async with laptop.running():
-            await until_read(laptop, "Plans")
-
-            async def owner() -> str:
-                return (await aero(laptop)).owner.id
-
-            await until_so("the new founder", owner, key(nadia))
+            await settle()
+            assert "Plans" in readable(laptop)
+            assert (await aero(laptop)).owner.id == key(nadia)

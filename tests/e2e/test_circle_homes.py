@@ -11,8 +11,9 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from tests.support.harness import Node, running, wait_for
 from tests.support.homes import damage
-from tests.support.inside import Inside, until
-from tests.support.machines import another_machine, join, until_read, write
+from tests.support.inside import Inside
+from tests.support.machines import another_machine, join, readable, write
+from tests.support.settling import settle
 
 
 def listed(node: Node) -> set[str]:
@@ -90,10 +91,11 @@ async def test_a_guests_second_machine_is_in_the_circle_and_finds_the_colleagues
             await b.network.joins.join(JoinRequest(link.invitation))
             await join(laptop, bruno)
             async with laptop.running() as second:
-                await until_read(laptop, "Handbook")
-                await until("the laptop to meet Anna", lambda: len(a.network.channel.links) == 2)
-                # Sync begins once her address is on disk.
-                await until("it to remember her", lambda: anna.env.keys.device in second.network.sync.peers())
+                await settle()
+                assert "Handbook" in readable(laptop)
+                assert len(a.network.channel.links) == 2
+                assert anna.env.keys.device in second.network.sync.peers()
         async with laptop.running():
             await write(laptop, "Wings", "aero")
-            await until_read(anna, "Wings")
+            await settle()
+            assert "Wings" in readable(anna)

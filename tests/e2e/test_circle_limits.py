@@ -20,10 +20,12 @@ from pknd.social.circles.rosters import take_rosters
 from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.store.records.lookup import of_kind
 from pknd.storage.store.social.circles import epochs_of
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside
 from tests.support.machines import befriend, key, meet
 from tests.support.people import Person
-from tests.support.sharing import keys_at, note, until_titles
+from tests.support.settling import settle
+from tests.support.sharing import keys_at, note
+from tests.support.titles import titles
 
 
 async def test_a_roster_under_the_key_of_another_person_has_no_effect(tmp_path: Path) -> None:
@@ -33,7 +35,8 @@ async def test_a_roster_under_the_key_of_another_person_has_no_effect(tmp_path: 
         await befriend(bruno, chiara)
         await note(anna, "Before")
         await note(bruno, "His")
-        await until_titles({"Before", "His"}, chiara)
+        await settle()
+        assert titles(chiara) == {"Before", "His"}
         epoch, members = await a.library.publisher.epoch("trusted"), {chiara.env.keys.author: 0}
         roster = seal_roster("mine", 0, members, owner=bruno.env.keys.author, epoch=epoch, nonce=bytes(24))
         [grant] = await bruno.env.store.write(
@@ -42,7 +45,8 @@ async def test_a_roster_under_the_key_of_another_person_has_no_effect(tmp_path: 
         assert (await c.network.sync.take_packed([grant.block], grant.author)).added
         assert not await chiara.env.store.write(lambda db: take_rosters(db, chiara.env, [(grant, [epoch])]))
         await note(anna, "After")
-        await until_titles({"Before", "His", "After"}, chiara)
+        await settle()
+        assert titles(chiara) == {"Before", "His", "After"}
         assert not (await c.social.circles.circles()).circles
 
 
@@ -56,9 +60,11 @@ async def test_a_friend_gets_no_note_by_claiming_the_name_of_its_audience(tmp_pa
         await a.social.people.trust(key(friend), petname=None)
         await f.social.people.trust(key(anna), petname="Anna")
         await meet(anna, friend)
-        await until("the name", lambda: a.social.people.view.petname(friend.env.keys.author) == "Family")
+        await settle()
+        assert a.social.people.view.petname(friend.env.keys.author) == "Family"
         await f.social.circles.new("close", CircleRequest(("Anna",)))
-        await until("the circle", lambda: bool(a.social.people.view.circles))
+        await settle()
+        assert a.social.people.view.circles
         for audience in ("family", "family/close"):
             old = await a.library.items.publish(saying(audience, "Old"))
             assert old.audience == "private"
@@ -68,7 +74,8 @@ async def test_a_friend_gets_no_note_by_claiming_the_name_of_its_audience(tmp_pa
         await a.library.items.publish(saying(key(friend), "By key"))
         await a.social.people.trust("Family", petname="Family")
         await a.library.items.publish(saying("family", "Chosen"))
-        await until_titles({"Asked", "By key", "Chosen"}, friend)
+        await settle()
+        assert titles(friend) == {"Asked", "By key", "Chosen"}
 
 
 async def test_removals_of_invented_devices_begin_few_epochs(tmp_path: Path) -> None:
@@ -106,7 +113,8 @@ async def test_the_past_of_a_circle_has_nothing_of_a_deleted_one_of_its_name(tmp
         new = await a.library.publisher.epoch(*a.social.people.view.circles)
         for grant in await anna.env.store.read(lambda db: list(of_kind(db, "grant"))):
             assert not {old, new} <= set(open_grant(grant.record, anna.env.keys.device_key))
-        await until_titles({"New"}, bruno)
+        await settle()
+        assert titles(bruno) == {"New"}
         assert old.tag not in keys_at(bruno)
         with pytest.raises(DomainError, match="already in"):
             await a.social.circles.add("garden", CircleRequest(("Bruno",), past=True))

@@ -20,9 +20,10 @@ from pknd.base.errors import DomainError
 from pknd.social.circles.rosters import write_roster
 from pknd.storage.store.settings import get_setting
 from tests.support.harness import Node, running, wait_for
-from tests.support.inside import Inside, until, until_so
-from tests.support.machines import befriend, key, meet, opinions, until_read, write
+from tests.support.inside import Inside
+from tests.support.machines import befriend, key, meet, opinions, readable, write
 from tests.support.people import Person
+from tests.support.settling import settle
 from tests.support.titles import titles
 
 Team = tuple[Inside, Inside, Inside, str]
@@ -67,11 +68,12 @@ async def test_a_link_gives_the_past_and_names_and_no_trust(team: Team) -> None:
     assert (await chiara.daemon.social.settings.set("default_audience", "aero")).value == "aero"
     await chiara.daemon.social.circles.new("aero", CircleRequest())
     await write(chiara, "Wings")
+    await settle()
     for one in (anna, bruno, chiara):
-        await until_read(one, "Handbook", "Wings")
+        assert {"Handbook", "Wings"} <= readable(one)
         assert not opinions(one)
     assert "Diary" not in titles(bruno) | titles(chiara)
-    await until_so("the news", lambda: news(bruno), [("Chiara", True, False)])
+    assert await news(bruno) == [("Chiara", True, False)]
     for name in ("chiara", "aero/Chiara"):
         assert (await bruno.daemon.social.people.person(name)).id == key(chiara)
     publish = bruno.daemon.library.items.publish
@@ -89,19 +91,19 @@ async def test_members_who_never_met_find_each_other_after_the_founder_has_gone(
         async with bruno.running() as b:
             bruno.listen = f"127.0.0.1:{b.network.channel.port}"
             await join(bruno, link)
-            await until("Bruno's consent", lambda: bool(a.network.reach.memory.listed))
+            await settle()
+            assert a.network.reach.memory.listed
         async with chiara.running() as c:
             await join(chiara, link)
-            await until("his address", lambda: bool(c.network.reach.memory.named))
+            await settle()
+            assert c.network.reach.memory.named
             assert [one.author for one in c.network.reach.memory.named] == [bruno.env.keys.author]
             device = bruno.env.keys.device.hex().encode()
-            await until(
-                "it on disk",
-                lambda: device in chiara.env.store.read_now(lambda db: get_setting(db, "reach") or b""),
-            )
+            assert device in chiara.env.store.read_now(lambda db: get_setting(db, "reach") or b"")
             await write(chiara, "Wings", "aero")
     async with bruno.running(), chiara.running():
-        await until_read(bruno, "Wings")
+        await settle()
+        assert "Wings" in readable(bruno)
 
 
 async def test_equal_names_need_the_key_and_a_petname_comes_first(team: Team) -> None:
@@ -154,25 +156,22 @@ async def test_a_leaver_leaves_the_list_and_can_come_back_until_removed(team: Te
     await join(chiara, link)
     await befriend(bruno, chiara)
     await bruno.daemon.social.circles.leave("aero")
-    await until_so("the list", lambda: members(anna), ["Chiara"])
-    await until_so("the news", lambda: news(chiara), [("Bruno", False, True)])
+    await settle()
+    assert await members(anna) == ["Chiara"]
+    assert await news(chiara) == [("Bruno", False, True)]
     await write(anna, "Meanwhile", "aero")
     await bruno.daemon.social.circles.join("aero")
-    await until_read(bruno, "Meanwhile")
+    await settle()
+    assert "Meanwhile" in readable(bruno)
     await bruno.daemon.social.circles.leave("aero")
-    await until_so("the list", lambda: members(anna), ["Chiara"])
+    await settle()
+    assert await members(anna) == ["Chiara"]
     await anna.daemon.social.circles.remove("aero", CircleRequest(("Bruno",)))
     with pytest.raises(DomainError, match="no longer works"):
         await join(bruno, link)
-    await until(
-        "the last roster",
-        lambda: (
-            not any(
-                bruno.env.keys.author in one.people
-                for one in bruno.daemon.social.people.view.offered.values()
-            )
-        ),
-    )
+    await settle()
+    offered = bruno.daemon.social.people.view.offered.values()
+    assert not any(bruno.env.keys.author in one.people for one in offered)
     await meet(bruno, anna)
     with pytest.raises(DomainError, match="cannot come back"):
         await bruno.daemon.social.circles.join("aero")
@@ -195,7 +194,8 @@ async def test_the_largest_roster_fits_into_a_grant_and_the_circle_outgrows_it(t
 
     await anna.env.store.write(fill)
     await join(chiara, await link_of(anna))
-    await until_read(chiara, "Handbook")
+    await settle()
+    assert "Handbook" in readable(chiara)
     assert len(await members(chiara)) == 51
 
 

@@ -20,10 +20,17 @@ from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.transfer.exporting.feed_writer import FeedWriter
-from tests.support.inside import Inside, until, until_so
+from tests.support.inside import Inside
 from tests.support.links import dial
 from tests.support.machines import befriend
-from tests.support.sharing import comments, keys_at, note, type_words, until_state_is_kept, until_titles
+from tests.support.settling import settle
+from tests.support.sharing import (
+    comments,
+    keys_at,
+    note,
+    state_is_kept,
+    type_words,
+)
 from tests.support.titles import titles
 
 
@@ -43,18 +50,22 @@ async def test_members_come_and_go(tmp_path: Path) -> None:
         await note(anna, "Early", "garden")
         await a.social.circles.add("garden", CircleRequest(("Chiara",)))
         await note(anna, "Later", "garden")
-        await until_titles({"Later"}, chiara)
+        await settle()
+        assert titles(chiara) == {"Later"}
         await a.social.circles.add("garden", CircleRequest(("Chiara",), past=True))
-        await until_titles({"Early", "Later"}, bruno, chiara)
+        await settle()
+        assert titles(bruno) == titles(chiara) == {"Early", "Later"}
         own = await note(bruno, "Weeds", "garden")
-        await until_titles({"Early", "Later", "Weeds"}, anna, chiara)
+        await settle()
+        assert titles(anna) == titles(chiara) == {"Early", "Later", "Weeds"}
 
         [garden] = a.social.people.view.circles
         old_key = await b.library.publisher.epoch(garden)
         await a.social.circles.remove("garden", CircleRequest(("Bruno",)))
         await note(anna, "Without him", "garden")
-        await until("Bruno to learn it", lambda: not b.social.people.view.circles)
-        await until("the note", lambda: "Without him" in titles(chiara))
+        await settle()
+        assert not b.social.people.view.circles
+        assert "Without him" in titles(chiara)
         assert (await a.library.publisher.epoch(garden)).tag not in keys_at(bruno)
         with pytest.raises(DomainError, match="no audience"):
             await note(bruno, "Still here", "garden")
@@ -76,7 +87,8 @@ async def test_members_come_and_go(tmp_path: Path) -> None:
         assert titles(bruno) == {"Early", "Later"}
 
         await a.social.circles.add("garden", CircleRequest(("Bruno",)))
-        await until("Bruno to be back", lambda: bool(b.social.people.view.circles))
+        await settle()
+        assert b.social.people.view.circles
         await a.social.people.block("Bruno")
         assert [one.name for one in (await a.social.circles.circle("garden")).members] == ["Chiara"]
         with pytest.raises(DomainError, match="already have a circle"):
@@ -84,7 +96,8 @@ async def test_members_come_and_go(tmp_path: Path) -> None:
         with pytest.raises(DomainError, match="remove yourself"):
             await a.social.circles.remove("garden", CircleRequest(("me",)))
         await a.social.circles.delete("garden")
-        await until("Chiara to learn it", lambda: not c.social.people.view.circles)
+        await settle()
+        assert not c.social.people.view.circles
 
 
 async def test_a_circle_narrows_questions_and_news_and_its_members_count_there(tmp_path: Path) -> None:
@@ -93,9 +106,11 @@ async def test_a_circle_narrows_questions_and_news_and_its_members_count_there(t
         await befriend(anna, bruno)
         await befriend(anna, chiara)
         await a.social.circles.new("garden", CircleRequest(("Bruno", "Chiara")))
-        await until("the circle", lambda: bool(b.social.people.view.circles))
+        await settle()
+        assert b.social.people.view.circles
         inside, outside = await note(bruno, "Inside", "garden"), await note(anna, "Outside", "public")
-        await until_so("both news", lambda: news(c), {"Inside", "Outside"})
+        await settle()
+        assert await news(c) == {"Inside", "Outside"}
         updates = [one async for one in c.library.queries.query(QueryRequest("text", circle="garden"))]
         assert [hit.title for hit in updates[-1].result.hits] == ["Inside"]
         assert await news(c, "garden") == {"Inside"}
@@ -104,18 +119,21 @@ async def test_a_circle_narrows_questions_and_news_and_its_members_count_there(t
 
         await c.library.remarks.rate(inside, 5)
         assert (await c.library.remarks.share(outside, ShareRequest("garden"))).audience == "garden"
-        await until_so("rating and share", lambda: news(b, "garden"), {"Inside", "Outside"})
+        await settle()
+        assert await news(b, "garden") == {"Inside", "Outside"}
         assert (await b.library.items.show(inside, fetch=False, timeout_s=1)).ratings.count == 1
         await c.library.remarks.comment(inside, CommentRequest("Well said."))
-        await until("the comment", lambda: bool(comments(bruno)))
+        await settle()
+        assert comments(bruno)
         assert len(unfolded((await b.library.items.show(inside, fetch=False, timeout_s=1)).comments)) == 1
 
         page = await b.library.items.publish(PublishRequest(text="# Plan", kind=Kind.PAGE, audience="garden"))
-        await until_titles({"Inside", "Outside", "Plan"}, chiara)
-        assert (
-            await c.library.items.edit(page.id, EditRequest(text="Beans.", title="Our plan"))
-        ).audience == "garden"
-        await until_titles({"Inside", "Outside", "Our plan"}, anna, bruno, chiara)
+        await settle()
+        assert titles(chiara) == {"Inside", "Outside", "Plan"}
+        edited = await c.library.items.edit(page.id, EditRequest(text="Beans.", title="Our plan"))
+        assert edited.audience == "garden"
+        await settle()
+        assert titles(anna) == titles(bruno) == titles(chiara) == {"Inside", "Outside", "Our plan"}
         await note(anna, "For friends")
         feed = await FeedWriter(anna.env, a.social.people, a.library.items, a.library.queries).choose(
             FeedChoice(audience="Garden", everybody=True)
@@ -131,22 +149,26 @@ async def test_circles_come_back_with_the_words(tmp_path: Path) -> None:
             await befriend(anna, bruno)
             await a.social.circles.new("garden", CircleRequest(("Bruno",)))
             await b.social.circles.new("choir", CircleRequest(("Anna",)))
-            await until("both circles", lambda: len(a.social.people.view.circles) == 2)
+            await settle()
+            assert len(a.social.people.view.circles) == 2
             for audience in written:
                 await note(bruno if audience == "Anna" else anna, audience, audience)
-            await until_titles(written, bruno)
-            await until_state_is_kept(anna, bruno)
+            await settle()
+            assert titles(bruno) == written
+            assert state_is_kept(anna, bruno)
         type_words(again, anna)
         async with again.running() as a:
             await dial(a, b)
-            await until_titles(written, again)
-            await until("both circles", lambda: len(a.social.people.view.circles) == 2)
+            await settle()
+            assert titles(again) == written
+            assert len(a.social.people.view.circles) == 2
             assert [(one.name, one.mine) for one in (await a.social.circles.circles()).circles] == [
                 ("choir", False),
                 ("garden", True),
             ]
             await note(again, "Afterwards", "garden")
-            await until_titles(written | {"Afterwards"}, bruno)
+            await settle()
+            assert titles(bruno) == written | {"Afterwards"}
 
 
 async def test_an_item_for_a_person_called_public_is_not_shown_as_public(tmp_path: Path) -> None:
@@ -167,7 +189,8 @@ async def test_a_friend_gets_no_note_by_naming_a_circle_like_its_audience(tmp_pa
     async with anna.running() as a, bruno.running() as b:
         await befriend(anna, bruno)
         await b.social.circles.new("family", CircleRequest(("Anna",)))
-        await until("the circle", lambda: bool(a.social.people.view.circles))
+        await settle()
+        assert a.social.people.view.circles
         for asked in (None, "trusted"):
             old = await a.library.items.publish(PublishRequest(text=saying("family", "Old"), audience=asked))
             assert old.audience == "private"
@@ -180,4 +203,5 @@ async def test_a_friend_gets_no_note_by_naming_a_circle_like_its_audience(tmp_pa
         await a.library.items.edit(sent.id, EditRequest(text=saying("family", "Edited")))
         await a.social.circles.join("family")
         await a.library.items.publish(PublishRequest(text=saying("family", "Joined")))
-        await until_titles({"Named", "Edited", "Joined"}, bruno)
+        await settle()
+        assert titles(bruno) == {"Named", "Edited", "Joined"}

@@ -20,21 +20,19 @@ from pknd.network.reach.holders import reach_holder
 from pknd.social.circles.holders import kept_files
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import of_kind
-from tests.support.inside import Inside, until, until_so
-from tests.support.machines import key, meet, until_read
+from tests.support.inside import Inside, until
+from tests.support.machines import key, meet, readable
 from tests.support.page import Browser, anna, browser
-from tests.support.sharing import DAY, keep_up, note, rows, until_titles
+from tests.support.settling import settle
+from tests.support.sharing import DAY, keep_up, note, rows
 from tests.support.titles import found_titles, titles
 
 __all__ = ["anna", "browser"]
 
 COMMENTS = "SELECT id FROM record WHERE kind = 'comment' AND shown"
 WHOLE = "SELECT record FROM payload WHERE complete"
-
-
-@pytest.fixture(autouse=True)
-def short_turns(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(mirror, "TURN_SECONDS", 0.5)
+TURNS_SECONDS = 5 * mirror.TURN_SECONDS
+"""Members take turns to fetch a file that lacks holders."""
 
 
 async def add(owner: Inside, *people: Inside) -> None:
@@ -45,7 +43,8 @@ async def add(owner: Inside, *people: Inside) -> None:
         await meet(one, owner)
     act = social.circles.add if social.people.view.circles else social.circles.new
     await act("aero", CircleRequest(tuple(map(key, people)), past=True))
-    await until("the circle", lambda: all(one.daemon.social.people.view.circles for one in people))
+    await settle()
+    assert all(one.daemon.social.people.view.circles for one in people)
 
 
 async def remove(owner: Inside, person: Inside) -> None:
@@ -88,7 +87,8 @@ async def test_a_newcomer_gets_all_work_of_a_former_member_a_year_later(anna: In
         await x.library.items.edit(item, EditRequest(text="# Flutter\n\n" + "Wings shake. " * 8000))
         await x.library.remarks.comment(item, CommentRequest("Measured twice."))
         await file(xenia, 5_000_000)
-        await until("Anna's copies", lambda: len(rows(anna, WHOLE)) == 3 and bool(rows(anna, COMMENTS)))
+        await settle()
+        assert len(rows(anna, WHOLE)) == 3 and rows(anna, COMMENTS)
     await remove(anna, xenia)
     await keep_up(anna, 365)
     # She has given up her laptop since, and holds nothing of the circle that she could list.
@@ -99,9 +99,10 @@ async def test_a_newcomer_gets_all_work_of_a_former_member_a_year_later(anna: In
     nadia.offset = 365 * DAY
     async with nadia.running():
         await add(anna, nadia)
-        await until_titles({"Flutter", "Tunnel"}, nadia)
-        await until("Nadia's copies", lambda: len(rows(nadia, WHOLE)) == 3 and bool(rows(nadia, COMMENTS)))
-        await until("both to say so", lambda: len(holders(nadia)) == 2)
+        await settle()
+        assert titles(nadia) == {"Flutter", "Tunnel"}
+        assert len(rows(nadia, WHOLE)) == 3 and rows(nadia, COMMENTS)
+        assert len(holders(nadia)) == 2
 
 
 async def test_late_changes_of_a_former_member_wait_for_an_admin(tmp_path: Path) -> None:
@@ -110,8 +111,9 @@ async def test_late_changes_of_a_former_member_wait_for_an_admin(tmp_path: Path)
         async with bruno.running(), xenia.running():
             await add(owner, bruno, xenia)
             his, hers = await page(bruno, "# His"), await note(xenia, "Hers", "aero")
-            await until_titles({"His", "Hers"}, owner, bruno, xenia)
-            await until("the texts", lambda: all(len(rows(one, WHOLE)) == 2 for one in (owner, xenia)))
+            await settle()
+            assert titles(owner) == titles(bruno) == titles(xenia) == {"His", "Hers"}
+            assert all(len(rows(one, WHOLE)) == 2 for one in (owner, xenia))
         await remove(owner, xenia)
     async with bruno.running():
         async with xenia.running() as x:
@@ -120,21 +122,22 @@ async def test_late_changes_of_a_former_member_wait_for_an_admin(tmp_path: Path)
             await x.library.remarks.comment(his, CommentRequest("Late words."))
             await x.library.items.retract(hers)
             await note(xenia, "Late", "aero")
-            await until_titles({"Spoilt", "Late"}, bruno)
-            await until("the rest", lambda: len(rows(bruno, WHOLE)) == 3 and bool(rows(bruno, COMMENTS)))
+            await settle()
+            assert titles(bruno) == {"Spoilt", "Late"}
+            assert len(rows(bruno, WHOLE)) == 3 and rows(bruno, COMMENTS)
         async with owner.running() as a:
             await meet(owner, bruno)
-            await until(
-                "all to come", lambda: len(rows(owner, "SELECT id FROM record WHERE NOT understood")) == 4
-            )
-            await until_titles({"His", "Hers"}, owner, bruno)
+            await settle()
+            assert len(rows(owner, "SELECT id FROM record WHERE NOT understood")) == 4
+            assert titles(owner) == titles(bruno) == {"His", "Hers"}
             assert not rows(owner, COMMENTS) and not rows(bruno, COMMENTS)
             assert (await a.library.items.show(his, fetch=False, timeout_s=1)).title == "His"
             assert ("retraction", "Hers") in [(one.kind, one.title) for one in (await work(owner)).withheld]
             assert (await alerts(owner), await alerts(bruno)) == (["circle-withheld"], [])
             await a.social.circles.accept("aero", CircleRequest((key(xenia),)))
-            await until_titles({"Spoilt", "Late"}, owner, bruno)
-            await until("their texts", lambda: len(rows(owner, WHOLE)) == 3)
+            await settle()
+            assert titles(owner) == titles(bruno) == {"Spoilt", "Late"}
+            assert len(rows(owner, WHOLE)) == 3
             assert rows(owner, COMMENTS) and not await alerts(owner)
 
 
@@ -146,23 +149,22 @@ async def test_a_file_gets_three_holders_and_again_after_a_removal(
     await page(anna, "# Alone")
     assert {one.title for one in (await work(anna)).single} == {"Tunnel", "Alone"}
     assert "On one machine only" in (await browser.get("/circle?name=aero"))[1]
-
-    async def single() -> int:
-        return (await work(anna)).single_total
-
     people = [Inside(name, tmp_path) for name in ("Bruno", "Chiara", "Dario", "Emil", "Helper")]
     async with AsyncExitStack() as stack:
         for one in people:
             await stack.enter_async_context(one.running())
         await add(anna, *people[:3])
-        await until("three holders", lambda: len(holders(anna)) == 3)
-        await until_so("copies of all", single, 0)
+        await settle(TURNS_SECONDS)
+        assert len(holders(anna)) == 3
+        assert (await work(anna)).single_total == 0
         await add(anna, people[3])
         await remove(anna, people[0])
-        await until("another holder", lambda: holders(anna) == {one.env.keys.author for one in people[1:4]})
+        await settle(TURNS_SECONDS)
+        assert holders(anna) == {one.env.keys.author for one in people[1:4]}
         await people[4].config.set("helper", "true")
         await add(anna, people[4])
-        await until("the helper's copy", lambda: len(holders(anna)) == 4)
+        await settle(TURNS_SECONDS)
+        assert len(holders(anna)) == 4
 
 
 async def test_a_reader_dials_a_holder_who_is_no_neighbour(anna: Inside, tmp_path: Path) -> None:
@@ -170,12 +172,14 @@ async def test_a_reader_dials_a_holder_who_is_no_neighbour(anna: Inside, tmp_pat
     async with bruno.running() as b:
         await add(anna, bruno)
         await file(anna, 1000)
-        await until_titles({"Tunnel"}, bruno)
+        await settle()
+        assert titles(bruno) == {"Tunnel"}
         [held] = bruno.env.store.read_now(lambda db: list(of_kind(db, "file")))
         b.network.dialer.remember(
             anna.env.keys.device, [("127.0.0.1", anna.daemon.network.channel.port)], "manual"
         )
         await b.network.channel.drop(anna.env.keys.device, "too many neighbours")
+        # A state midway, since the dialer would connect them again.
         await until("the end", lambda: not (b.network.channel.links or anna.daemon.network.channel.links))
         await reach_holder(b.network.reach.meetings, held.record)
         assert b.network.channel.is_connected(anna.env.keys.device)
@@ -192,11 +196,13 @@ async def test_a_cut_is_told_and_the_rest_comes_with_more_room(
         await note(bruno, "Oldest", "aero")
         for number in range(30):
             await note(chiara, f"Note {number}", "aero")
-        await until("the newest", lambda: {"Oldest", "Note 29"} <= titles(anna))
-        await until_so("the alert", lambda: alerts(anna), ["circle-full"])
+        await settle()
+        assert {"Oldest", "Note 29"} <= titles(anna)
+        assert await alerts(anna) == ["circle-full"]
         assert "Note 0" not in titles(anna) and (await work(anna)).cut
         await anna.config.set("max_disk", "2 GiB")
-        await until("the rest", lambda: len(titles(anna)) == 31)
+        await settle()
+        assert len(titles(anna)) == 31
         assert not await alerts(anna)
 
 
@@ -207,14 +213,19 @@ async def test_a_page_that_others_wrote_on_is_archived_unless_one_insists(
     async with bruno.running() as b:
         await add(anna, bruno)
         item = await page(anna, "# Draft")
-        await until_read(bruno, "Draft")
+        await settle()
+        assert "Draft" in readable(bruno)
         his = await b.library.items.edit(item, EditRequest(text="# Rules\n\nWear goggles."))
-        await until_titles({"Rules"}, anna)
+        await settle()
+        assert titles(anna) == {"Rules"}
         assert "Archive it" in (await browser.get(f"/items/{item}"))[1]
         assert "This page is archived" in (await browser.send(f"/items/{item}/retract", sure="yes"))[1]
-        await until_titles({"Rules (archived)"}, anna, bruno)
+        await settle()
+        assert titles(anna) == titles(bruno) == {"Rules (archived)"}
         assert await found_titles(b, "goggles", peers=0) == []
         await b.library.items.edit(his.id, EditRequest(restore=True))
-        await until_titles({"Rules"}, anna, bruno)
+        await settle()
+        assert titles(anna) == titles(bruno) == {"Rules"}
         await browser.send(f"/items/{item}/retract", sure="yes", erase="yes")
-        await until_titles(set(), anna, bruno)
+        await settle()
+        assert titles(anna) == titles(bruno) == set()

@@ -9,7 +9,8 @@ import pytest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside
+from tests.support.settling import settle
 
 HOURS = 3 * 3_600_000
 
@@ -28,7 +29,8 @@ async def test_a_wrong_clock_is_told_and_is_no_fault(tmp_path: Path, off: int) -
             PublishRequest(text="# Diary\n\nMine.", audience="private")
         )
         assert private.warnings == ()
-        await until("the other side to notice", lambda: there.network.clocks.off_ms() is not None)
+        await settle()
+        assert there.network.clocks.off_ms() is not None
         assert (here.network.clocks.off_ms() or 0) * off > 0 > (there.network.clocks.off_ms() or 0) * off
         for daemon, other in ((here, right), (there, wrong)):
             assert list(daemon.network.channel.links) == [other.env.keys.device]

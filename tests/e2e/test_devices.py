@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import shutil
-from functools import partial
 from pathlib import Path
 
 import pytest
@@ -18,19 +17,20 @@ from pknd.social.people.recovery_writer import is_written
 from pknd.storage.store.news.watches import saved_watches
 from pknd.storage.store.social.circles import epochs
 from pknd.storage.store.social.recovery import own_recovery_records
-from tests.support.inside import Inside, until, until_so
+from tests.support.inside import Inside
 from tests.support.links import Tap, on_disk
 from tests.support.machines import (
     another_machine,
     befriend,
+    have_same_state,
     join,
     key,
     meet,
     opinions,
-    until_read,
-    until_same_state,
+    readable,
     write,
 )
+from tests.support.settling import settle
 from tests.support.sharing import keys_at
 from tests.support.titles import titles
 
@@ -45,16 +45,13 @@ def watches(machine: Inside) -> dict[str, str]:
     return {one.name: one.query for one in machine.env.store.read_now(saved_watches)}
 
 
-async def until_remembered(machine: Inside, friend: Inside) -> None:
+def is_remembered(machine: Inside, friend: Inside) -> bool:
     me = machine.env.keys.author
 
     def held(one: Inside) -> set[bytes]:
         return {record.id for record in one.env.store.read_now(lambda db: own_recovery_records(db, me))}
 
-    await until(
-        "the state at the friend's",
-        lambda: machine.env.store.read_now(lambda db: is_written(db, me)) and held(machine) <= held(friend),
-    )
+    return machine.env.store.read_now(lambda db: is_written(db, me)) and held(machine) <= held(friend)
 
 
 async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Path) -> None:
@@ -76,27 +73,26 @@ async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Pat
         await write(bruno, "By Bruno")
         await join(laptop, desk)
         async with laptop.running() as second:
-            await until_read(laptop, "By Bruno", *(f"For {audience}" for audience in audiences))
+            await settle()
+            assert {"By Bruno", *(f"For {audience}" for audience in audiences)} <= readable(laptop)
             assert opinions(laptop) == {"Bruno": "trusted", None: "blocked"}
             assert watches(laptop) == {"nuts": "walnut"}
-            await until("the language", lambda: laptop.config.config.lang == "de")
             assert (laptop.config.config.lang, laptop.config.config.max_disk) == ("de", None)
             assert await second.social.recovery.recovered() is None
             assert len((await a.social.people.people()).people) == 3
-            await until(
-                "the friend's machine", lambda: second.network.channel.is_connected(bruno.env.keys.device)
-            )
-            await until("the circle", lambda: bool(second.social.people.view.circles))
+            assert second.network.channel.is_connected(bruno.env.keys.device)
+            assert second.social.people.view.circles
 
             for audience in ("private", "trusted", "garden", "Bruno"):
                 await write(laptop, f"More {audience}", audience)
             await second.library.news.remove("nuts")
             await laptop.config.unset("lang")
             await second.network.devices.rename_device("this", "zinnia")
-            await until_read(desk, "More private", "More trusted", "More garden", "More Bruno")
-            await until_read(bruno, "More trusted", "More garden", "More Bruno")
-            await until_same_state(desk, laptop)
-            await until("the default", lambda: desk.config.config.lang == "en")
+            await settle()
+            assert {"More private", "More trusted", "More garden", "More Bruno"} <= readable(desk)
+            assert {"More trusted", "More garden", "More Bruno"} <= readable(bruno)
+            assert have_same_state(desk, laptop)
+            assert desk.config.config.lang == "en"
             assert watches(desk) == {}
             assert (await a.network.devices.devices()).devices[1].name == "zinnia"
             private = [one.key for one in desk.env.store.read_now(epochs) if one.circle == "private"]
@@ -114,7 +110,8 @@ async def test_weeks_apart_lose_nothing_and_give_no_trust_back(tmp_path: Path) -
         diary, old = await write(desk, "Diary", "private"), await write(desk, "Old", "private")
         await join(laptop, desk)
         async with laptop.running():
-            await until_read(laptop, "Diary", "Old")
+            await settle()
+            assert {"Diary", "Old"} <= readable(laptop)
     desk.offset = 10 * DAY
     async with desk.running() as a:
         await a.social.people.untrust("Bruno")
@@ -136,26 +133,24 @@ async def test_weeks_apart_lose_nothing_and_give_no_trust_back(tmp_path: Path) -
     people = {"Bru": "none", **{f"Max {somebody(n)[-4:]}": "trusted" for n in (1, 2)}}
     async with desk.running(), laptop.running():
         await meet(laptop, desk)
+        await settle()
         for one in (desk, laptop):
-            await until_read(one, "After the quarrel", "On the way")
-        await until("the people", lambda: opinions(desk) == opinions(laptop) == people)
-        await until_same_state(desk, laptop)
+            assert {"After the quarrel", "On the way"} <= readable(one)
+        assert opinions(desk) == opinions(laptop) == people
+        assert have_same_state(desk, laptop)
         assert watches(desk) == watches(laptop) == {"birds": "swift", "birds-2": "heron", "same": "oak"}
-        await until("the retraction", lambda: "Old" not in titles(laptop))
+        assert "Old" not in titles(laptop)
         for one in (desk, laptop):
-            await until_so("both edits", partial(versions, one, diary), 3)
+            assert len((await one.daemon.library.items.history(diary)).versions) == 3
         async with bruno.running():
             before = keys_at(bruno)
             await write(laptop, "Later")
             await write(laptop, "For all", "public")
             await meet(bruno, laptop)
-            await until_read(bruno, "For all")
+            await settle()
+            assert "For all" in readable(bruno)
             # The laptop wrote "On the way" before it could know.
             assert titles(bruno) <= {"For all", "On the way"} and keys_at(bruno) == before
-
-
-async def versions(machine: Inside, item: str) -> int:
-    return len((await machine.daemon.library.items.history(item)).versions)
 
 
 async def test_a_friend_carries_items_and_a_loss_of_trust_between_machines_that_never_meet(
@@ -169,13 +164,16 @@ async def test_a_friend_carries_items_and_a_loss_of_trust_between_machines_that_
             await a.social.people.trust(somebody(1), petname="Max")
             await join(laptop, desk)
             async with laptop.running():
-                await until_same_state(desk, laptop)
+                await settle()
+                assert have_same_state(desk, laptop)
             await a.social.people.untrust("Max")
             await write(desk, "Under a new key")
-            await until_read(bruno, "Under a new key")
-            await until_remembered(desk, bruno)
+            await settle()
+            assert "Under a new key" in readable(bruno)
+            assert is_remembered(desk, bruno)
         async with laptop.running():
-            await until_read(laptop, "Under a new key")
+            await settle()
+            assert "Under a new key" in readable(laptop)
             assert opinions(laptop) == {"Bruno": "trusted", "Max": "none"}
 
 
@@ -200,18 +198,16 @@ async def test_an_old_backup_catches_up_and_undoes_nothing(tmp_path: Path, age: 
             await a.library.news.remove("nuts")
             await desk.config.set("default_audience", "private")
             await write(desk, "Since the backup")
-            await until_read(laptop, "Since the backup")
-            await until_same_state(desk, laptop)
+            await settle()
+            assert "Since the backup" in readable(laptop)
+            assert have_same_state(desk, laptop)
     async with restored.running(), laptop.running():
         await write(restored, "Since the restore", "private")
         await meet(restored, laptop)
+        await settle()
         for one in (restored, laptop):
-            await until_read(one, "Since the backup", "Since the restore")
-        await until_same_state(restored, laptop)
-        await until(
-            "the setting",
-            lambda: all(one.config.config.default_audience == "private" for one in (restored, laptop)),
-        )
+            assert {"Since the backup", "Since the restore"} <= readable(one)
+        assert have_same_state(restored, laptop)
         for one in (restored, laptop):
             assert opinions(one) == {"Max": "none", "Nora": "trusted"}
             assert (watches(one), one.config.config.default_audience) == ({}, "private")
@@ -223,8 +219,8 @@ async def test_a_copied_home_works_and_can_get_a_key_of_its_own(tmp_path: Path) 
     async with bruno.running():
         async with desk.running() as a:
             await befriend(desk, bruno)
-            # Sync begins once his address is on disk.
-            await until("the desk to remember him", lambda: bool(a.network.sync.peers()))
+            await settle()
+            assert a.network.sync.peers()
         shutil.copytree(desk.folder, copy.folder)
         async with desk.running():
             async with copy.running():
@@ -232,16 +228,16 @@ async def test_a_copied_home_works_and_can_get_a_key_of_its_own(tmp_path: Path) 
                     await write(one, title)
                     await write(one, f"{title} secret", "private")
                 await copy.daemon.social.people.trust(somebody(1), petname="Max")
-                await until(
-                    "both", lambda: all({"First", "Second"} <= titles(one) for one in (bruno, desk, copy))
-                )
+                await settle()
+                assert all({"First", "Second"} <= titles(one) for one in (bruno, desk, copy))
                 assert "Max" in opinions(copy)
             await join(copy, desk)
             async with copy.running():
                 assert copy.env.keys.device != desk.env.keys.device and key(copy) == key(desk)
-                await until_same_state(desk, copy)
+                await settle()
+                assert have_same_state(desk, copy)
                 for one in (desk, copy):
-                    await until_read(one, "First secret", "Second secret")
+                    assert {"First secret", "Second secret"} <= readable(one)
                     assert opinions(one) == {"Bruno": "trusted", "Max": "trusted"}
 
 
@@ -256,8 +252,9 @@ async def test_a_removed_machine_gets_nothing_new_and_its_thief_leaves_no_trust_
         async with laptop.running() as stolen, third.running():
             await stolen.social.people.trust(somebody(1), petname="Nora")
             await write(laptop, "Before", "private")
-            await until_read(desk, "Before")
-            await until_same_state(desk, laptop, third)
+            await settle()
+            assert "Before" in readable(desk)
+            assert have_same_state(desk, laptop, third)
         await a.network.device_removal.remove_device(
             laptop.env.keys.device.hex(), RemoveDeviceRequest(force=True)
         )
@@ -267,18 +264,22 @@ async def test_a_removed_machine_gets_nothing_new_and_its_thief_leaves_no_trust_
         await meet(laptop, third)
         await stolen.social.people.trust(somebody(2), petname="Mallory")
         await laptop.config.set("default_audience", "public")
-        await until("the thief's wish", lambda: third.config.config.default_audience == "public")
+        await settle()
+        assert third.config.config.default_audience == "public"
         async with desk.running():
             await meet(desk, third)
-            await until_read(third, "After")
+            await settle()
+            assert "After" in readable(third)
             await write(third, "Last", "private")
             await join(late, desk)
             async with late.running():
-                await until_read(late, "Before", "After", "Last")
-                await until_same_state(desk, third, late)
+                await settle()
+                assert {"Before", "After", "Last"} <= readable(late)
+                assert have_same_state(desk, third, late)
                 for one in (desk, third, late):
                     assert opinions(one) == {"Nora": "trusted", None: "none"}
-                await until("the safe setting", lambda: third.config.config.default_audience == "private")
+                await settle()
+                assert third.config.config.default_audience == "private"
             newest = {
                 one.key.tag for m in (desk, third) for one in m.env.store.read_now(epochs) if one.current
             }

@@ -10,8 +10,17 @@ from pkn_protocol.control.devices import Duplicates, DuplicatesRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import ImportRequest
-from tests.support.inside import Inside, until
-from tests.support.machines import another_machine, befriend, join, meet, until_read, until_same_state, write
+from tests.support.inside import Inside
+from tests.support.machines import (
+    another_machine,
+    befriend,
+    have_same_state,
+    join,
+    meet,
+    readable,
+    write,
+)
+from tests.support.settling import settle
 from tests.support.sharing import keys_at
 from tests.support.titles import titles
 
@@ -52,32 +61,32 @@ async def test_a_member_removed_on_one_machine_and_one_added_on_the_other_both_c
             await befriend(desk, chiara)
             await a.social.circles.new("garden", CircleRequest(("Bruno",)))
             await write(desk, "Spring", "garden")
-            await until_read(bruno, "Spring")
+            await settle()
+            assert "Spring" in readable(bruno)
         await join(laptop, desk)
         async with laptop.running():
-            await until_read(laptop, "Spring")
-            await until_same_state(desk, laptop)
-            await until("the circle", lambda: bool(laptop.daemon.social.people.view.circles))
+            await settle()
+            assert "Spring" in readable(laptop)
+            assert have_same_state(desk, laptop)
+            assert laptop.daemon.social.people.view.circles
         await a.social.circles.remove("garden", CircleRequest(("Bruno",)))
         await write(desk, "Summer", "garden")
     async with laptop.running() as second:
         await second.social.circles.add("garden", CircleRequest(("Chiara",), past=True))
         async with desk.running(), bruno.running(), chiara.running():
             await meet(desk, laptop)
-
-            def is_merged(machine: Inside) -> bool:
-                return [one.members for one in machine.daemon.social.people.view.circles.values()] == [
-                    {chiara.env.keys.author}
-                ]
-
-            await until("one list", lambda: is_merged(desk) and is_merged(laptop))
+            await settle()
+            for machine in (desk, laptop):
+                [circle] = machine.daemon.social.people.view.circles.values()
+                assert circle.members == {chiara.env.keys.author}
             for machine, title in ((desk, "Autumn"), (laptop, "Winter")):
                 await meet(bruno, machine)
                 await meet(chiara, machine)
                 await write(machine, title, "garden")
+            await settle()
             for one in (desk, laptop, chiara):
-                await until_read(one, "Spring", "Summer", "Autumn", "Winter")
-            await until("the farewell", lambda: not bruno.daemon.social.people.view.circles)
+                assert {"Spring", "Summer", "Autumn", "Winter"} <= readable(one)
+            assert not bruno.daemon.social.people.view.circles
             [circle] = second.social.people.view.circles.values()
             assert titles(bruno) == {"Spring"} and len(keys_at(bruno) & circle.epochs.keys()) == 1
             assert len(circle.epochs) <= 6
@@ -93,15 +102,17 @@ async def test_a_folder_imported_on_the_second_machine_continues_the_items(tmp_p
         await bring_in(desk, here)
         await join(laptop, desk)
         async with laptop.running():
-            await until("all versions", lambda: notes(laptop) == (2, 3))
-            await until_read(laptop, "Oak", "Ash")
+            await settle()
+            assert notes(laptop) == (2, 3)
+            assert {"Oak", "Ash"} <= readable(laptop)
             await bring_in(laptop, there)
             shutil.copy(here / "Oak.md", there)
             await bring_in(laptop, there)
             assert notes(laptop) == (2, 3)
             (there / "Ash.md").write_text("# Ash\n\nVery quick.\n")
             await bring_in(laptop, there)
-            await until("the next version", lambda: notes(desk) == (2, 4))
+            await settle()
+            assert notes(desk) == (2, 4)
 
 
 async def test_duplicates_of_imports_apart_go_unless_something_would_be_lost(tmp_path: Path) -> None:
@@ -119,9 +130,10 @@ async def test_duplicates_of_imports_apart_go_unless_something_would_be_lost(tmp
         await bring_in(laptop, there)
         async with desk.running():
             await meet(desk, laptop)
-            await until("both imports", lambda: notes(desk) == notes(laptop) == (12, 2 * versions))
-            await until_read(laptop)
-            await until_read(desk)
+            await settle()
+            assert notes(desk) == notes(laptop) == (12, 2 * versions)
+            assert readable(laptop)
+            assert readable(desk)
             items = {
                 Path(one.path).stem: one.item for one in (await duplicates(laptop, retract=False)).duplicates
             }
@@ -130,7 +142,8 @@ async def test_duplicates_of_imports_apart_go_unless_something_would_be_lost(tmp
             assert (await duplicates(desk, retract=True)).retracted == 0
             found = await duplicates(laptop, retract=True)
             assert {Path(one.path).stem for one in found.duplicates if not one.kept} == {"Oak", "Ash"}
-            await until("the retractions", lambda: notes(desk)[0] == 10)
+            await settle()
+            assert notes(desk)[0] == 10
             before = notes(laptop)
             (there / "Oak.md").write_text("# Oak\n\nNew.\n")
             await bring_in(laptop, there)
@@ -148,4 +161,5 @@ async def test_own_contents_do_not_count_against_the_room_for_others(tmp_path: P
             await a.library.items.publish(
                 PublishRequest(str(tmp_path / "film.bin"), title="Film", audience="private")
             )
-            await until_read(laptop, "Film")
+            await settle()
+            assert "Film" in readable(laptop)

@@ -6,9 +6,11 @@ from pathlib import Path
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.remarks import CommentRequest
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside
 from tests.support.machines import befriend, meet
-from tests.support.sharing import keys_at, note, rows, until_titles
+from tests.support.settling import settle
+from tests.support.sharing import keys_at, note, rows
+from tests.support.titles import titles
 
 
 async def named(author: Inside, item: str) -> dict[str, bool]:
@@ -28,23 +30,27 @@ async def test_a_retraction_reaches_former_readers_and_gives_them_nothing_else(t
                 await a.social.circles.new(name, CircleRequest(("Chiara",)))
             first = [await note(anna, f"First {to}", to) for to in audiences]
             second = [await note(anna, to, to) for to in audiences]
-            await until_titles({*audiences, *(f"First {to}" for to in audiences)}, chiara)
+            await settle()
+            assert titles(chiara) == {*audiences, *(f"First {to}" for to in audiences)}
             await c.social.circles.leave("left")
             await a.social.people.untrust("Chiara")
             await a.social.circles.remove("removed", CircleRequest(("Chiara",)))
             await a.social.circles.delete("deleted")
-            await until("Chiara to be out", lambda: not c.social.people.view.circles)
-            await until("Anna to know", lambda: not a.social.people.view.companions)
+            await settle()
+            assert not c.social.people.view.circles
+            assert not a.social.people.view.companions
             keys = keys_at(chiara)
         for to in audiences[:2]:
             assert await named(anna, await note(anna, "Never hers", to)) == {}
         assert [await named(anna, item) for item in first] == [{"Chiara": True}] * 4
         async with chiara.running():
             await meet(chiara, anna)
-            await until_titles(set(audiences), chiara)
+            await settle()
+            assert titles(chiara) == set(audiences)
             for item in second:
                 await a.library.items.retract(item)
-            await until_titles(set(), chiara)
+            await settle()
+            assert titles(chiara) == set()
             assert keys_at(chiara) == keys
             assert len(rows(chiara, "SELECT id FROM record WHERE NOT wire")) == len(first + second)
 
@@ -56,20 +62,23 @@ async def test_members_pass_retractions_on_to_a_former_member_and_take_none_from
         await befriend(anna, bruno)
         await befriend(anna, xenia)
         await a.social.circles.new("team", CircleRequest(("Bruno", "Xenia")))
-        await until("the circle", lambda: bool(b.social.people.view.circles and x.social.people.view.circles))
+        await settle()
+        assert b.social.people.view.circles and x.social.people.view.circles
         his, hers = await note(bruno, "His", "team"), await note(xenia, "Hers", "team")
         comment = await b.library.remarks.comment(his, CommentRequest("Rash words."))
-        await until_titles({"His", "Hers"}, anna, bruno, xenia)
-        await until("the comment", lambda: bool(rows(xenia, comments)))
+        await settle()
+        assert titles(anna) == titles(bruno) == titles(xenia) == {"His", "Hers"}
+        assert rows(xenia, comments)
         # Outside the circle she knows his name only from his profile.
-        await until("Bruno's name", lambda: bruno.env.keys.author in x.social.people.view.names)
+        assert bruno.env.keys.author in x.social.people.view.names
         await a.social.circles.remove("team", CircleRequest(("Xenia",)))
-        await until(
-            "all to learn it", lambda: not (b.social.people.view.companions or x.social.people.view.circles)
-        )
+        await settle()
+        assert not (b.social.people.view.companions or x.social.people.view.circles)
         assert await named(xenia, hers) == {"Anna": False, "Bruno": False}
         await b.library.items.retract(comment.id)
-        await until("the comment to go", lambda: not rows(xenia, comments))
+        await settle()
+        assert not rows(xenia, comments)
         assert await named(bruno, his) == {"Xenia": True}
-        await until_titles(set(), xenia)
-        await until_titles({"Hers"}, anna, bruno)
+        await settle()
+        assert titles(xenia) == set()
+        assert titles(anna) == titles(bruno) == {"Hers"}
