@@ -4,19 +4,24 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from pkn_protocol.records.payload import BLOCK_BYTES
+from tests.support.half_line import published_over_half_line
 from tests.support.harness import Node, running, wait_for
-from tests.support.large_files import MB, digest_of, large_file, published, until_some_came
+from tests.support.large_files import MB, digest_of, large_file, until_some_came
 
 
 def test_a_friend_is_told_that_the_author_changed_the_file_and_gets_its_next_version(tmp_path: Path) -> None:
     ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
-    path, got = large_file(tmp_path, 96), tmp_path / "got"
+    path, got = large_file(tmp_path, 16), tmp_path / "got"
     with running(ann, ben):
-        item = published(ann, ben, path, "public")
-        until_some_came(ben, item, 1)
-        with path.open("r+b") as file:
-            file.seek(90 * MB)
-            file.write(b"changed")
+        with published_over_half_line(ann, ben, path, "public") as item:
+            until_some_came(ben, item, 1)
+            with path.open("r+b") as file:
+                # Blocks come in any order, so each one changes.
+                for offset in range(0, 16 * MB, BLOCK_BYTES):
+                    file.seek(offset)
+                    file.write(b"changed")
+        ben.connect(ann)
         for _ in range(2):
             told = ben.run("get", item, "-o", str(got))
             assert told.returncode == 1 and not got.exists()
