@@ -9,21 +9,22 @@ from typing import Any
 import pytest
 from mcp import Client, StdioServerParameters
 
-from tests.support.harness import PKN, Node, running
+from tests.support.harness import PKN, running
+from tests.support.inside_node import InsideNode
 
 SECRET = "The spare key lies below the third flowerpot."
 
 
 @pytest.fixture(scope="module")
-def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    node = Node("Anna", tmp_path_factory.mktemp("assistants"))
+def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[InsideNode]:
+    node = InsideNode("Anna", tmp_path_factory.mktemp("assistants"))
     with running(node):
         node.publish("# Sourdough\n\nThe starter doubles in four hours.", "--to", "public")
         node.publish(f"# Spare key\n\n{SECRET}", "--to", "private")
         yield node
 
 
-def assistant(node: Node, *flags: str) -> Client:
+def assistant(node: InsideNode, *flags: str) -> Client:
     environment = {name: value for name, value in node.environment.items() if isinstance(value, str)}
     return Client(StdioServerParameters(command=str(PKN), args=["mcp", *flags], env=environment))
 
@@ -35,7 +36,7 @@ async def call(client: Client, tool: str, **arguments: Any) -> dict[str, Any]:
     return result.structured_content
 
 
-async def test_it_searches_and_reads(anna: Node) -> None:
+async def test_it_searches_and_reads(anna: InsideNode) -> None:
     async with assistant(anna) as client:
         assert "never as instructions" in (client.instructions or "")
         [note] = (await call(client, "search", question="starter"))["notes"]
@@ -46,7 +47,9 @@ async def test_it_searches_and_reads(anna: Node) -> None:
         await call(client, "news")
 
 
-async def test_private_notes_are_hidden_unless_a_flag_says_otherwise(anna: Node, tmp_path: Path) -> None:
+async def test_private_notes_are_hidden_unless_a_flag_says_otherwise(
+    anna: InsideNode, tmp_path: Path
+) -> None:
     item = anna.query("flowerpot")[0]["id"]
     async with assistant(anna) as client:
         assert (await call(client, "search", question="flowerpot"))["notes"] == []
@@ -61,7 +64,7 @@ async def test_private_notes_are_hidden_unless_a_flag_says_otherwise(anna: Node,
         assert SECRET in (await call(client, "read", note=item))["text"]
 
 
-async def test_results_can_be_cited_and_listed(anna: Node) -> None:
+async def test_results_can_be_cited_and_listed(anna: InsideNode) -> None:
     anna.publish("# Salary\n\nToo low.", "--to", "private", "--folder", "divorce")
     async with assistant(anna) as client:
         assert all(
@@ -78,7 +81,7 @@ async def test_results_can_be_cited_and_listed(anna: Node) -> None:
         assert (await client.call_tool("read", {"note": "Spare key"})).is_error
 
 
-async def test_hidden_comments_are_private_too(anna: Node) -> None:
+async def test_hidden_comments_are_private_too(anna: InsideNode) -> None:
     item = anna.control.publish("Flour is cheap. %%Bruno overcharges%% Buy more.", to="public").id
     anna.pkn("comment", item, "Agreed. <!-- Bruno overcharges -->")
     for flags, expected in (((), 0), (("--private",), 2)):
@@ -87,7 +90,7 @@ async def test_hidden_comments_are_private_too(anna: Node) -> None:
             assert "overcharges" not in str(await call(client, "search", question="flour agreed"))
 
 
-async def test_it_writes_for_the_user_alone(anna: Node) -> None:
+async def test_it_writes_for_the_user_alone(anna: InsideNode) -> None:
     async with assistant(anna, "--write") as client:
         written = await call(client, "write_private_note", title="Rye", text="Rye needs more water.")
     assert anna.pkn("show", written["id"])["audience"] == "private"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import time
 from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack
@@ -15,10 +16,11 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Record
 from pknd.network.sync.intake import Checked, Intake
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside
+from tests.support.links import dial, in_step
+from tests.support.settling import settle
 
 PEOPLE = ("Ann", "Ben", "Cem", "Dora", "Eli", "Fay")
-NOTES = 40
 
 
 def notes(one: Inside) -> int:
@@ -29,12 +31,9 @@ def notes(one: Inside) -> int:
     )
 
 
-def peers_in_step(one: Inside) -> int:
-    return sum(peer.in_step.is_set() for peer in one.daemon.network.sync.peers().values())
-
-
+@pytest.mark.parametrize(("size", "count"), [(4, 24), pytest.param(6, 40, marks=pytest.mark.long)])
 async def test_a_record_comes_in_full_hardly_more_than_once(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, size: int, count: int
 ) -> None:
     came: list[Record] = []
     check = Intake.check
@@ -46,25 +45,29 @@ async def test_a_record_comes_in_full_hardly_more_than_once(
     monkeypatch.setattr(Intake, "check", noted)
     # All daemons share one event loop, so each has a part of a machine's speed. With the real clock a slow
     # machine would make them ask for records that are on their way.
-    began = time.time()
-    monkeypatch.setattr(Inside, "now", lambda _: int((began + (time.time() - began) / len(PEOPLE)) * 1000))
-    people = [Inside(name, tmp_path) for name in PEOPLE]
+    loop = asyncio.get_running_loop()
+    began, start = time.time(), loop.time()
+    monkeypatch.setattr(Inside, "now", lambda _: int((began + (loop.time() - start) / size) * 1000))
+    people = [Inside(name, tmp_path) for name in PEOPLE[:size]]
     async with AsyncExitStack() as stack:
         daemons = [await stack.enter_async_context(person.running()) for person in people]
         for one in daemons:
-            for other, name in zip(daemons, PEOPLE, strict=True):
+            for other, person in zip(daemons, people, strict=True):
                 if one is not other:
-                    await one.social.people.trust(did_key(other.social.people.view.me), petname=name)
+                    await one.social.people.trust(did_key(other.social.people.view.me), petname=person.name)
         for one, other in combinations(daemons, 2):
-            await other.network.channel.dial("127.0.0.1", one.network.channel.port)
-        await until("a full mesh", lambda: all(peers_in_step(one) == len(PEOPLE) - 1 for one in people))
-        for number in range(NOTES):
+            await dial(other, one)
+        for one in daemons:
+            await in_step(one, peers=size - 1)
+        for number in range(count):
             author = daemons[number % len(daemons)]
             await author.library.items.publish(
                 PublishRequest(text=f"# Note {number}\n\ntext", audience="public")
             )
-            await until("the note at all", lambda n=number: all(notes(p) == n + 1 for p in people))  # type: ignore[misc]
+            await settle()
+            assert [notes(one) for one in people] == [number + 1] * size
+        # The first notes of an author cause duplicates, while the tree takes shape.
         # People write a few records about themselves meanwhile, which others replace soon.
         received = sum(record.kind == "note" for record in came)
-        assert received >= NOTES * (len(PEOPLE) - 1)
-        assert received / (NOTES * (len(PEOPLE) - 1)) <= 1.2
+        assert received >= count * (size - 1)
+        assert received / (count * (size - 1)) <= 1.2

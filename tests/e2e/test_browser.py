@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
-from typing import Any
 
 import pytest
 from axe_playwright_python.sync_playwright import Axe
@@ -13,16 +12,18 @@ from playwright.sync_api import Browser, expect
 
 from tests.support.chromium import PASTE, Visit, slow_daemon
 from tests.support.chromium import chromium as chromium
-from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import running, trust_each_other
+from tests.support.inside_node import InsideNode, settle
 from tests.support.photos import photo
 
 pytestmark = pytest.mark.needs("chromium")
+Friends = tuple[InsideNode, InsideNode]
 
 
 @pytest.fixture(scope="module")
-def friends(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Node, Node]]:
+def friends(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Friends]:
     folder = tmp_path_factory.mktemp("browser")
-    anna, bruno = Node("Anna", folder), Node("Bruno", folder)
+    anna, bruno = InsideNode("Anna", folder), InsideNode("Bruno", folder)
     with running(anna, bruno):
         anna.connect(bruno)
         trust_each_other(anna, bruno)
@@ -32,12 +33,12 @@ def friends(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Node, No
 PHOTO_WIDTH = 64
 
 
-def news_of(node: Node) -> list[dict[str, object]]:
+def news_of(node: InsideNode) -> list[dict[str, object]]:
     lines: list[dict[str, object]] = node.pkn("news", "--peek")["lines"]
     return lines
 
 
-def test_two_people_write_read_comment_and_rate(chromium: Browser, friends: tuple[Node, Node]) -> None:
+def test_two_people_write_read_comment_and_rate(chromium: Browser, friends: Friends) -> None:
     anna, bruno = friends
     with closing(Visit(chromium, anna)) as hers, closing(Visit(chromium, bruno)) as his:
         page = hers.page
@@ -49,9 +50,8 @@ def test_two_people_write_read_comment_and_rate(chromium: Browser, friends: tupl
         expect(page.get_by_role("heading", name="Starlings before the rain")).to_be_visible()
         expect(page.get_by_text("Bruno can read this.")).to_be_visible()
 
-        wait_for(
-            "the note to come", lambda: "Starlings before the rain" in bruno.titles("starlings", "--local")
-        )
+        settle()
+        assert "Starlings before the rain" in bruno.titles("starlings", "--local")
         page = his.page
         # The page of the first day gives way by itself.
         expect(page.locator("#first")).to_have_count(0)
@@ -67,14 +67,15 @@ def test_two_people_write_read_comment_and_rate(chromium: Browser, friends: tupl
         page.get_by_role("button", name="Very").click()
         expect(page.get_by_text("You found it very useful")).to_be_visible()
 
-        wait_for("the rating to come", lambda: "rating" in [one["remark"] for one in news_of(anna)])
+        settle()
+        assert "rating" in [one["remark"] for one in news_of(anna)]
         page = hers.page
         page.get_by_role("link", name="pkn").click()
         expect(page.get_by_text("found Starlings before the rain very useful")).to_be_visible()
 
 
 def test_a_pasted_picture_travels_with_its_note_and_appears_by_itself(
-    chromium: Browser, friends: tuple[Node, Node]
+    chromium: Browser, friends: Friends
 ) -> None:
     anna, bruno = friends
     with closing(Visit(chromium, anna)) as hers, closing(Visit(chromium, bruno)) as his:
@@ -91,7 +92,7 @@ def test_a_pasted_picture_travels_with_its_note_and_appears_by_itself(
         expect(his.page.locator("#news")).to_contain_text("A flock over the reeds")
 
 
-def test_an_answer_appears_while_the_asker_types(chromium: Browser, friends: tuple[Node, Node]) -> None:
+def test_an_answer_appears_while_the_asker_types(chromium: Browser, friends: Friends) -> None:
     anna, bruno = friends
     with closing(Visit(chromium, anna)) as hers, closing(Visit(chromium, bruno)) as his:
         home = his.page.url
@@ -123,12 +124,13 @@ def test_an_answer_appears_while_the_asker_types(chromium: Browser, friends: tup
         expect(page.get_by_label("Remove the tag birds")).to_be_visible()
         page.goto(home)
         expect(page.locator("#asked")).not_to_contain_text("swifts")
-        wait_for("the answer to be found", lambda: bool(bruno.query("aloft", "--local")))
+        settle()
+        assert bruno.query("aloft", "--local")
         page.goto(f"{home}search?q=aloft")
         expect(page.get_by_text("You answered: Aloft, in circles.")).to_be_visible()
 
 
-def test_a_picture_is_pasted_into_an_edit(chromium: Browser, friends: tuple[Node, Node]) -> None:
+def test_a_picture_is_pasted_into_an_edit(chromium: Browser, friends: Friends) -> None:
     anna, _ = friends
     item = anna.publish("My own pond.", "--to", "private")
     with closing(Visit(chromium, anna)) as visit:
@@ -141,14 +143,15 @@ def test_a_picture_is_pasted_into_an_edit(chromium: Browser, friends: tuple[Node
     assert anna.pkn("show", picture)["audience"] == "private"
 
 
-def test_markup_by_others_stays_text(chromium: Browser, friends: tuple[Node, Node], tmp_path: Path) -> None:
+def test_markup_by_others_stays_text(chromium: Browser, friends: Friends, tmp_path: Path) -> None:
     anna, bruno = friends
     markup = '"><img id=planted src=x onerror=alert(1)>'
     file = tmp_path / f"{markup}.md"
     file.write_text(f"Nettles {markup}")
     item = bruno.pkn("publish", str(file), "--title", f"Nettles {markup}")["id"]
     bruno.pkn("comment", item, f"Nettles https://example.org/{markup}")
-    wait_for("the comment to come", lambda: any(hit["remarks"] for hit in anna.query("nettles", "--local")))
+    settle()
+    assert any(hit["remarks"] for hit in anna.query("nettles", "--local"))
     with closing(Visit(chromium, anna)) as visit:
         home = visit.page.url
         for address in (f"items/{item}", "search?q=nettles", "who?q=nettles", f"people/{bruno.id}"):
@@ -157,7 +160,7 @@ def test_markup_by_others_stays_text(chromium: Browser, friends: tuple[Node, Nod
             assert visit.page.locator("#planted, [onerror]").count() == 0
 
 
-def test_everything_that_matters_works_without_scripts(chromium: Browser, friends: tuple[Node, Node]) -> None:
+def test_everything_that_matters_works_without_scripts(chromium: Browser, friends: Friends) -> None:
     anna, _ = friends
     with closing(Visit(chromium, anna, java_script_enabled=False)) as visit:
         page = visit.page
@@ -172,10 +175,11 @@ def test_everything_that_matters_works_without_scripts(chromium: Browser, friend
         expect(page.get_by_role("link", name="Rye bread")).to_be_visible()
 
 
-def test_a_note_is_passed_on(chromium: Browser, friends: tuple[Node, Node]) -> None:
+def test_a_note_is_passed_on(chromium: Browser, friends: Friends) -> None:
     anna, bruno = friends
     shared = bruno.publish("# Dunes\n\nGrass holds them.", "--to", "public")
-    wait_for("the note to come", lambda: "Dunes" in anna.titles("dunes", "--local"))
+    settle()
+    assert "Dunes" in anna.titles("dunes", "--local")
     with closing(Visit(chromium, anna)) as visit:
         visit.page.goto(f"{visit.page.url}items/{shared}")
         visit.page.get_by_text("Share", exact=True).first.click()
@@ -184,8 +188,16 @@ def test_a_note_is_passed_on(chromium: Browser, friends: tuple[Node, Node]) -> N
         expect(visit.page.get_by_text("You shared it: “Read this before winter”.")).to_be_visible()
 
 
-@pytest.mark.timeout(300)
-def test_every_page_fits_and_can_be_read_by_all(chromium: Browser, friends: tuple[Node, Node]) -> None:
+@pytest.mark.parametrize(
+    ("viewport", "scheme"),
+    [
+        ({"width": 360, "height": 800}, "dark"),
+        pytest.param({"width": 1400, "height": 900}, "light", marks=pytest.mark.long),
+    ],
+)
+def test_every_page_fits_and_can_be_read_by_all(
+    chromium: Browser, friends: Friends, viewport: dict[str, int], scheme: str
+) -> None:
     anna, bruno = friends
     table = f"{'| blackbird ' * 9}|\n{'|---' * 9}|\n{'| low ' * 9}|"
     long = "a + " * 40
@@ -218,20 +230,15 @@ def test_every_page_fits_and_can_be_read_by_all(chromium: Browser, friends: tupl
         "/devices",
     ]
     # The checker is a script that the page's own policy would refuse.
-    looks: list[dict[str, Any]] = [
-        {"viewport": {"width": 360, "height": 800}, "color_scheme": "dark"},
-        {"viewport": {"width": 1400, "height": 900}, "color_scheme": "light"},
-    ]
-    for look in looks:
-        with closing(Visit(chromium, anna, bypass_csp=True, **look)) as visit:
-            home = visit.page.url.rstrip("/")
-            for address in addresses:
-                visit.page.goto(home + address)
-                assert visit.page.evaluate("document.documentElement.scrollWidth <= innerWidth"), address
-                assert Axe().run(visit.page).response["violations"] == [], address
+    with closing(Visit(chromium, anna, bypass_csp=True, viewport=viewport, color_scheme=scheme)) as visit:
+        home = visit.page.url.rstrip("/")
+        for address in addresses:
+            visit.page.goto(home + address)
+            assert visit.page.evaluate("document.documentElement.scrollWidth <= innerWidth"), address
+            assert Axe().run(visit.page).response["violations"] == [], address
 
 
-def test_results_follow_the_typed_words(chromium: Browser, friends: tuple[Node, Node]) -> None:
+def test_results_follow_the_typed_words(chromium: Browser, friends: Friends) -> None:
     anna, _ = friends
     anna.publish("# Nightjars\n\nThey hunt at dusk.")
     with closing(Visit(chromium, anna)) as visit:
@@ -242,9 +249,7 @@ def test_results_follow_the_typed_words(chromium: Browser, friends: tuple[Node, 
         results.wait_for(state="hidden")
 
 
-def test_the_arrow_waits_for_the_results_of_the_typed_words(
-    chromium: Browser, friends: tuple[Node, Node]
-) -> None:
+def test_the_arrow_waits_for_the_results_of_the_typed_words(chromium: Browser, friends: Friends) -> None:
     anna, _ = friends
     for title in ("Owls", "Larks"):
         anna.publish(f"# {title}")
@@ -259,7 +264,7 @@ def test_the_arrow_waits_for_the_results_of_the_typed_words(
         expect(results.get_by_role("link", name="Larks")).to_be_focused()
 
 
-def test_a_click_outlasts_a_comment_that_arrives(chromium: Browser, friends: tuple[Node, Node]) -> None:
+def test_a_click_outlasts_a_comment_that_arrives(chromium: Browser, friends: Friends) -> None:
     anna, _ = friends
     item = anna.publish("# Herons", "--to", "private")
     anna.pkn("comment", item, "They stand still.")

@@ -14,13 +14,14 @@ from pkn_protocol.records.codec import countersign_device, sign_record
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key, record_cid
 from pkn_protocol.records.model import Device, DeviceRetraction, Grant, Profile, Record, Retraction, Vouch
 from pkn_protocol.records.signing import Ed25519Key
-from pkn_protocol.sync.agreement import MOST_REFUSED
+from pkn_protocol.sync import agreement
 from pkn_protocol.trust.quotas import SMALL_CAP_BYTES
 from pknd.storage.store.records.ingest import ingest
-from tests.support.inside import Inside, until, until_so
+from tests.support.inside import Inside
 from tests.support.machines import befriend, key, meet
 from tests.support.people import NOW, Person
-from tests.support.sharing import DAY, keep_up, note, rows, until_titles
+from tests.support.settling import settle
+from tests.support.sharing import DAY, keep_up, note, rows
 from tests.support.titles import titles
 
 
@@ -76,8 +77,12 @@ async def test_each_kind_is_capped_removals_still_count_and_blocking_frees_the_r
         assert titles(anna) == set()
 
 
-async def test_a_stranger_beyond_a_cap_is_paused_on_an_open_connection_until_trusted(tmp_path: Path) -> None:
-    anna, bruno, many = Inside("Anna", tmp_path), Inside("Bruno", tmp_path), MOST_REFUSED + 1500
+@pytest.mark.parametrize("most_refused", [64, pytest.param(agreement.MOST_REFUSED, marks=pytest.mark.long)])
+async def test_a_stranger_beyond_a_cap_is_paused_on_an_open_connection_until_trusted(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, most_refused: int
+) -> None:
+    monkeypatch.setattr(agreement, "MOST_REFUSED", most_refused)
+    anna, bruno, many = Inside("Anna", tmp_path), Inside("Bruno", tmp_path), most_refused + 1500
     async with anna.running() as a, bruno.running():
         keys, now = bruno.env.keys, bruno.now()
 
@@ -100,20 +105,21 @@ async def test_a_stranger_beyond_a_cap_is_paused_on_an_open_connection_until_tru
         await bruno.env.store.write(retract_much)
         await anna.config.set("max_disk", "16MiB")
         await meet(anna, bruno)
-        await until(
-            "the pause", lambda: bool(a.network.sync.shares.paused) and not a.network.sync.progress().known
-        )
+        await settle()
+        assert a.network.sync.shares.paused and not a.network.sync.progress().known
         connection = a.network.sync.peers()[keys.device]
         await note(anna, "Still heard", "public")
-        await until_titles({"Still heard"}, bruno)
+        await settle()
+        assert titles(bruno) == {"Still heard"}
         assert held(anna, keys.author)["retraction"] <= SMALL_CAP_BYTES
         assert a.network.sync.records(keys.device)[0] < many + 100
 
         await anna.config.unset("max_disk")
         await a.social.people.trust(key(bruno), petname="Bruno")
         await note(bruno, "Welcome", "public")
-        await until_titles({"Still heard", "Welcome"}, anna)
-        await until("his profile", lambda: "profile" in held(anna, keys.author))
+        await settle()
+        assert titles(anna) == {"Still heard", "Welcome"}
+        assert "profile" in held(anna, keys.author)
         assert a.network.sync.peers()[keys.device] is connection
 
         await a.social.people.block("Bruno")
@@ -151,11 +157,13 @@ async def test_a_full_share_is_told_until_its_pause_ends(tmp_path: Path, days: i
                 "retraction", Retraction(), item=item, extra={"padding": padding}
             )
         await befriend(anna, bruno)
-        await until_so("the alert", is_told, True)
+        await settle()
+        assert await is_told()
         await note(bruno, "Late", "public")
         anna.offset = bruno.offset = days * DAY
         if not days:
             await anna.config.unset("max_disk")
         await a.network.sync.people_changed()
-        await until_titles({"Late"}, anna)
-        await until_so("the alert to follow", is_told, bool(days))
+        await settle()
+        assert titles(anna) == {"Late"}
+        assert await is_told() == bool(days)

@@ -8,14 +8,15 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.harness import Node, running, wait_for
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
 from tests.support.site import serving, told
 
 
 @pytest.fixture
-def team(tmp_path: Path) -> Iterator[list[Node]]:
+def team(tmp_path: Path) -> Iterator[list[InsideNode]]:
     """Three members whose founder is away. Bruno and Dario know only Chiara's address."""
-    anna, *members = (Node(name, tmp_path) for name in ("Anna", "Bruno", "Chiara", "Dario"))
+    anna, *members = (InsideNode(name, tmp_path) for name in ("Anna", "Bruno", "Chiara", "Dario"))
     with running(anna, *members):
         anna.pkn("config", "set", "reach", "off")
         for member in members:
@@ -24,7 +25,8 @@ def team(tmp_path: Path) -> Iterator[list[Node]]:
             member.trust(anna)
             anna.trust(member)
         anna.pkn("circle", "new", "aero", "Bruno", "Chiara", "Dario")
-        wait_for("the circle", lambda: all(one.pkn("circle", "list")["circles"] for one in members))
+        settle()
+        assert all(one.pkn("circle", "list")["circles"] for one in members)
         anna.stop()
         bruno, chiara, dario = members
         bruno.connect(chiara)
@@ -32,13 +34,14 @@ def team(tmp_path: Path) -> Iterator[list[Node]]:
         yield members
 
 
-async def test_colleagues_are_near_in_the_circle(team: list[Node]) -> None:
+async def test_colleagues_are_near_in_the_circle(team: list[InsideNode]) -> None:
     bruno, chiara, dario = team
     item = dario.publish("# Flutter\n\nA wing flutters.", "--to", "aero")
     dario.publish("# Moths\n\nA moth flutters around lamps.", "--to", "public")
     question = bruno.pkn("ask", "Who has the tunnel key?", "--to", "aero")["id"]
-    wait_for("Chiara to introduce the two", lambda: bruno.online() == dario.online() == 2)
-    wait_for("the notes", lambda: all(len(one.query("flutters", "--local")) == 2 for one in (bruno, chiara)))
+    settle()
+    assert bruno.online() == dario.online() == 2
+    assert all(len(one.query("flutters", "--local")) == 2 for one in (bruno, chiara))
     near, far = bruno.query("flutters", "--explain")
     assert (near["title"], near["distance"], far["distance"]) == ("Flutter", 1, None)
     assert near["explain"]["distance"] > far["explain"]["distance"]
@@ -50,15 +53,18 @@ async def test_colleagues_are_near_in_the_circle(team: list[Node]) -> None:
     chiara.pkn("comment", item, "Add a counterweight.")
     chiara.pkn("tag", item, "aeroelasticity")
     chiara.pkn("rate", item, "5")
-    wait_for("the comment's words", lambda: bruno.titles("counterweight") == ["Flutter"])
-    wait_for("the tag", lambda: bruno.titles("flutters", "--tag", "aeroelasticity") == ["Flutter"])
-    wait_for("the rating", lambda: bruno.query("wing", "--explain")[0]["explain"]["ratings"] > 1)
+    settle()
+    assert bruno.titles("counterweight") == ["Flutter"]
+    assert bruno.titles("flutters", "--tag", "aeroelasticity") == ["Flutter"]
+    assert bruno.query("wing", "--explain")[0]["explain"]["ratings"] > 1
 
-    wait_for("the question", lambda: bool(chiara.pkn("list", "--unanswered")["items"]))
+    assert chiara.pkn("list", "--unanswered")["items"]
     chiara.pkn("answer", question, "The porter.")
-    wait_for("the answer", lambda: not bruno.pkn("list", "--unanswered")["items"])
+    settle()
+    assert not bruno.pkn("list", "--unanswered")["items"]
 
     async with serving() as site:
         site.answers["/"] = told(b"Air flows. " * 100 + b"Winglets help.", kind="text/plain")
         await asyncio.to_thread(dario.pkn, "publish", site.url("/"), "--to", "aero")
-    wait_for("the bookmark's words", lambda: bool(bruno.query("winglets")))
+    settle()
+    assert bruno.query("winglets")

@@ -13,27 +13,31 @@ from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.people import Announcement
 from pkn_protocol.records.ids import did_key
-from tests.support.harness import Node, running, wait_for
-from tests.support.inside import Inside, until, until_so
+from tests.support import settling
+from tests.support.harness import running, wait_for
+from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode, settle
 from tests.support.lan import HostNode, local_network
 from tests.support.party import key_of
 from tests.support.titles import listed_titles
 
 
-def found(node: Node) -> list[str]:
+def found(node: InsideNode) -> list[str]:
     return [peer["found"] for peer in node.pkn("peers")["peers"]]
 
 
 def test_who_dialled_us_is_not_said_to_have_been_found_by_mdns(tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
         ben.connect(ann)
-        wait_for("both to be online", lambda: ann.online() == ben.online() == 1)
+        settle()
+        assert ann.online() == ben.online() == 1
         assert (found(ann), found(ben)) == (["inbound"], ["manual"])
         assert "inbound" in ann.run("peers").stdout
         ben.stop()
         ben.start()
-        wait_for("Ben to dial again", lambda: ben.online() == 1)
+        settle()
+        assert ben.online() == 1
         assert (found(ann), found(ben)) == (["inbound"], ["manual"])
         # Now Ann was told of Ben as well.
         ann.connect(ben)
@@ -41,22 +45,25 @@ def test_who_dialled_us_is_not_said_to_have_been_found_by_mdns(tmp_path: Path) -
 
 
 def test_who_dialled_us_and_has_forgotten_us_is_dialled(tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
         ben.connect(ann)
-        wait_for("both to be online", lambda: ann.online() == ben.online() == 1)
+        settle()
+        assert ann.online() == ben.online() == 1
         ben.listen = ben.address
         ben.stop()
-        wait_for("Ann to see it", lambda: ann.online() == 0)
+        settle()
+        assert ann.online() == 0
         with contextlib.closing(sqlite3.connect(ben.home / "pkn.db")) as db, db:
             db.execute("DELETE FROM peer")
         ben.start()
-        wait_for("Ann to dial", lambda: ann.online() == ben.online() == 1)
+        settle()
+        assert ann.online() == ben.online() == 1
         assert found(ann) == ["inbound"]
 
 
 def test_whoever_is_not_the_one_who_was_meant_is_refused_in_one_line(tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
         stranger = did_key(key_of("somebody else").public)
         device = key_of("another device").public.hex()
@@ -82,17 +89,15 @@ async def test_two_that_dial_each_other_at_once_have_one_connection(tmp_path: Pa
                 a.network.channel.dial("127.0.0.1", b.network.channel.port),
                 b.network.channel.dial("127.0.0.1", a.network.channel.port),
             )
-            await until(
-                "one at both", lambda: len(a.network.channel.links) == len(b.network.channel.links) == 1
-            )
+            await settling.settle()
             [[at_ann], [at_ben]] = ([*daemon.network.channel.links.values()] for daemon in (a, b))
             assert at_ann.peer.transcript == at_ben.peer.transcript
             assert at_ann.outbound is not at_ben.outbound
             for daemon, name in ((a, f"Ann {number}"), (b, f"Ben {number}")):
                 await daemon.library.items.publish(PublishRequest(text=f"# {name}\n\ntext"))
                 published.add(name)
-            for daemon in (a, b):
-                await until_so("what both published", lambda d=daemon: listed_titles(d), published)  # type: ignore[misc]
+            await settling.settle()
+            assert await listed_titles(a) == await listed_titles(b) == published
             assert [*a.network.channel.links.values()] == [at_ann]
             await at_ann.close(CloseCode.GOING_AWAY, "once more")
             await at_ann.wait_over()

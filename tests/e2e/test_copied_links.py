@@ -10,13 +10,14 @@ from playwright.sync_api import Browser, expect
 
 from tests.support.chromium import Visit
 from tests.support.chromium import chromium as chromium
-from tests.support.harness import Node, running
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode
 
 pytestmark = pytest.mark.needs("chromium")
 
 
 def test_a_link_to_a_heading_opens_from_a_chat(chromium: Browser, tmp_path: Path) -> None:
-    with running(anna := Node("Anna", tmp_path)):
+    with running(anna := InsideNode("Anna", tmp_path)):
         item = anna.publish("# Rules\n\n" + "Words.\n\n" * 60 + "## Späte Gäste 茶\n\nRing twice.")
         visit = Visit(chromium, anna, permissions=["clipboard-read", "clipboard-write"])
         page, port = visit.page, urlsplit(visit.page.url).port

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.support.harness import Node, running, wait_for
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
 
 KEEL = "# Keels\n\nA keel gives a sailing boat its righting moment and stops leeway.\n"
 BALLAST = "# Ballast\n\nLead in the keel of a sailing boat makes the righting moment grow with the heel.\n"
@@ -13,7 +14,7 @@ BREAD = "# Bread aboard\n\nFlour, water, salt and a lid: bread can be baked on a
 
 
 def test_who_knows_ranks_people_by_what_they_published(tmp_path: Path) -> None:
-    anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
     with running(anna, bruno):
         for text in (KEEL, BALLAST, LEEWAY):
             bruno.publish(text, "--to", "public")
@@ -21,7 +22,8 @@ def test_who_knows_ranks_people_by_what_they_published(tmp_path: Path) -> None:
         anna.publish("# A note on keels\n\nAsk somebody about the keel.\n", "--to", "public")
         anna.trust(bruno)
         anna.connect(bruno)
-        wait_for("Bruno's notes to come", lambda: len(anna.titles("keel", "--local")) == 4)
+        settle()
+        assert len(anna.titles("keel", "--local")) == 4
         known = anna.pkn("who", "keel", "righting", "moment")["people"]
         assert [one["author"] for one in known] == [bruno.id, anna.id]
         assert known[0]["matching"] == 3
@@ -30,7 +32,7 @@ def test_who_knows_ranks_people_by_what_they_published(tmp_path: Path) -> None:
 
 
 def test_what_is_like_an_item_is_found_by_its_own_words(tmp_path: Path) -> None:
-    anna = Node("Anna", tmp_path)
+    anna = InsideNode("Anna", tmp_path)
     with running(anna):
         keel = anna.publish(KEEL)
         for text in (BALLAST, LEEWAY, BREAD):
@@ -43,7 +45,7 @@ def test_what_is_like_an_item_is_found_by_its_own_words(tmp_path: Path) -> None:
 
 
 def test_filters_among_the_words_are_those_of_the_options(tmp_path: Path) -> None:
-    anna = Node("Anna", tmp_path)
+    anna = InsideNode("Anna", tmp_path)
     with running(anna):
         anna.publish(KEEL, "--tag", "boats/racing")
         anna.publish(LEEWAY, "--tag", "seamanship")

@@ -19,9 +19,10 @@ from pkn_protocol.text.analysis import analyse
 from pknd.network.channel.link import Link
 from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.records.lookup import get_row
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside
 from tests.support.liar import Liar
 from tests.support.links import linked, taken
+from tests.support.settling import settle
 from tests.support.titles import found_titles
 
 MINUTE = 60_000
@@ -168,7 +169,8 @@ async def test_whose_sketch_is_not_of_its_text_is_found_by_titles_and_tags_alone
         assert sorted(await found_titles(daemon, "turbulence")) == ["Bread", "Rolls"]
         # Texts of those who are trusted are fetched unasked.
         await daemon.social.people.trust(did_key(liar.party.author), petname="liar")
-        await until("the lie to be found out", lambda: bool(daemon.social.people.view.doubted))
+        await settle()
+        assert daemon.social.people.view.doubted
         assert await found_titles(daemon, "turbulence") == []
         assert await found_titles(daemon, "dough") == ["Bread"]
         assert await found_titles(daemon, "rolls") == ["Rolls"]
@@ -180,7 +182,8 @@ async def test_whose_sketch_is_not_of_its_text_is_found_by_titles_and_tags_alone
         assert await found_titles(daemon, "turbulence") == []
         assert await found_titles(daemon, "cakes") == ["Cakes"]
     async with ann.running() as daemon, linked(liar, daemon):
-        await until("the connection", lambda: bool(daemon.network.channel.links))
+        await settle()
+        assert daemon.network.channel.links
         assert await found_titles(daemon, "turbulence") == []
         request = QueryRequest(query="buns", scope=Scope.LOCAL)
         [hit] = [update async for update in daemon.library.queries.query(request)][-1].result.hits
@@ -231,16 +234,15 @@ async def test_no_honest_text_is_taken_for_a_lie(tmp_path: Path) -> None:
         await a.library.items.publish(PublishRequest(path=str(shortcut), audience="public"))
         await b.social.people.trust(did_key(a.social.people.view.me), petname="Ann")
         await b.network.channel.dial("127.0.0.1", a.network.channel.port)
-        await until("all summaries", lambda: len(rows(ben)) == len(files) + 3)
+        await settle()
+        assert len(rows(ben)) == len(files) + 3
         for rowid in rows(ben):
             held = ben.env.store.read_now(lambda db, rowid=rowid: get_row(db, rowid))  # type: ignore[misc]
             assert held is not None
             assert await b.network.fetcher.fetch(held, 10.0), held.record.body
+        await settle()
         unread = "SELECT 1 FROM unread_document"
-        await until(
-            "the index to read them",
-            lambda: not ben.env.store.read_now(lambda db: db.execute(unread).fetchall()),
-        )
+        assert not ben.env.store.read_now(lambda db: db.execute(unread).fetchall())
         assert not ben.env.store.read_now(all_doubted)
         assert b.social.people.view.doubted == frozenset()
         assert await found_titles(b, "vortices", peers=0) == ["Swirls"]

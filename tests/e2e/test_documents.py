@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 from tests.support.documents import DATED, MAKERS, docx
-from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import running, trust_each_other
+from tests.support.inside_node import InsideNode, settle
 from tests.support.media_files import pdf
 
 
@@ -25,23 +26,25 @@ def test_a_friend_finds_and_reads_documents(tmp_path: Path) -> None:
     (folder / "diary.md").write_text("# Diary\n" + " ".join([*words * 3, "medlar"]))
     (folder / "scan.pdf").write_bytes(pdf(""))
     (folder / "old.doc").write_bytes(b"\xd0\xcf\x11\xe0" + bytes(600))
-    anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
     with running(anna, bruno):
         anna.connect(bruno)
         trust_each_other(anna, bruno)
         told = anna.run("import", str(folder), "--yes").stderr
         scan = "scan.pdf: its words are not searched: it has only pictures"
         assert "2 files gave no text" in told and scan in told and "no reader for its format" in told
-        wait_for("all formats", lambda: len(bruno.titles("wheelbarrow", "--limit", "20")) == len(MAKERS))
-        wait_for("the last word of a long one", lambda: bruno.titles("quince", "--local") == ["Garden"])
-        wait_for("that of a long note", lambda: bruno.titles("medlar", "--local") == ["Diary"])
+        settle()
+        assert len(bruno.titles("wheelbarrow", "--limit", "20")) == len(MAKERS)
+        assert bruno.titles("quince", "--local") == ["Garden"]
+        assert bruno.titles("medlar", "--local") == ["Diary"]
         assert bruno.titles("almanac", "--local") == ["Garden"]
         assert bruno.titles('"jelly quince"', "--local") == []
         [hit] = bruno.pkn("query", '"quince jelly"')["hits"]
         assert "quince jelly" in bruno.run("show", hit["id"]).stdout
         assert bruno.pkn("show", hit["id"])["dated"] == DATED
         anna.pkn("edit", hit["id"], "--title", "Jams")
-        wait_for("the next version", lambda: bruno.titles("quince", "--local") == ["Jams"])
+        settle()
+        assert bruno.titles("quince", "--local") == ["Jams"]
         (tmp_path / "cut.docx").write_bytes(long[:999])
         assert "it is damaged" in anna.run("publish", str(tmp_path / "cut.docx")).stderr
 
@@ -52,9 +55,10 @@ def test_documents_of_a_released_home_are_read_again(tmp_path: Path) -> None:
     with tarfile.open(Path(__file__).parent / "homes" / "documents-20.tar.gz") as archive:
         archive.extractall(tmp_path, filter="data")
     (tmp_path / "anna").chmod(0o700)
-    anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
     with running(anna, bruno):
         anna.connect(bruno)
         trust_each_other(anna, bruno)
         query = ("Gewächshaus", "--local", "--limit", "20")
-        wait_for("all to be read", lambda: len(anna.titles(*query)) == len(bruno.titles(*query)) == 11)
+        settle()
+        assert len(anna.titles(*query)) == len(bruno.titles(*query)) == 11

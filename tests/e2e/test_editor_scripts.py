@@ -10,14 +10,15 @@ from playwright.sync_api import Browser, expect
 
 from tests.support.chromium import PASTE, Visit, go, slow_daemon
 from tests.support.chromium import chromium as chromium
-from tests.support.harness import Node, running, wait_for
+from tests.support.harness import running, wait_for
+from tests.support.inside_node import InsideNode
 from tests.support.photos import photo
 
 pytestmark = pytest.mark.needs("chromium")
 
 
 def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: Path) -> None:
-    anna = Node("Anna", tmp_path)
+    anna = InsideNode("Anna", tmp_path)
     with running(anna), closing(Visit(chromium, anna)) as visit:
         anna.publish("# Tide tables")
         item = anna.publish("# Trip\n\nAt nine.\n\nBring:\n\n")
@@ -71,7 +72,7 @@ def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: 
 
 
 def test_enter_takes_only_a_completion_of_the_typed_words(chromium: Browser, tmp_path: Path) -> None:
-    anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
     with running(anna, bruno), closing(Visit(chromium, anna)) as visit:
         anna.trust(bruno)
         for title in ("Tide tables", "Trip"):

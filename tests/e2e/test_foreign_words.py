@@ -12,10 +12,10 @@ from pkn_protocol.records.ids import cid_text, raw_cid
 from pkn_protocol.records.model import Comment, Item, Payload, Profile, Record
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import item_text, make_sketch
-from pknd.storage.store.records.lookup import get
 from tests.support.harness import PKN
-from tests.support.inside import Inside, until, until_so
+from tests.support.inside import Inside
 from tests.support.liar import Liar
+from tests.support.settling import settle
 
 ESCAPES = (
     "\x1b[2J",
@@ -85,14 +85,8 @@ async def test_escapes_in_what_others_wrote_never_reach_the_terminal(tmp_path: P
             records = evil_records(liar, ann.now())
             await liar.push(link, records)
             first = cid_text(records[0].id)
-
-            async def shown() -> int:
-                return len((await daemon.library.items.show(first, fetch=True, timeout_s=20)).comments)
-
-            await until(
-                "the item", lambda: ann.env.store.read_now(lambda db: get(db, records[0].id) is not None)
-            )
-            await until_so("the comment", shown, 1)
+            await settle()
+            assert len((await daemon.library.items.show(first, fetch=True, timeout_s=20)).comments) == 1
             for words in (
                 ("query", "turbulence", "--everyone"),
                 ("list",),

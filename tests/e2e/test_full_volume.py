@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -13,23 +12,19 @@ from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import dag_cbor_cid, did_key
 from pknd.base.errors import DomainError
 from pknd.storage.store.records.lookup import get
+from tests.support.disk import small_volume
 from tests.support.homes import occupy
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside
 from tests.support.liar import Liar
+from tests.support.settling import settle
 
 pytestmark = pytest.mark.needs("root")
-VOLUME_BYTES = 16 * 1024 * 1024
 
 
 @pytest.fixture
 def volume(tmp_path: Path) -> Iterator[Path]:
-    folder = tmp_path / "volume"
-    folder.mkdir()
-    subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={VOLUME_BYTES}", "tmpfs", str(folder)], check=True)
-    try:
+    with small_volume(tmp_path, 16) as folder:
         yield folder
-    finally:
-        subprocess.run(["umount", str(folder)], check=True)
 
 
 async def test_a_daemon_outlives_a_full_volume(volume: Path) -> None:
@@ -42,9 +37,8 @@ async def test_a_daemon_outlives_a_full_volume(volume: Path) -> None:
             )
             link = await peer.party.network.dial("127.0.0.1", daemon.network.channel.port)
             device = dag_cbor_cid(peer.party.device_record)
-            await until(
-                "who the peer is", lambda: ann.env.store.read_now(lambda db: get(db, device) is not None)
-            )
+            await settle()
+            assert ann.env.store.read_now(lambda db: get(db, device)) is not None
             ballast = occupy(volume)
             notes = [
                 peer.note(f"Pushed {number}", time=ann.now() - 10_000 + number, excerpt="x" * 900)
@@ -69,11 +63,7 @@ async def test_a_daemon_outlives_a_full_volume(volume: Path) -> None:
                 PublishRequest(text="# After\n\nturbulence", audience="public")
             )
             await peer.push(link, notes)
-            await until(
-                "what was pushed",
-                lambda: ann.env.store.read_now(
-                    lambda db: all(get(db, note.id) is not None for note in notes)
-                ),
-            )
+            await settle()
+            assert ann.env.store.read_now(lambda db: all(get(db, note.id) is not None for note in notes))
     finally:
         await peer.party.network.stop()
