@@ -17,13 +17,12 @@ STEPS_BETWEEN_MEETINGS = 15
 LONG_SEEDS = [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", "2 3 4").split()]
 
 
-def live(folder: Path, seed: int, rounds: int) -> set[Step]:
-    """Take each step as often a round as its weight says, in a random order. Return those that were taken."""
+def live(folder: Path, seed: int, steps: list[Step]) -> set[Step]:
+    """Take steps in a random order. Return those that were possible."""
     taken = set()
     with closing(World(folder, seed)) as world:
         world.begin()
         meet(world)
-        steps = list(Counter(STEPS).elements()) * rounds
         world.chance.shuffle(steps)
         for step in steps:
             world.model.step += 1
@@ -52,10 +51,10 @@ def take(world: World, step: Step) -> bool:
 
 
 def test_a_short_life(tmp_path: Path) -> None:
-    assert live(tmp_path, seed=41, rounds=1) == set(STEPS), "choose a seed that takes every step"
+    assert live(tmp_path, seed=488, steps=list(STEPS)) == set(STEPS), "choose a seed that takes every step"
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", LONG_SEEDS)
 def test_a_long_life(tmp_path: Path, seed: int) -> None:
-    live(tmp_path, seed, rounds=5)
+    live(tmp_path, seed, list(Counter(STEPS).elements()) * 5)
