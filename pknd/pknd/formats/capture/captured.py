@@ -1,4 +1,4 @@
-"""Result of parsing a file or text: an item's content before it is analysed and signed."""
+"""Result of parsing a file or text, from which an item is made."""
 
 from __future__ import annotations
 
@@ -31,39 +31,30 @@ class ItemKind(StrEnum):
 
 @value_class
 class Captured:
-    """Parsed content and metadata of one file or text, ready to be published.
-
-    `title` is the chosen title. `stated_title` is the front matter's, and `heading` the first heading.
-    `text` is what gets indexed, if anything. `excerpt` replaces it as the source of the excerpt.
-    `data` has the content's bytes, unless they are in the file `path` or there is no content.
-    `is_copied` means that the file is temporary, so its bytes must be copied into the store.
-    `links` are hrefs as written. `aliases` are other names by which notes link to it.
-    `audience` is a limit that the text itself sets, and `audience_reason` explains it to the user.
-    `circle` is the name of a circle or person that the text gives. It stays private until that is resolved.
-    """
+    """Parsed content and metadata of one file or text, ready to be published."""
 
     kind: ItemKind
     title: str
     media_type: str
-    text: str | None = None
-    excerpt: str | None = None
-    data: bytes | None = None
+    text: str | None = None  # The words to index for search.
+    excerpt: str | None = None  # Source of the excerpt, if that is not `text`.
+    data: bytes | None = None  # The content, unless it is in the file `path` or there is none.
     path: Path | None = None
-    is_copied: bool = False
+    is_copied: bool = False  # The file is temporary, so the store must copy it.
     size: int = 0
     name: str | None = None
     tags: tuple[str, ...] = ()
     lang: str | None = None
-    audience: str | None = None
+    audience: str | None = None  # The widest audience that the text itself allows.
     dated: int | None = None
     url: str | None = None
-    links: tuple[str, ...] = ()
-    stated_title: str | None = None
+    links: tuple[str, ...] = ()  # As written in the text.
+    stated_title: str | None = None  # The title in the front matter.
     heading: str | None = None
-    aliases: tuple[str, ...] = ()
-    audience_reason: str = ""
+    aliases: tuple[str, ...] = ()  # Other names by which notes link to it.
+    audience_reason: str = ""  # Explains `audience` to the user.
     warnings: tuple[str, ...] = field(default=())
-    circle: str | None = None
+    circle: str | None = None  # A circle or person named as audience. It is private until they are found.
     missing_text: str | None = None
     """Explanation for the user of why a document gave no text, or only a part."""
     hidden_links: tuple[str, ...] = ()

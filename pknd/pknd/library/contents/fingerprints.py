@@ -32,7 +32,7 @@ def phrases(text: str, length: int = _PHRASE_WORDS) -> list[str]:
 
 
 def fingerprint(text: str) -> bytes:
-    """Compute a text's MinHash fingerprint: its number of phrases and a sample of their hashes."""
+    """Compute a MinHash fingerprint of a text, by which a slightly changed copy can be recognised."""
     hashes = _hashes(text)
     # Phrases that overlap would give a short text back word by word, with a dictionary.
     sample = heapq.nsmallest(_SAMPLES, set(hashes[::_HASHED_WORDS]))

@@ -1,4 +1,4 @@
-"""Hidden comments: removed from a text for its readers, and restored for its author."""
+"""Hidden comments (`%%…%%`, `<!-- -->`): removed from a text for readers, and restored for its author."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def split(data: bytes, media_type: str | None) -> tuple[bytes, list[Insertion]]:
 
 
 def for_others(captured: Captured) -> tuple[Captured, list[Insertion]]:
-    """Remove the hidden comments from parsed content, and return both parts. Blocking.
+    """Return parsed content without its hidden comments, and those comments. Blocking.
 
     Raises:
         CaptureError: the file cannot be read.
@@ -105,7 +105,7 @@ def as_written(db: sqlite3.Connection, record: Record, text: str) -> str:
 
 
 def own_text(db: sqlite3.Connection, files: BlockFiles, held: Held, text: str, me: AuthorId) -> str:
-    """Put the user's hidden comments back into a version's text, even if another person wrote it."""
+    """Put the user's hidden comments back into a version's text, also after another person's edit."""
     if held.record.author == me:
         return as_written(db, held.record, text)
     return with_earlier_comments(db, files, [held], text, me)
@@ -114,7 +114,7 @@ def own_text(db: sqlite3.Connection, files: BlockFiles, held: Held, text: str, m
 def with_earlier_comments(
     db: sqlite3.Connection, files: BlockFiles, bases: Sequence[Held], text: str, me: AuthorId
 ) -> str:
-    """Insert the hidden comments of the user's earlier versions into a text derived from `bases`."""
+    """Copy the hidden comments from the user's earlier versions into `text`, an edit of `bases`."""
     found = versions(db, bases[0].record.item_id)
     own = {one.record.id: one for one in found if one.record.author == me}
     if not own:
@@ -141,9 +141,9 @@ def with_earlier_comments(
 
 
 def stays_hidden(text: str, sources: Sequence[str], media_type: str | None) -> bool:
-    """Tell whether publishing `text` would keep all hidden comments of `sources` hidden.
+    """Tell whether the hidden comments of the texts `sources` are still hidden in their merge, `text`.
 
-    Other people's lines can turn a comment into code, also once the front matter is taken off.
+    Another person's edit can put a comment inside a code block, where it would be published.
     """
     comments = {comment for source in sources for comment in comments_in(source, media_type)}
     if not comments:

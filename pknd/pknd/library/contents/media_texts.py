@@ -22,7 +22,7 @@ from pknd.storage.store.index.document_texts import DocumentText, put_text, read
 
 @contextmanager
 def opened(captured: Captured) -> Iterator[tuple[Read, int]]:
-    """Open parsed content, in memory or on disk. Yield a function that reads a range, and the size."""
+    """Open a parsed file or text for reading. Yield a `read(offset, count)` function and the size."""
     if captured.path is None:
         data = captured.data or b""
         yield reader_of(data), len(data)

@@ -33,36 +33,29 @@ PAYLOAD_KEY_BYTES = 32
 
 @value_class
 class FileReference:
-    """Reference to a user's file that is served from its own path, for as long as it is unchanged.
-
-    `pieces` are the parts that make up the content, if metadata is left out.
-    """
+    """Reference to a user's file that is served from its own path, for as long as it is unchanged."""
 
     path: Path
     size: int
     mtime_ns: int
     key: bytes | None
     chunks: tuple[Cid, ...]
-    pieces: tuple[Piece, ...] = ()
+    pieces: tuple[Piece, ...] = ()  # The parts to serve, if camera metadata is left out.
 
 
 @value_class
 class PlannedPayload:
-    """Payload that is ready to store: either its blocks, or a reference to a file on disk.
-
-    With `is_copied`, the file is temporary and is copied into the store. `same_as` is a version that already
-    has these blocks.
-    """
+    """Content of an item, ready to store: either its blocks, or a reference to a file on disk."""
 
     payload: Payload
     blocks: tuple[tuple[Cid, bytes], ...]
     reference: FileReference | None = None
-    is_copied: bool = False
-    same_as: Cid | None = None
+    is_copied: bool = False  # The file is temporary, so the store must copy it.
+    same_as: Cid | None = None  # A version that already has these blocks.
 
 
 def same_payload(version: Record) -> PlannedPayload:
-    """Plan a payload that reuses the blocks of an existing version."""
+    """Describe the content of a new version that reuses the stored blocks of `version`."""
     item = version.body
     if not isinstance(item, Item) or item.payload is None:
         raise TypeError(f"a {version.kind} without a content")
@@ -115,7 +108,7 @@ def is_content_of(captured: Captured, payload: Payload, *, traces: bool) -> bool
 
 
 def content_sizes(captured: Captured) -> set[int]:
-    """Return the sizes that content may be published with: whole, or without metadata or comments."""
+    """Return the byte sizes that a file can have once published: whole, or without metadata or comments."""
     try:
         with opened(captured) as (read, size):
             return {size, length_of(cleaned(read, size).pieces, size), for_others(captured)[0].size}

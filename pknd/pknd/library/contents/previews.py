@@ -58,7 +58,7 @@ class Media:
         return None if found is None else found.text or None
 
     async def document(self, held: Held) -> DocumentText | None:
-        """Return a document's text and any extraction problem. None if it is no document, or missing."""
+        """Extract a document's text, noting any problem. None for other items, or if not downloaded."""
         if (kind := document_of(held.record)) is None:
             return None
         if (kept := await self._store.read(lambda db: document_text(db, held.rowid))) is not None:
@@ -72,7 +72,7 @@ class Media:
         return await self._read_now(held, read)
 
     async def with_document(self, detail: ItemDetail, held: Held) -> ItemDetail:
-        """Add to an item's detail the start of its document's text, and why any text is missing."""
+        """Add a document's extracted text to `detail`, with the reason if some could not be extracted."""
         found = await self.document(held)
         if found is None:
             return detail

@@ -33,7 +33,7 @@ _TELL_EVERY_S = 0.1
 
 
 class ContentReader:
-    """Reader of contents, which fetches missing blocks from peers. `online` lists connected authors."""
+    """Reader of items' contents that fetches missing blocks. `online` returns the connected people."""
 
     def __init__(
         self, env: Environment, fetcher: Fetcher, *, online: Callable[[], Collection[AuthorId]]
@@ -43,10 +43,10 @@ class ContentReader:
         self._online = online
 
     async def bring(self, held: Held, timeout_s: float) -> bool:
-        """Fetch a content, and tell whether it completed within the timeout. The fetch continues anyway.
+        """Download an item's content. Return False after `timeout_s`, while the download continues.
 
         Raises:
-            DomainError: as `fetch`.
+            DomainError: the user's file behind the content has changed, and no peer is connected.
         """
         # Who only wants to see what is here does not wait until a film was read.
         await self._look_at_original(held, reads_again=False)
@@ -54,11 +54,7 @@ class ContentReader:
         return await self._fetcher.fetch(held, timeout_s)
 
     async def need(self, held: Held, timeout_s: float) -> None:
-        """Fetch a content that the caller cannot do without.
-
-        Raises:
-            DomainError: it did not arrive within the timeout.
-        """
+        """Download an item's content. Raise DomainError if that takes longer than `timeout_s`."""
         if not await self.bring(held, timeout_s):
             raise _unreachable(None)
 
@@ -67,7 +63,7 @@ class ContentReader:
     ) -> PayloadContent:
         """Open the byte range `first:last` of an item's content, and wait for its first chunk.
 
-        `saves` means that the caller may write the bytes to a file.
+        Set `saves` if the bytes may be written to a file, so that importing it later adds no readers.
         """
         held, item, payload = await self._item(ref)
         first = min(first, payload.size)
@@ -113,12 +109,9 @@ class ContentReader:
             yield FetchSummary(complete, payload.size, payload.size if complete else download.done)
 
     async def _look_at_original(self, held: Held, *, reads_again: bool = True) -> OriginalChanged | None:
-        """Return the error if the user's file that a content is served from has changed or is missing.
+        """Check the user's own file behind a content. Return an error if it has changed or is missing.
 
-        A peer may have a copy of the original.
-
-        Raises:
-            DomainError: the file has changed, and no peer is connected.
+        The error is only returned because a peer may have a copy. With no peer connected, raise DomainError.
         """
         lost = await self._env.store.read(lambda db: lost_original(db, held.rowid))
         if lost is not None and reads_again:
@@ -182,7 +175,7 @@ class ContentReader:
             ahead.close()
 
     async def _changed_by_author(self, held: Held) -> DomainError:
-        """Build the error for a content that its author, though connected, no longer has."""
+        """Build the error for a content that its connected author no longer has."""
         now = await self._env.store.read(lambda db: get(db, held.record.id))
         return DomainError(
             ErrorCode.UNREACHABLE,

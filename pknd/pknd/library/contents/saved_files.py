@@ -1,4 +1,4 @@
-"""Tracking of files saved from non-public items, so that importing them does not add readers."""
+"""Tracking of non-public items saved as files, so that importing such a file adds no readers."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def allowed_by(record: Record, me: AuthorId) -> str:
 async def note_saved(
     store: Store, begin: bytes, size: int, audience: str, *, item: bytes = b"", is_text: bool = False
 ) -> None:
-    """Remember the audience of a content that is saved to a file, keyed by its start and its size."""
+    """Remember who may read a content that is being saved to a file. `begin` is its first bytes."""
     if audience == PUBLIC or not size:
         return
     key = _SAVED + _digest(begin, size) + item.hex()
@@ -68,7 +68,7 @@ class SavedFiles:
         self._texts = Fingerprints(texts)
 
     def limit(self, db: sqlite3.Connection, captured: Captured, source: Source | None) -> str | None:
-        """Return the widest audience allowed for a file that pkn saved; None for other files. Blocking."""
+        """Return the widest audience allowed for importing a file that pkn saved, or else None. Blocking."""
         if captured.text is not None and not self._exact:
             return None
         try:

@@ -45,7 +45,7 @@ class Verifier:
         yield VerifySummary(len(rows), payloads, tuple(bad), gone)
 
     def _check(self, rows: list[int]) -> tuple[int, int, list[BadThing]]:
-        """Check some records. Return the counts of checked and of lost old payloads, and the problems."""
+        """Check records. Return how many contents were checked, how many old ones are lost, and problems."""
 
         def work(db: sqlite3.Connection) -> tuple[int, int, list[BadThing]]:
             payloads, gone = 0, 0

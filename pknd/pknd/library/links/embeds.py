@@ -28,19 +28,19 @@ _ID = re.compile(r'(<[a-z][^<>]*?)\sid="[^"]*"')
 
 @value_class
 class Text:
-    """Item rendered as HTML, not sanitized yet. `remark` is shown beside its title when it is embedded."""
+    """Item rendered as HTML, not sanitized yet."""
 
     item: str
     title: str
     html: str
     links: Links
-    remark: str = ""
+    remark: str = ""  # Notice shown beside the title when the item is embedded.
     part: str = ""
     embedded: tuple[Text, ...] = ()
 
 
 class Embeds:
-    """Loader of the notes embedded in one item. `load` returns None for an item that must not show."""
+    """Loader of the notes embedded in one item. `load` reads a note by id, or returns None to hide it."""
 
     def __init__(self, load: Callable[[str], Awaitable[Text | None]]) -> None:
         self._load = load

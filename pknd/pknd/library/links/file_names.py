@@ -33,10 +33,7 @@ _Numbers = int | tuple[int, ...]
 
 
 class Names:
-    """Index that resolves links to files. Files are numbered in the order in which they are added.
-
-    `roots` are the folders that a link's path may be relative to.
-    """
+    """Index that finds the file a link points to. `roots` are folders that links may be relative to."""
 
     def __init__(self, roots: Iterable[str] = ()) -> None:
         self.paths: list[str] = []
@@ -56,7 +53,7 @@ class Names:
         return len(self.paths) - 1
 
     def call(self, number: int, names: Sequence[str]) -> None:
-        """Set the aliases and titles of a file. Call it before the next `find`."""
+        """Set the aliases and titles by which links may refer to a file. Do so before the next `find`."""
         self._called[number] = names
 
     def _index(self, number: int) -> None:
@@ -165,7 +162,7 @@ class Names:
         return None
 
     def _by_any_name(self, name: str, place: str, *, only: bool) -> int | None:
-        """Find a file by name or alias in any folder. With `only`, give up if several files match."""
+        """Find a file by name or alias in any folder. With `only`, return None if several files match."""
         if "/" in name:
             for base in (posixpath.dirname(place), *self._roots):
                 if (one := self._exactly(posixpath.normpath(f"{base}/{name}"), place)) is not None:
@@ -248,7 +245,6 @@ def _folded(text: str) -> str:
 
 
 def _named(name: str) -> str:
-    """Normalize an alias or title for lookup."""
     return " ".join(_folded(name).strip("/ ").split())
 
 

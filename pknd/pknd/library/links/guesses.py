@@ -1,6 +1,6 @@
-"""Guessing of link targets for old records, by the names of the items that they link to.
+"""Guessing of where each link leads in a text that an earlier release of pkn published.
 
-Earlier releases signed only a list of linked items, in the order of their first mention.
+Those releases stored only a list of the linked items, in the order of their first mention.
 """
 
 from __future__ import annotations
@@ -19,9 +19,9 @@ _MOST_SPELLINGS = 100
 
 
 def guessed(hrefs: Sequence[str], items: Mapping[Cid, Item], *, in_order: bool) -> dict[str, Cid]:
-    """Match a text's links to `items` by name. With `in_order`, the items are in the links' order.
+    """Guess which of `items` each link leads to, by name. Leave out links that are in doubt.
 
-    A link stays without a target rather than getting a wrong one.
+    Set `in_order` if `items` has the same order as the links.
     """
     names, ids = Names(), list(items)
     members: dict[str, list[Cid]] = {}

@@ -26,16 +26,16 @@ _ALIKE = 0.85
 
 @value_class
 class Named:
-    """One `@Name` in a text, with the people it can mean. `private`: only the user knows that name."""
+    """One `@Name` in a text, with the people it can mean."""
 
     start: int
     written: str
     people: tuple[AuthorId, ...]
-    private: bool = False
+    private: bool = False  # The name is a nickname that only the user knows.
 
 
 class Names:
-    """Index of people by the names that an audience knows. If two share a name, one in `readers` wins."""
+    """Index that finds whom an `@Name` means. Of two people with one name, the one in `readers` wins."""
 
     def __init__(
         self,
@@ -56,12 +56,12 @@ class Names:
             self._private[folded(view.name(one)[0])].add(one)
 
     def public(self, person: AuthorId) -> str:
-        """Return a person's name in the circle or their profile, never the user's nickname for them."""
+        """Return the name by which others know a person, never the user's private nickname for them."""
         name = self._in_circle.get(person) or self._view.names.get(person) or ""
         return " ".join(re.sub(r"^\W+|[][<>`*\\]", "", name).split()) or "somebody"
 
     def to_write(self, person: AuthorId) -> str:
-        """Return the `@Name` that mentions exactly this person, with a key suffix if needed."""
+        """Return the `@Name` that mentions this person. A shared name gets a suffix: `@Anna#x7Kq2b`."""
         name = self.public(person)
         is_plain = self._meant(folded(name)) == (person,)
         return f"@{name}" if is_plain else f"@{name}#{did_key(person)[-KEY_CHARS:]}"
@@ -109,7 +109,7 @@ class Names:
 def mentions_in(
     view: PeopleView, text: str | None, keys: Collection[AuthorId], audience: str | None
 ) -> tuple[Mention, ...]:
-    """Match the `@Name`s in a text to the mentioned people that its record lists in `keys`."""
+    """Find whom each `@Name` in a received text means. `keys` has the people that its author listed."""
     if not (keys and text):
         return ()
     found = Names(view, keys, audience or "").in_text(text)

@@ -1,4 +1,4 @@
-"""Mentions in texts that the user writes: resolution to keys, warnings, and autocompletion."""
+"""Mentions (`@Name`) in the user's texts: finding the people meant, warnings, and autocompletion."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ _MOST_OFFERED, _MOST_WARNINGS = 8, 10
 
 @value_class
 class Readers:
-    """Readers of a text: the `known` people, and anyone else whom the person `through` trusts."""
+    """People who can read a text, for deciding whom it can mention."""
 
     audience: str
     known: frozenset[AuthorId]
-    through: AuthorId | None = None
+    through: AuthorId | None = None  # Anyone whom this person trusts can read it too.
 
 
 @value_class
@@ -91,9 +91,9 @@ def with_mentions(body: Item, captured: Captured, audience: str, view: PeopleVie
 
 
 def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: AuthorId) -> Item:
-    """Keep only mentions of people who already wrote on an item or were mentioned in it.
+    """Drop the mentions of people who have not yet written on the item or been mentioned in it.
 
-    This is for text by other people. Any further key would tell its writer whom the user trusts.
+    Use it on other people's text, where a resolved mention would reveal whom the user trusts.
     """
     known = {me}
     for row in db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND shown", (item,)):  # noqa: S608
@@ -117,7 +117,7 @@ def _is_prose(kind: str, item: Item) -> bool:
 
 
 def without_petnames(view: PeopleView, text: str, *, before: str = "") -> str:
-    """Replace the user's private nicknames in mentions by public names, except those in `before`."""
+    """Replace private nicknames in mentions by public names. Keep those that the old text `before` had."""
     if "@" not in text:
         return text
     names = _names(view, readers_for(view, PUBLIC))
@@ -164,9 +164,9 @@ def comment_mentions(
 
 
 class Mentions:
-    """Service that completes and checks mentions as the user types.
+    """Service that completes and checks `@Name` mentions as the user types.
 
-    In each method the text is for the readers of `item` if that is given, or else for the audience `to`.
+    Methods take either the `item` that the text belongs to, or the audience `to` of a new text.
     """
 
     def __init__(self, env: Environment, people: CurrentView) -> None:
@@ -174,7 +174,7 @@ class Mentions:
         self._people = people
 
     async def complete(self, typed: str, to: str = "", *, item: str = "") -> list[Offer]:
-        """Suggest people with a word in their name that starts with `typed`, readers of the text first."""
+        """Suggest people to mention whose name has a word that starts with `typed`. Readers come first."""
         view, begun = self._people.view, " " + folded(typed.removeprefix("@"))
 
         def work(db: sqlite3.Connection) -> list[Offer]:
@@ -202,7 +202,7 @@ class Mentions:
         return _names(view, readers_for(view, PUBLIC)).to_write(parse_did_key(person))
 
     async def warnings(self, text: str, to: str = "", *, item: str = "") -> tuple[str, ...]:
-        """Warn about the mentions of a text that is being typed."""
+        """Warn about mentions in an unsaved text that may reach no one."""
         view = self._people.view
         return await self._store.read(
             lambda db: mention_warnings(
@@ -211,7 +211,7 @@ class Mentions:
         )
 
     async def warnings_on(self, record: Record) -> tuple[str, ...]:
-        """Warn about the mentions in a new version, omitting warnings that its predecessor had too."""
+        """Warn about mentions in a new version that may reach no one. Skip warnings given before."""
         view = self._people.view
         readers = readers_for(view, record.audience or PUBLIC)
 

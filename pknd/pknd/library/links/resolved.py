@@ -27,9 +27,9 @@ _SCHEME = "pkn:"
 
 
 class Links:
-    """Resolved links of one text: a map from each link as written to its item.
+    """Map from each link in one text to the item that it leads to, for rendering the text.
 
-    `missing` maps links to nonexistent pages to the URL for creating them, or to "". Exports pass None.
+    `missing` maps each link to an unwritten page to the URL that creates the page, or to "".
     """
 
     def __init__(
@@ -105,7 +105,7 @@ class Links:
 
 
 def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[Linked, ...], dict[str, str]]:
-    """Describe the stored items that a record links to, and map each link in its text to an item id."""
+    """Return the items that a text links to, and a map from each link as written to an item id."""
     linked, targets = described_targets(db, targets_in(db, record, text), linked_ids(db, record))
     return tuple(one for one in linked if one.id != cid_text(record.item_id)), targets
 
@@ -113,7 +113,7 @@ def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[L
 def described_targets(
     db: sqlite3.Connection, targets: Mapping[str, Cid], others: Sequence[Cid] = ()
 ) -> tuple[tuple[Linked, ...], dict[str, str]]:
-    """Describe the link targets that are stored on this machine, and map their links to their ids."""
+    """Return the title and type of each linked item that is stored, and a map from link to item id."""
     items = current_items(db, dict.fromkeys((*others, *targets.values())))
     linked = tuple(
         Linked(cid_text(cid), item.title, item.name, None if item.payload is None else item.payload.type)

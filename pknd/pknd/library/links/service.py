@@ -44,18 +44,18 @@ class Completion:
 
 @value_class
 class DraftLinks:
-    """Resolved links of an unsaved text or a comment, in the form that `ItemDetail` uses."""
+    """Links of an unsaved text or a comment, resolved so that the text can be shown."""
 
     linked: tuple[Linked, ...]
-    targets: dict[str, str]
-    missing: tuple[str, ...]
+    targets: dict[str, str]  # Item id for each link as written.
+    missing: tuple[str, ...]  # Links to pages that do not exist.
     warnings: tuple[str, ...] = ()
 
 
 class Linking:
     """Service that completes and resolves links as the user types.
 
-    In each method the text belongs to `item` if that is given, or else is for the audience `to` in `folder`.
+    Methods take either the `item` that the text belongs to, or a new text's audience `to` and `folder`.
     """
 
     def __init__(self, store: Store, people: CurrentView) -> None:
@@ -86,7 +86,7 @@ class Linking:
         return await self._store.read(work)
 
     async def draft(self, text: str, *, to: str = "", folder: str = "", item: str = "") -> DraftLinks:
-        """Resolve the links of an unsaved text. The caller has removed its hidden comments."""
+        """Find where the links of an unsaved text lead. `text` must be free of hidden comments."""
 
         def work(db: sqlite3.Connection) -> DraftLinks:
             origin, before = self._origin(db, to, folder, item)

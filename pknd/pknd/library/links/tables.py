@@ -1,4 +1,4 @@
-"""Reading and writing of a record's link table, which maps each link in its text to an item."""
+"""Link tables. Each version of an item stores one, which maps each link in its text to an item."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def missing_in(db: sqlite3.Connection, record: Record, text: str, found: Collect
 def draft_targets(
     db: sqlite3.Connection, hrefs: Sequence[str], origin: Origin, before: Record | None = None
 ) -> tuple[dict[str, Cid], tuple[str, ...]]:
-    """Resolve the links of an unsaved edit of `before`. Return the targets and the missing pages."""
+    """Find where an unsaved text's links lead, and which pages are missing. It edits version `before`."""
     stated = next_targets(db, hrefs, None, [before.id] if before else [])
     titles, found, missing = Titles(db, origin, friends=True), {}, []
     for href in hrefs:
@@ -113,7 +113,10 @@ def with_titles(
     is_import: bool,
     is_by_others: bool,
 ) -> Targets:
-    """Resolve a new text's remaining links by title. One that matches no item keeps its name as target."""
+    """Add to `targets` the items that unresolved links name by title.
+
+    A link that matches no item is stored by name, so that it works once that page exists.
+    """
     found = dict(targets)
     titles = Titles(db, origin, friends=True)
     has_uploads = any((item := named_item(href)) and get(db, item) is None for href in hrefs)
@@ -135,7 +138,7 @@ def with_titles(
 
 
 def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bool:
-    """Tell whether a record's link table lacks any of the `wanted` targets."""
+    """Tell whether a link in a stored version leads elsewhere than `wanted` says, or nowhere."""
     table = _table(db, record)
     doubted = [
         href
@@ -152,7 +155,7 @@ def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bo
 def next_targets(
     db: sqlite3.Connection, hrefs: Sequence[str], path: Path | None, before: Iterable[Cid]
 ) -> Targets:
-    """Resolve a new text's links by the files near `path`, or else as in the earlier versions `before`."""
+    """Find where a new version's links lead, by the files near `path` or else by the versions `before`."""
     found: dict[str, bytes] = {href: item for href in hrefs if (item := named_item(href))}
     if path is not None and len(found) < len(hrefs):
         files = PublishedNames(db, path)
@@ -179,7 +182,7 @@ def next_targets(
 
 
 def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
-    """Add the linked items and the link table to the otherwise finished body of a version."""
+    """Store in a new version where its links lead. Call it last, since the table takes the room left."""
     ids = (Cid(target) for target in targets.values() if _is_id(target) and target != item)
     links = tuple(dict.fromkeys((*body.links, *ids)))[: limits.LINKS]
     if item is None and not links and set(targets.values()) <= {NOWHERE}:
@@ -199,7 +202,7 @@ def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
 
 
 def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
-    """Find an item's handle: the temporary id by which texts signed before it link to it."""
+    """Find the random id by which notes linked to an item before the item had its real id."""
     row = db.execute(
         "SELECT handle FROM record JOIN handle ON handle.record = record.rowid"
         " WHERE item = ? AND shown ORDER BY id <> item, time LIMIT 1",
@@ -233,7 +236,7 @@ def _for_any_reader(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]
 
 
 def _table(db: sqlite3.Connection, record: Record) -> dict[bytes, bytes]:
-    """Read a version's link table. An edit by an earlier release inherits the previous table."""
+    """Read a version's link table. An edit made with an older pkn has none, so use the previous one."""
     packed = record.body.targets if isinstance(record.body, Item) else None
     if packed is None and record.replaces:
         earlier = (
@@ -259,7 +262,7 @@ def _by_own_files(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) 
 
 
 def _neighbours(db: sqlite3.Connection, record: Record) -> dict[Cid, Item]:
-    """Read the items that a record's first author wrote for the same audience at about the same time."""
+    """Read the items written at about the same time as this one, by its author for its audience."""
     first = versions(db, record.item_id)[-1].record
     rows = db.execute(
         f"SELECT item FROM record WHERE author = ? AND audience IS ? AND {VISIBLE}"  # noqa: S608
@@ -276,7 +279,7 @@ def _page_links(hrefs: Sequence[str]) -> tuple[str, ...]:
 
 
 def _goes_by_name(db: sqlite3.Connection, href: str, item: Cid | None, stated: bytes | None) -> bool:
-    """Tell whether to resolve a link by title. Not so if its known target has merely not arrived."""
+    """Tell whether to look a link's target up by title. No if the target is known but not received."""
     target = item or stated or NOWHERE
     if target != NOWHERE and is_open(target):
         return True

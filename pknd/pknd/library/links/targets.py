@@ -46,7 +46,7 @@ def local_hrefs(hrefs: Sequence[str]) -> tuple[str, ...]:
 
 
 def names_of(captured: Captured) -> tuple[str, ...]:
-    """List the names besides its file name that links may use for a file: title, aliases, Org ids."""
+    """List the other names by which links may refer to a file: its title, aliases and Org ids."""
     if captured.text is None:
         return ()
     names = [captured.title, *captured.aliases]
@@ -71,7 +71,7 @@ def named_item(href: str) -> Cid | None:
 
 
 class PublishedNames:
-    """Index that resolves a file's links to items, by the published files in the same notes folder."""
+    """Index of the published files in the notes folder around `path`, to find what a link leads to."""
 
     def __init__(self, db: sqlite3.Connection, path: Path) -> None:
         roots = widest([*roots_of(db, path), vault_of(path) or path.parent])

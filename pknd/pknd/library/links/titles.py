@@ -49,15 +49,15 @@ _NAMESAKES = (
 
 @value_class
 class Origin:
-    """Context of the text that contains a link. `owner` is the person who created its item."""
+    """Author, audience and folder of a text, which decide where its links lead."""
 
     author: AuthorId
     audience: str
     folder: str = TOP
-    owner: AuthorId | None = None
+    owner: AuthorId | None = None  # The person who created the item.
 
     def may_name(self, audience: str) -> bool:
-        """Tell whether this text's record may contain the id of an item with that audience.
+        """Tell whether this text may link by id to an item with the given audience.
 
         The ids of private items, and of other circles' items, must not leak.
         """
@@ -70,7 +70,7 @@ def origin_in(db: sqlite3.Connection, record: Record) -> Origin:
 
 
 class Namesake(NamedTuple):
-    """Candidate target of a link: a version whose title or file name matches."""
+    """Version of an item whose title or file name matches a link."""
 
     item: Cid
     author: AuthorId
@@ -100,9 +100,10 @@ def names_file(href: str) -> bool:
 
 
 class Titles:
-    """Resolver of one text's links by title, among the items of its writers and their circles.
+    """Finder of the items that one text links to by title.
 
-    With `friends` it also searches the items of the user's contacts, which differ between machines.
+    It searches the items of the text's writers and of their circles (groups). With `friends` it also searches
+    those of the user's contacts, so the result differs between machines.
     """
 
     def __init__(self, db: sqlite3.Connection, origin: Origin, *, friends: bool = False) -> None:
@@ -128,7 +129,7 @@ class Titles:
         return next(filter(None, map(self.called, dict.fromkeys(map(name_key, readings)))), None)
 
     def called(self, key: str) -> Namesake | None:
-        """Find the best item whose path, with its name, ends in `key`."""
+        """Find the item that best matches `key`, a normalized title or end of a path."""
         self._lookups += 1
         if self._lookups > _MOST_LOOKUPS:
             return None
@@ -148,7 +149,7 @@ class Titles:
         return self._namesakes[name, above]
 
     def _present(self, one: Namesake) -> Namesake | None:
-        """Redirect a match to the item that replaced it in an audience change, if one did."""
+        """Return the match, or the item that replaced it when its audience was changed."""
         if one.is_current or has_head(self._db, one.item):
             return one
         head = "SELECT item, coalesce(audience, 'public') FROM record WHERE item = ? AND +head"

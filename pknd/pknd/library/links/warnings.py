@@ -40,13 +40,13 @@ def link_warnings(
 
 
 def comment_warnings(db: sqlite3.Connection, view: PeopleView, about: Record, text: str) -> tuple[str, ...]:
-    """Warn of the links in the user's comment on an item."""
+    """Warn about links in the user's comment that will not work for its readers."""
     targets, missing = comment_targets(db, about, view.me, text)
     return link_warnings(db, view, replace(origin_in(db, about), author=view.me), targets.values(), missing)
 
 
 def _fewer(db: sqlite3.Connection, view: PeopleView, origin: Origin, target: Record) -> str | None:
-    """Describe a link target's audience in words. Return None if all the text's readers are in it."""
+    """Say in words who can read a linked item. Return None if all readers of the linking text can."""
     audience, owner = target.audience or PUBLIC, owner_of(db, target.item_id) or target.author
     writer = origin.owner or origin.author
     if audience == PUBLIC or origin.audience == PRIVATE or (audience, owner) == (origin.audience, writer):

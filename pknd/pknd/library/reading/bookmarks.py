@@ -38,7 +38,7 @@ class _Kept(NamedTuple):
 
 
 class BookmarkList:
-    """List of bookmarks grouped by URL. It caches each record's URL and date, since decoding is slow."""
+    """List of bookmarks grouped by URL. Each one's URL and date are cached, since decoding is slow."""
 
     def __init__(self, files: BlockFiles) -> None:
         self._files = files

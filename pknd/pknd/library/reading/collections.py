@@ -39,7 +39,7 @@ from pknd.storage.store.records.trees import Entry, TreeReader
 
 @value_class
 class Level:
-    """One folder of a tree, with its subfolders' names and first items. `has_more`: it has more items."""
+    """One folder of a tree, with the names of its subfolders and its first items."""
 
     path: str
     folders: list[str]
@@ -49,7 +49,7 @@ class Level:
 
 @value_class
 class Branch:
-    """Chain of folders from the top of a circle's or an author's tree down to one folder."""
+    """Folders from the top of a tree down to one folder. The tree has a circle's or an author's items."""
 
     circle: str | None
     author: str | None
@@ -104,7 +104,7 @@ class Collections:
         return await self._env.store.read(lambda db: self._branch(db, request, skip))
 
     async def branch_of(self, ref: str, *, limit: int) -> Branch | None:
-        """List each folder from the top down to an item's. An attachment uses its note's folder."""
+        """List the folders from the top down to an item. An attachment counts as being beside its note."""
         view = self._publisher.people
 
         def work(db: sqlite3.Connection) -> Branch | None:

@@ -22,17 +22,17 @@ from pknd.storage.store.records.owners import owner_of
 
 @value_class
 class Holders:
-    """Ids of the devices that may serve a content: the connected ones by author, and this one (`own`)."""
+    """Ids of the devices from which an item's content may be fetched."""
 
-    own: str
-    online: dict[AuthorId, tuple[str, ...]]
+    own: str  # This device.
+    online: dict[AuthorId, tuple[str, ...]]  # The connected devices of each person.
 
     def of(self, author: AuthorId, *, have: bool) -> tuple[str, ...]:
         return ((self.own,) if have else ()) + self.online.get(author, ())
 
 
 def online_holders(network: Network, me: DeviceId) -> Holders:
-    """Collect the connected devices by author."""
+    """Collect the ids of the connected devices, which may be able to serve their owners' items."""
     online: dict[AuthorId, tuple[str, ...]] = {}
     for device, link in network.links.items():
         online[link.peer.author] = (*online.get(link.peer.author, ()), device.hex())
@@ -40,7 +40,7 @@ def online_holders(network: Network, me: DeviceId) -> Holders:
 
 
 def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Holders) -> ItemSummary:
-    """Summarise a version for a list. It is always `verified`, since the store accepts nothing else."""
+    """Summarise one version of an item for a list or a search result."""
     record, item = held.record, held.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is not an item")
@@ -81,5 +81,5 @@ def _first_writer(db: sqlite3.Connection, record: Record, view: PeopleView) -> C
 
 
 def fields_of(summary: ItemSummary) -> dict[str, Any]:
-    """Return a summary's fields as a dict, to build a reply type that extends it."""
+    """Return a summary's fields as a dict, to copy them into a larger reply."""
     return {name: getattr(summary, name) for name in ItemSummary.__slots__}

@@ -1,4 +1,4 @@
-"""Relay of remarks on the user's encrypted items, from one reader to all the others.
+"""Forwarding of comments and other remarks on the user's non-public items to all their readers.
 
 Readers do not know each other, so they send remarks to the author. Pending work is derived from the stored
 records, so a restart neither repeats nor loses any.
@@ -41,7 +41,7 @@ _GATHER_SECONDS = 0.05
 
 
 class RemarkRelay:
-    """Background task that relays remarks to an item's readers. `announce` sends records to peers."""
+    """Task that forwards each reader's remarks to the other readers. `announce` sends to peers."""
 
     def __init__(
         self,
@@ -54,7 +54,7 @@ class RemarkRelay:
         self._people = people
 
     async def run(self) -> None:
-        """Relay new remarks, and retract outdated ones, for as long as the daemon runs."""
+        """Forward new remarks, and withdraw the outdated ones, for as long as the daemon runs."""
         changed = self._env.store.changes.wakeup(Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
         while True:
             while await self._env.store.read(self._is_due):

@@ -109,7 +109,7 @@ class Remarks:
         return await self._write(held, "comment", Comment(about, text))
 
     async def _mark(self, held: Held, body: Comment, mark: str, named: Sequence[str]) -> Remark:
-        """Write a comment with a verdict such as "out of date", unless the user has just written it."""
+        """Write a comment that marks an item as, say, out of date. Skip a repeat within a minute."""
         view, now = self._people.view, self._env.now()
 
         def work(db: sqlite3.Connection) -> tuple[Comment, Held | None]:
@@ -234,7 +234,7 @@ class Remarks:
         return await self._write(held, "share", body, earlier=current, audience=audience)
 
     async def _share_entry(self, held: Held, item: Item, audience: str, note: str) -> Remark:
-        """Share a feed entry by publishing a bookmark of its URL. The entry's text is not copied."""
+        """Share an RSS or Atom entry by publishing a bookmark of its URL. The text is not copied."""
         store = self._env.store
         if reason := "it has no web address" if item.url is None else private_reason(item.url):
             raise DomainError(
@@ -297,7 +297,7 @@ class Remarks:
         return replace(told, warnings=(*told.warnings, *warnings))
 
     async def _take_back(self, held: Held, own: Sequence[Held], nothing: str) -> Remark:
-        """Retract all versions of the user's remarks of one kind on an item."""
+        """Delete the user's remarks `own` on an item. If there are none, raise the message `nothing`."""
         if not own:
             raise DomainError(ErrorCode.CONFLICT, nothing)
         names = {name_of(one.record): one.record.audience for one in own}
@@ -332,9 +332,9 @@ class Remarks:
 
 
 def audience_of_remark(db: sqlite3.Connection, held: Held, view: PeopleView) -> str:
-    """Choose the audience of a remark, so that it reaches all who can read the item.
+    """Choose to whom a comment or other remark is sent, so that all readers of the item get it.
 
-    On another person's item that is neither public nor in a circle, it goes to the author, who relays it.
+    Only its author knows who reads an item for trusted people, so the author gets it and forwards it.
     """
     first = get(db, held.record.item_id) or held
     if first.record.audience is None:
@@ -345,7 +345,7 @@ def audience_of_remark(db: sqlite3.Connection, held: Held, view: PeopleView) -> 
 
 
 def _with_mark(text: str, mark: str) -> str:
-    """Prefix a comment with its verdict in words, for earlier releases that show only the text."""
+    """Start a comment with words such as "Out of date", for older releases that ignore `mark`."""
     if mark not in MARK_TEXTS:
         raise DomainError(ErrorCode.BAD_REQUEST, f"there is no mark {mark!r}", f"use {', '.join(MARK_TEXTS)}")
     return f"{MARK_TEXTS[mark]} {mark_note(text, mark)}"

@@ -36,7 +36,7 @@ _MARKED = f"kind = 'comment' AND {REMARKS} AND shown AND instr(block, CAST('dmar
 def verdicts_on(
     db: sqlite3.Connection, held: Held, view: PeopleView, shown: Collection[Cid] = ()
 ) -> tuple[Verdict, ...]:
-    """List each person's latest verdict on the `shown` versions of an item, newest first."""
+    """List who marked the versions `shown` as still true, out of date or solved, newest first."""
     item, is_question = held.record.item_id, held.record.kind == "question"
     rows = db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND {_MARKED}", (item,)).fetchall()  # noqa: S608
     if not rows:
@@ -80,7 +80,7 @@ def verdicts_on(
 
 
 def _time(db: sqlite3.Connection, comment: Held) -> int:
-    """Return when a verdict was first written or received, whichever is earlier. Edits do not count."""
+    """Return when a comment was first written or received, whichever is earlier. Edits do not count."""
     first = (comment.record.replaces and get(db, name_of(comment.record))) or comment
     return min(first.record.time, first.received)
 
@@ -102,7 +102,7 @@ def _read_as_one(db: sqlite3.Connection, held: Held) -> list[Cid]:
 def base_of_mark(
     db: sqlite3.Connection, held: Held, about: Cid, mark: str, named: Sequence[str], me: AuthorId
 ) -> tuple[Cid, ...]:
-    """Return the versions that a new verdict applies to: those `named`, `held`, or the chosen answer.
+    """Return the ids that a mark such as "out of date" applies to: versions, or for "solved" the answer.
 
     Raises:
         DomainError: the verdict does not fit this item, or the user may not give it.

@@ -31,7 +31,7 @@ from pknd.storage.store.records.remarks import Remarks, name_of, times_of
 def comments_of(
     db: sqlite3.Connection, comments: Sequence[Held], view: PeopleView, *, versions: Collection[Cid]
 ) -> tuple[Comment, ...]:
-    """Convert comments for the control API, oldest first. One not about `versions` is a reply."""
+    """Convert an item's comments for the API, oldest first. `versions` has the item's version ids."""
     newest: dict[tuple[AuthorId, Cid], model.Record] = {}
     names: dict[Cid, Cid] = {}
     for held in comments:
@@ -70,7 +70,7 @@ def comments_of(
 def with_marks(
     db: sqlite3.Connection, detail: ItemDetail, shown: Sequence[Held], view: PeopleView
 ) -> ItemDetail:
-    """Add to an item's detail the mentions in, and the verdicts on, its `shown` versions."""
+    """Add to `detail` whom the versions `shown` mention, and marks on them such as "out of date"."""
     keys = {
         key for one in shown if isinstance(one.record.body, model.Item) for key in one.record.body.mentions
     }

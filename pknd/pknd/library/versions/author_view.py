@@ -29,7 +29,7 @@ def with_hidden(
     *,
     in_text: bool,
 ) -> ItemDetail:
-    """Add the user's hidden comments to an item's detail: as a list, and with `in_text` in the text."""
+    """List the user's hidden comments in `detail`. With `in_text`, also put them back into its text."""
     if detail.text is None:
         return detail
     whole = (
@@ -59,7 +59,7 @@ async def own_payload(
 def content_of(
     whole: bytes, media_type: str, name: str | None, first: int, last: int | None
 ) -> PayloadContent:
-    """Wrap the range `first:last` of some bytes as a content stream."""
+    """Wrap the range `first:last` of `whole` as a stream to send to a client."""
     first, part = min(first, len(whole)), whole[first:last]
 
     async def chunks() -> AsyncGenerator[bytes, None]:

@@ -18,7 +18,7 @@ from pknd.storage.store.records.removed_devices import removed_devices
 
 
 def way_to_edit(db: sqlite3.Connection, held: Held, view: PeopleView) -> str:
-    """Tell how the user can edit an item: directly, through its author, by suggestion, or not at all."""
+    """Tell how the user can edit an item: directly, via its author's device, by suggestion, or not."""
     audience = held.record.audience or ""
     if name_in(audience) is not None and audience not in view.circles:
         return NOT_AT_ALL
@@ -28,7 +28,7 @@ def way_to_edit(db: sqlite3.Connection, held: Held, view: PeopleView) -> str:
 
 
 def accepting_device(db: sqlite3.Connection, held: Held) -> str | None:
-    """Return the owner's device that accepts friends' edits of a page. None if friends cannot edit."""
+    """Return the id of the owner's device that applies friends' edits to a wiki page, if there is one."""
     record = held.record
     if record.audience != TRUSTED or kind_after(db, held) is not ItemKind.PAGE:
         return None
@@ -38,6 +38,6 @@ def accepting_device(db: sqlite3.Connection, held: Held) -> str | None:
 
 
 def becomes_page(db: sqlite3.Connection, item: Cid | None) -> bool:
-    """Tell whether an item is new or not yet a wiki page."""
+    """Tell whether publishing a wiki page as `item` would make a page of something that is none yet."""
     held = None if item is None else current_version(db, item)
     return held is None or kind_after(db, held) is not ItemKind.PAGE

@@ -34,7 +34,6 @@ def history_of(db: sqlite3.Connection, held: Held, view: PeopleView) -> History:
 
 
 def version_of(held: Held, number: int, view: PeopleView) -> Version:
-    """Describe one version for the control API."""
     record, item = held.record, held.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is no item")
@@ -65,13 +64,16 @@ def _why_hidden(record: Record, view: PeopleView) -> str:
 
 
 def named(view: PeopleView, author: AuthorId) -> tuple[str, str, bool]:
-    """Return a person's did:key and display name, and whether that name is only their own claim."""
+    """Return a person's did:key, their display name, and whether that name is self-chosen."""
     name, claimed = view.name(author)
     return did_key(author), name, claimed
 
 
 def writer_of(db: sqlite3.Connection, view: PeopleView, remark: Record) -> tuple[str, str, bool]:
-    """Identify a remark's author as `named` does. For a stranger, use the name relayed with it."""
+    """Return the did:key and name of a remark's author, and whether the name is self-chosen.
+
+    A stranger's name is the one that was forwarded with their remarks.
+    """
     author = remark.author
     if remark.audience is not None and author not in view.names and view.petname(author) is None:
         name = name_passed_on(db, author)

@@ -48,7 +48,7 @@ class Joined:
 
 
 def heads_beside(db: sqlite3.Connection, held: Held) -> list[Held]:
-    """List `held` and the versions concurrent with it. Return [] if there are none, or it is not current."""
+    """List all current versions of an item edited concurrently. [] if `held` is alone or outdated."""
     record = held.record
     if not held.head or len(head_times(db, record.item_id)) < 2:
         return []
@@ -58,7 +58,7 @@ def heads_beside(db: sqlite3.Connection, held: Held) -> list[Held]:
 
 
 def joined_heads(db: sqlite3.Connection, files: BlockFiles, held: Held) -> Joined | None:
-    """Merge a current version with the concurrent ones. None if there are none, or `join` fails."""
+    """Merge `held` with the item's other current versions. None if there are none, or merging fails."""
     return join(db, files, heads_beside(db, held))
 
 

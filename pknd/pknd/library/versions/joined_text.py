@@ -28,7 +28,7 @@ from pknd.storage.store.store import Store
 
 
 async def read_joined(store: Store, contents: ContentReader, ref: str, timeout_s: float) -> Joined | None:
-    """Merge an item's current versions. None if it has only one, or `ref` names one, as in `ITEM@3`."""
+    """Merge an item's current versions. None if there is only one, or `ref` picks one (`ITEM@3`)."""
     if split_version(ref)[1] is not None:
         return None
     heads = await store.read(lambda db: heads_beside(db, find_item(db, ref)))
@@ -87,7 +87,7 @@ def with_joined(db: sqlite3.Connection, detail: ItemDetail, joined: Joined | Non
 
 
 def joined_links(db: sqlite3.Connection, joined: Joined) -> tuple[tuple[Linked, ...], dict[str, str]]:
-    """Resolve the links of a merged text as `links_in` does, using every version's link table."""
+    """Return the items that a merged text links to, and a map from each link to an item id."""
     links = [links_in(db, one.record, joined.text) for one in reversed(joined.versions)]
     linked = dict.fromkeys(one for found, _ in links for one in found)
     return tuple(linked), {href: item for _, targets in links for href, item in targets.items()}

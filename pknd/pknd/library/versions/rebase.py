@@ -1,4 +1,4 @@
-"""Rebasing of an edit onto the text that is current when it is saved."""
+"""Merging of the user's edit with changes that arrived while the user was editing."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pknd.storage.store.contents.files import BlockFiles
 def rebased(
     db: sqlite3.Connection, files: BlockFiles, ref: str, request: EditRequest, me: AuthorId
 ) -> EditRequest:
-    """Merge into an edit what others changed meanwhile. A conflicting edit becomes a concurrent version.
+    """Return the edit with others' newer changes merged in. On a conflict, both versions will be kept.
 
     Raises:
         DomainError: there is no such item, or the edited version no longer exists.
@@ -50,7 +50,7 @@ def rebased(
 def _whole(
     db: sqlite3.Connection, files: BlockFiles, request: EditRequest, base: Joined, me: AuthorId
 ) -> EditRequest:
-    """Base an edit on the merged versions `base`, filling in the fields that it leaves unchanged."""
+    """Make an edit replace all versions merged in `base`, taking unchanged fields from the merge."""
     request = replace(request, shown=tuple(map(cid_text, base.ids)))
     newest = join(db, files, base.versions[:1]) if len(base.versions) > 1 else None
     if newest is None:

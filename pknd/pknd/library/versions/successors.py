@@ -36,7 +36,7 @@ class Continued:
 
 
 def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: AuthorId) -> Continued:
-    """Find the version that an edit starts from, and the versions that it replaces.
+    """Find the version that an edit starts from, and the versions that the new one will replace.
 
     Raises:
         DomainError: there is no such version, restoring it changes nothing, or the user may not edit it.
@@ -84,7 +84,7 @@ def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> lis
 
 
 def kind_after(db: sqlite3.Connection, held: Held) -> ItemKind:
-    """Choose the kind for an edit of `held`. Only the owner's latest version decides if it is a page."""
+    """Return the kind (note, page…) of an edit of `held`. Only the owner can make or unmake a page."""
     item = held.record.item_id
     owner, found = owner_of(db, item), versions(db, item)
     numbers = version_numbers(found, item)
@@ -94,13 +94,14 @@ def kind_after(db: sqlite3.Connection, held: Held) -> ItemKind:
 
 
 def _says_the_same(found: Sequence[Held], item: Item) -> bool:
-    """Tell whether the only current version equals `item`."""
     current = [one.record.body for one in found if one.head]
     return current == [item]
 
 
 def check_may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> Item:
-    """Return a version's body if the user may edit it: an own item, or a public or a circle's page.
+    """Check that the user may edit an item, and return its fields.
+
+    Users may edit their own items, and wiki pages that are public or belong to a circle.
 
     Raises:
         DomainError: the user may not, or the record is not an item.
@@ -126,21 +127,21 @@ def may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
 
 
 def is_own(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
-    """Tell whether the user owns an item. If its owner is unknown, use this version's author."""
+    """Tell whether the user created an item. If that is unknown, go by the author of this version."""
     return (owner_of(db, held.record.item_id) or held.record.author) == me
 
 
 def replaced_by_next(db: sqlite3.Connection, item: Cid, author: AuthorId) -> tuple[Cid, ...]:
-    """List the versions that an author's next one replaces when it is based only on their own."""
+    """List the versions that `author` replaces with a new one written without regard to others' edits."""
     found = versions(db, item)
     return replaced_by(found, [one.record.id for one in found if one.record.author == author])
 
 
 def replaced_by(held: Sequence[Held], bases: Iterable[Cid]) -> tuple[Cid, ...]:
-    """List the ids for a new version's `replaces`: `bases` and their ancestors, up to the limit.
+    """List the versions that an edit of `bases` replaces: those and their ancestors, up to a limit.
 
-    Each author's newest version comes right after the bases. A reader who lacks the versions between would
-    otherwise take it for current.
+    Each author's newest version is listed early. Otherwise a reader who lacks the versions in between would
+    take it for current.
     """
     ancestry = Ancestry({one.record.id: one.record.replaces for one in held})
     first = ancestry.newest(bases)
@@ -166,7 +167,7 @@ def note_on_others(db: sqlite3.Connection, files: BlockFiles, written: Record) -
 
 
 def notes_on_past(db: sqlite3.Connection, written: Record) -> tuple[str, ...]:
-    """Warn that earlier releases hide others' edits of a page that began as another kind of item."""
+    """Warn if a note or the like was turned into a wiki page, since an older pkn hides others' edits."""
     first = get(db, written.item_id)
     if (
         written.audience != PRIVATE

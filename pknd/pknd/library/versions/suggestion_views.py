@@ -42,7 +42,7 @@ def with_suggestions(db: sqlite3.Connection, held: Sequence[Held], shown: Sequen
 
 
 def with_editors(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: PeopleView) -> ItemDetail:
-    """Add to an item's detail how the user can edit it, and the authors of accepted suggestions."""
+    """Add to `detail` how the user can edit the item, and who contributed accepted suggestions."""
     credited = {one.author: one for one in detail.contributors}
     for one in detail.comments:
         if one.suggestion is not None and one.suggestion.state == ACCEPTED:

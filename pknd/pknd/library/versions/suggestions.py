@@ -25,12 +25,12 @@ _DIFF_CHARS = 512 * 1024
 
 @value_class
 class Suggested:
-    """Comment that suggests a patch to the versions `base`. `decision` is the owner's reply."""
+    """Comment that suggests a change to an item."""
 
     record: Record
-    base: tuple[Cid, ...]
+    base: tuple[Cid, ...]  # The versions that the patch applies to.
     patch: Patch
-    decision: Record | None
+    decision: Record | None  # The owner's reply that accepts or declines it.
 
     @property
     def state(self) -> str:
@@ -38,7 +38,7 @@ class Suggested:
 
 
 def suggestions_among(db: sqlite3.Connection, comments: Sequence[Held]) -> list[Suggested]:
-    """Pick the suggestions from comments on one item."""
+    """Return those comments on an item that suggest a change, each with the owner's decision."""
     found, used = [], Counter[AuthorId]()
     for record in (one.record for one in reversed(comments)):
         if (
@@ -54,7 +54,7 @@ def suggestions_among(db: sqlite3.Connection, comments: Sequence[Held]) -> list[
 
 
 def edits_by(db: sqlite3.Connection, item: Cid, author: AuthorId) -> dict[Cid, Suggested]:
-    """Find the edits that a friend sent to the owner of a page, oldest first."""
+    """Find the edits that `author` sent for the owner of a wiki page to apply, oldest first."""
     sent = [one for one in reversed(own_remarks(db, item, "comment", author)) if one.shown]
     return {one.record.id: one for one in suggestions_among(db, sent) if one.patch.is_edit}
 
@@ -96,7 +96,7 @@ def mark_of(reply: Record | None) -> str | None:
 
 
 def keeps_edits(db: sqlite3.Connection, item: Cid) -> bool:
-    """Tell whether an item's edits survive a change of its source file, because others write on it."""
+    """Tell whether others write on an item, so that a re-import must not overwrite their edits."""
     if any(one.shown and one.record.kind == "page" for one in versions(db, item)):
         return True
     return ACCEPTED in map(mark_of, decisions_on(db, item).values())

@@ -24,9 +24,9 @@ T = TypeVar("T")
 
 
 class VersionTexts:
-    """Cache of version texts for one request, which fetches for at most `timeout_s` in all.
+    """Loader of versions' texts for one request. All its downloads together get `timeout_s`.
 
-    `known` has None for a text that is unavailable.
+    `known` caches the texts, with None for one that is unavailable.
     """
 
     def __init__(self, env: Environment, contents: ContentReader, timeout_s: float) -> None:

@@ -93,7 +93,7 @@ def unfold_evernote(path: Path, out: Unfolding) -> Generator[int, None, None]:
 
 
 def _parser(reader: _Reader, around: bytes) -> expat.XMLParserType:
-    """Make an XML parser that has already read the opening tags `around`, to resume after an error."""
+    """Make an XML parser that starts inside the opening tags `around`, to resume after an error."""
     parser = expat.ParserCreate()
     parser.Parse(around, False)
     parser.buffer_text, parser.buffer_size = True, _READ_BYTES
@@ -152,7 +152,7 @@ class _Reader:
         )
 
     def resume(self, line: int, *, within_note: bool) -> bytes:
-        """Report a damaged note and keep what was read of it. Return the tags to resume parsing in."""
+        """Report a damaged note and keep what was read. Return the opening tags that restart the parser."""
         self.close()
         if "note" not in self._open:
             self.start("note", {})
@@ -305,7 +305,7 @@ class _Reader:
         return f"{'!' if mime.startswith('image/') else ''}[{words}]({href(self._attached[digest], beside)})"
 
     def settle_keys(self) -> None:
-        """Give each note a stable key: its creation time, plus its title if several notes share that."""
+        """Give each note an id for later imports: its creation time, plus its title if times are equal."""
         for created, notes in self._made.items():
             seen: dict[str, int] = {}
             for path, title in notes:

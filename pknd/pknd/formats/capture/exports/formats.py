@@ -50,17 +50,13 @@ _XML = (
 
 @value_class
 class Format:
-    """One program's export format, with the function `unfold` that unpacks it into files.
-
-    `place` is the program's name in source paths. `entry` is the word for one entry, such as "note". Without
-    `has_ids`, different notes of two exports may have the same key.
-    """
+    """Export format of one program, with the function that unpacks it into files."""
 
     name: str
-    place: str
-    entry: str
+    place: str  # The program's name in the paths under which imported entries are remembered.
+    entry: str  # The word for one entry, such as "note".
     unfold: Callable[[Path, Unfolding], Generator[int, None, None]]
-    has_ids: bool = True
+    has_ids: bool = True  # If not, different notes of two exports may get the same key.
 
 
 EVERNOTE = Format("Evernote export", "evernote", "note", unfold_evernote, has_ids=False)
@@ -118,7 +114,7 @@ def recognise(path: Path) -> Format | None:
 
 
 def read_head(path: Path) -> bytes:
-    """Read the first bytes of a regular file. Return none if it is unreadable; the import reports that."""
+    """Read the first bytes of a regular file, or no bytes if it is unreadable."""
     try:
         with open_regular(path) as file:
             return file.read(HEAD_BYTES)

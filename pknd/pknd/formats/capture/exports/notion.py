@@ -1,6 +1,6 @@
 """Import of Notion's exports: zips of pages in Markdown or HTML, and of databases in CSV.
 
-Notion adds an id to each file name. It becomes the page's key, and is removed from names and links.
+The id that Notion adds to each file name identifies the page, and is removed from names and links.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
-"""Unpacking of another program's export into a temporary folder of notes and attachments.
+"""Unpacking of another program's export into a temporary folder, which is then imported.
 
-The files are then imported like any folder. Each has a key, by which a newer export updates its item.
+Each file gets a key: an id that stays the same in a newer export, so that its item is updated.
 """
 
 from __future__ import annotations
@@ -37,19 +37,16 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 @dataclass(slots=True)
 class Note:
-    """Note read from an export, to be written as Markdown with front matter. `created` is in ms.
-
-    `held_back` is a front matter field that keeps it private, such as `("shared", "no")`.
-    """
+    """Note read from an export, to be written as Markdown with front matter."""
 
     title: str
     body: str = ""
-    created: int | None = None
+    created: int | None = None  # In ms since 1970.
     tags: Sequence[str] = ()
     url: str | None = None
     kind: str | None = None
     aliases: Sequence[str] = ()
-    held_back: tuple[str, str] | None = None
+    held_back: tuple[str, str] | None = None  # Field that keeps it private: ("shared", "no").
 
 
 @value_class
@@ -64,22 +61,17 @@ class NoteFacts:
 
 @dataclass(slots=True)
 class Unfolding:
-    """Writer that unpacks one export into the temporary `folder`.
-
-    `keys` maps each written path to its stable key. `check_room` raises DomainError if that many bytes would
-    not fit on disk. `problems` are unreadable entries, and `remarks` are notices for the user. `unread` are
-    the paths of data files that may contain copies of private notes.
-    """
+    """Writer that unpacks one export into the temporary `folder`."""
 
     folder: Path
     name: str
-    check_room: Callable[[int], None]
-    keys: dict[str, str] = field(default_factory=dict)
+    check_room: Callable[[int], None]  # Raises DomainError if so many bytes do not fit on disk.
+    keys: dict[str, str] = field(default_factory=dict)  # Each written path's id across exports.
     problems: list[FailedFile] = field(default_factory=list)
-    remarks: list[str] = field(default_factory=list)
+    remarks: list[str] = field(default_factory=list)  # Notices for the user.
     notes: int = 0
     written: list[NoteFacts] = field(default_factory=list)
-    unread: set[str] = field(default_factory=set)
+    unread: set[str] = field(default_factory=set)  # Data files that may contain private notes.
     _taken: dict[str, int] = field(default_factory=dict)
     _unchecked: int = _ROOM_STEP
 
@@ -100,7 +92,7 @@ class Unfolding:
         return self.place(folders, f"{path.rpartition('/')[2]} {number + 1}", suffix)
 
     def write_note(self, path: str, key: str, note: Note) -> None:
-        """Write a note as Markdown with front matter, to a path that `place` returned."""
+        """Write a note as Markdown with front matter. `key` identifies it in later exports."""
         if note.held_back is None and note.body.lstrip().startswith(("---", "+++")):
             # The note's own front matter becomes text behind ours, but its word on readers counts.
             stated = readers_of(read_front_matter(note.body.lstrip()).entries).audience
@@ -111,13 +103,13 @@ class Unfolding:
         self.notes += 1
 
     def write(self, path: str, key: str, data: bytes) -> None:
-        """Write bytes to a new file, and record its key."""
+        """Write bytes to a new file. `key` identifies it in later exports."""
         with self.create(path, key) as file:
             self.spend(len(data))
             file.write(data)
 
     def create(self, path: str, key: str) -> IO[bytes]:
-        """Open a new file for writing, and record its key. Call `spend` before each write.
+        """Open a new file, which `key` identifies in later exports. Call `spend` before each write.
 
         Raises:
             CaptureError: the export has too many entries.
@@ -211,5 +203,5 @@ def href(path: str, beside: str) -> str:
 
 
 def key_of(*parts: str) -> str:
-    """Hash the strings that identify an export's entry into a stable key."""
+    """Hash strings into a key that identifies the same entry in later exports."""
     return blake2b("\0".join(parts).encode("utf-8", "replace"), digest_size=16).hexdigest()

@@ -1,4 +1,4 @@
-"""Detection of archives and exports that are imported unopened, and so must stay private."""
+"""Archives and exports that pkn imports without unpacking. They stay private, as notes inside may be."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def is_kept_private(captured: Captured) -> bool:
 
 
 def _described(path: Path, head: bytes) -> tuple[str, str] | None:
-    """Describe an archive or export, and how to import its entries. None for an ordinary file."""
+    """Return words for what kind of archive or export a file is, and advice on importing it, or None."""
     name, text = path.name.lower(), head_text(head)
     if name.endswith(_COMPRESSED_PICTURES) or (head.startswith(ZIP_MARK) and is_document(path)):
         return None

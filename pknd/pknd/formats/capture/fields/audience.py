@@ -1,4 +1,4 @@
-"""Audience that a text's front matter sets, directly or by other programs' fields like `draft`.
+"""Reading of who may see a text from its front matter: `audience`, or fields such as `draft`.
 
 Such fields only ever narrow an audience. In doubt the text is private, and the user is told why.
 """
@@ -83,22 +83,18 @@ _TAGS = frozenset({"draft", "private", "secret", "confidential", "noexport", "un
 
 @value_class
 class Readers:
-    """Audience that a text sets for itself, or None if it sets none.
+    """Audience that a text's front matter asks for."""
 
-    `reason` explains it to the user, and `warning` says what to fix. `circle` is a name other than private,
-    trusted or public. The text stays private unless that resolves to a circle or a person.
-    """
-
-    audience: str | None = None
-    reason: str = ""
-    warning: str = ""
-    circle: str | None = None
+    audience: str | None = None  # None if the text does not say.
+    reason: str = ""  # Explains the audience to the user.
+    warning: str = ""  # Tells the user what to fix.
+    circle: str | None = None  # A circle or person named instead. It is private until they are found.
 
 
 def readers_of(entries: Sequence[Field], tags: Iterable[str] = (), *, unread: str = "") -> Readers:
-    """Find the audience that a text's fields and tags set.
+    """Find the audience that a text's fields and tags ask for.
 
-    `unread` describes an unreadable line that may name an audience. It makes the text private.
+    A message in `unread`, about a broken line that may name an audience, makes the text private.
     """
     if unread:
         return Readers(PRIVATE, unread, f"{unread}; it is kept private")

@@ -21,9 +21,9 @@ _PARTS = ("aud", "dience")
 
 
 def unread_audience(entries: Sequence[Field], head: str, end: int) -> str:
-    """Describe a misplaced or misspelled `audience` field in `head`, the start of a text, or return "".
+    """Return a message about a misplaced or misspelled `audience` field, or "" if there is none.
 
-    The front matter takes `end` lines and has these `entries`.
+    `head` is the start of the text. Its front matter has the fields `entries`, and takes `end` lines.
     """
     folded_head = head.casefold()
     if not any(part in folded_head for part in _PARTS):
@@ -47,7 +47,7 @@ def unread_audience(entries: Sequence[Field], head: str, end: int) -> str:
 
 
 def audience_line(lines: Sequence[str], begin: int, end: int, *, word: bool = False) -> int | None:
-    """Find the first line like `audience: x`, counted from 1. With `word`, x must be a known audience."""
+    """Return the number of the first `audience: x` line. With `word`, only if x is a built-in audience."""
     for at in range(begin, end):
         text = visible(lines[at])
         match = KEY.match(text)

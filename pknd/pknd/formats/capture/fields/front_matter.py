@@ -65,23 +65,18 @@ _BLANK = "\ufeff\u200b \t\r\n"
 
 @value_class
 class FrontMatter:
-    """Text split into its front matter fields (`entries`) and the rest (`body`).
-
-    `begin` is the offset in `body` after any inline properties, as Logseq and Notion write them. `broken` are
-    the numbers of invalid lines, and `unclosed` that of a fence without an end. `unread` describes an
-    unreadable line that may name the audience.
-    """
+    """Text split into its front matter fields (`entries`) and the rest (`body`)."""
 
     entries: Sequence[Field]
     body: str
-    begin: int = 0
-    broken: Sequence[int] = ()
-    unclosed: int = 0
-    unread: str = ""
+    begin: int = 0  # Offset in `body` after any leading `key:: value` lines.
+    broken: Sequence[int] = ()  # Numbers of the invalid lines.
+    unclosed: int = 0  # Number of a `---` line that nothing closes.
+    unread: str = ""  # Message about a broken line that may name the audience.
 
     @property
     def is_exported(self) -> bool:
-        """Tell whether `pkn export` wrote these fields. The body is then the item's exact text."""
+        """Tell whether `pkn export` wrote this front matter, so that the body is the item's exact text."""
         return _are_exported(self.entries)
 
     @property
@@ -197,7 +192,7 @@ def _in_json(text: str, head: str) -> tuple[FrontMatter, int]:
 
 
 def _unread_in(found: ReadFields) -> str:
-    """Describe an invalid line that may name the audience, or return ""."""
+    """Return a message about an invalid line that may name the audience, or ""."""
     broken = frozenset(found.broken)
     return next(
         (

@@ -124,7 +124,7 @@ _CONFLICT_COPY = "a copy from a sync conflict"
 
 
 def clutter_folder(name: str, beside: AbstractSet[str]) -> str | None:
-    """Return why a folder is clutter, judging by its name and its siblings' names, or None."""
+    """Return why an import skips a folder, by its name and the names `beside` it, or None."""
     if name in _FOLDERS:
         return _FOLDERS[name]
     if _TRASH_OF_A_VOLUME.fullmatch(name):
@@ -140,12 +140,12 @@ def clutter_folder(name: str, beside: AbstractSet[str]) -> str | None:
 
 
 def clutter_by_content(names: AbstractSet[str]) -> str | None:
-    """Return why a folder is clutter, judging by the names in it, or None."""
+    """Return why an import skips a folder that contains these names, or None."""
     return next((reason for mark, reason in _MARKS.items() if mark in names), None)
 
 
 def clutter_file(name: str) -> str | None:
-    """Return why a file is clutter, judging by its name, or None."""
+    """Return why an import skips a file of this name, or None."""
     if _MERGE_TOOL.search(name):
         return "a copy from a merge conflict"
     if re.search(r"\.Conflict\.\w+$", name):  # Resilio

@@ -69,7 +69,7 @@ class IgnoreRules:
         return rules
 
     def ignoring(self, path: str, *, is_folder: bool) -> str | None:
-        """Name the ignore file that excludes a path. Return "" if one includes it, None if none matches."""
+        """Return the name of the ignore file that excludes a path; "" for a `!` rule, None for no rule."""
         for patterns in (*reversed(self.own), *reversed(self.git)):
             inner = path[len(patterns.base) :] + ("/" if is_folder else "")
             ignored = patterns.spec.check_file(inner).include
@@ -117,16 +117,13 @@ def _read(folder: str, name: str) -> tuple[_Patterns, ...]:
 
 @value_class
 class FoundFile:
-    """File or folder found by a walk. `problem` is an error, and `ignored` the reason to skip it.
-
-    `secret` means that it is skipped because it contains keys or passwords.
-    """
+    """File or folder found while listing a folder for an import."""
 
     path: Path
     root: Path
     problem: CaptureError | None = None
-    ignored: str | None = None
-    secret: bool = False
+    ignored: str | None = None  # The reason to skip it.
+    secret: bool = False  # It is skipped because it contains keys or passwords.
 
 
 class KnownFiles(Protocol):
@@ -146,12 +143,12 @@ def walk(
     also: AbstractSet[Path] = frozenset(),
     known: KnownFiles | None = None,
 ) -> Iterator[FoundFile]:
-    """Yield the files at and below `roots`, sorted by name. Skipped ones come with the reason.
+    """Yield the files to import at and below `roots`, sorted by name, and skipped ones with the reason.
 
-    A skipped folder is yielded once, without its files. `everything` turns skipping off, and `also` does so
-    for those paths. A root is skipped only if it is secret, or is one of several folders and is clutter.
+    Secrets, ignored files and clutter such as caches are skipped, unless `everything` is set or the path is
+    in `also`. A root is skipped only if it is secret, or is clutter and one of several.
+
     Symbolic links inside a folder are not followed, so that an import never publishes what lies elsewhere.
-    One that leads outside is reported, as are pipes, sockets and devices.
     """
     seen: set[str] = set()
     named = frozenset(str(Path.cwd() / root) for root in roots)
@@ -180,8 +177,6 @@ def walk(
 
 @value_class
 class _Reason:
-    """Reason for skipping a file or folder."""
-
     words: str
     secret: bool = False
 
@@ -202,7 +197,7 @@ class _Walk:
     ) -> Iterator[FoundFile]:
         """Yield the files below a folder, recursively.
 
-        With `judged`, skip the folder if its entries mark it as clutter. With `chosen`, skip only secrets.
+        With `judged`, skip the folder if it looks like a cache or the like. With `chosen`, skip only secrets.
         """
         try:
             with os.scandir(folder) as listed:
@@ -292,7 +287,7 @@ class _Walk:
         return None if clutter is None else _Reason(clutter)
 
     def _why_file(self, entry: os.DirEntry[str], rules: IgnoreRules, *, chosen: bool) -> _Reason | None:
-        """Return why a file is skipped, or None. Being secret comes before other reasons. Blocking."""
+        """Return why a file is skipped, or None. Blocking."""
         if self._is_taken(entry.path):
             return None
         mark = system.mark_of(entry)
@@ -317,7 +312,7 @@ class _Walk:
 
 
 def _by_entries(names: AbstractSet[str], *, judged: bool) -> _Reason | None:
-    """Return why a folder is skipped, judging by the names in it. Clutter counts only if `judged`."""
+    """Return why a folder with these names in it is skipped. Without `judged`, only secrets count."""
     if (secret := secret_by_entries(names)) is not None:
         return _Reason(secret, secret=True)
     clutter = clutter_by_content(names) if judged else None

@@ -1,4 +1,4 @@
-"""Reading of a file of any type into `Captured`, the content of an item."""
+"""Reading and parsing of a file of any type, to make an item of it."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ _NOT_SEARCHED = "not UTF-8, so its words are not searched; save it as UTF-8"
 
 
 def capture_file(path: Path) -> Captured:
-    """Read and parse one file into the content of an item. A pipe is refused, so it cannot hang.
+    """Read and parse one file, to make an item of it.
 
     Raises:
         CaptureError: not a regular file, unreadable, or changed while it was read.
@@ -240,7 +240,6 @@ def stem_of(path: Path) -> str:
 
 
 def stem_of_name(name: str) -> str:
-    """Cut the suffix off a file name."""
     stem, _, suffix = name.rpartition(".")
     return stem if stem and suffix else name
 

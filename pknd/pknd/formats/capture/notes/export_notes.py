@@ -38,26 +38,22 @@ class NotedFields:
 
 @value_class
 class NotedFile:
-    """Manifest entry for an exported file: its item's id, and the SHA-256 of its bytes in hex.
-
-    `version`, `author` and `expires` are those of its record. `aside`: another file has taken its path.
-    `private`: it has text that only this machine stores. `original`: the user imported this very file.
-    """
+    """Entry for one file in the manifest that `pkn export` writes."""
 
     item: str
-    digest: str
+    digest: str  # SHA-256 of the file, in hex.
     fields: NotedFields | None = None
     version: str | None = None
     author: str | None = None
     expires: int | None = None
-    aside: bool = False
-    private: bool = False
-    original: bool = False
+    aside: bool = False  # The file was renamed because another took its path.
+    private: bool = False  # It has text that only this machine stores.
+    original: bool = False  # The user imported this very file.
 
 
 @value_class
 class ExportNote:
-    """Manifest of one exported folder. Only the top folder's manifest lists all `folders`."""
+    """List of the files that `pkn export` wrote into one folder. Only the top one lists `folders`."""
 
     files: Mapping[str, NotedFile] = field(default_factory=dict)
     folders: tuple[str, ...] = ()
@@ -93,7 +89,10 @@ def note_text(note: ExportNote) -> str:
 
 
 def with_noted_fields(captured: Captured, path: Path) -> Captured:
-    """Apply the metadata that an export manifest has for a file. The file's own audience wins. Blocking."""
+    """Restore an exported file's title, tags and audience from its folder's manifest. Blocking.
+
+    An audience that the file itself states wins.
+    """
     # Few folders have a note, and pathlib takes five times as long to tell.
     if not os.access(str(path).removesuffix(path.name) + NOTE_NAME, os.F_OK):
         return captured

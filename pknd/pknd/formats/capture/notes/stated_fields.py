@@ -37,7 +37,7 @@ _SHOWN_CHARS = 40
 
 @value_class
 class Stated:
-    """Metadata that a text's front matter and hashtags state, validated."""
+    """Validated metadata from a text's front matter and hashtags."""
 
     title: str | None
     kind: ItemKind

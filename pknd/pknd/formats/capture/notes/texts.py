@@ -27,9 +27,9 @@ _SCRIPT = "#!"
 
 
 def capture_plain(text: str, *, name: str, stem: str) -> Captured:
-    """Parse plain text or other markup as a note. Without a title of its own, it is titled `stem`.
+    """Parse plain text or other markup as a note. `stem` is the title if the text has none.
 
-    The content stays whole, since front matter may be a part of it.
+    Front matter stays in the content, since it may be a part of the text.
     """
     syntax = text_format(name).reader
     # The first line of code or data is no title, and # begins a comment there.
@@ -61,7 +61,7 @@ def capture_html(source: str, *, name: str) -> Captured:
 
 
 def capture_data(text: str, media_type: str, *, name: str) -> Captured:
-    """Parse a file of data or code. Of anything that looks like front matter, use only the audience."""
+    """Parse a file of data or code. If it seems to have front matter, use only the audience in that."""
     head = text[:FRONT_MATTER_CHARS]
     readers = Readers()
     if has_front_matter(head):

@@ -1,7 +1,7 @@
 """Detection of secrets by a file's content: keys, passwords, cookies and wallets.
 
-A note may write about keys and show one. A file is secret only if it holds hardly anything else: a key with
-fewer than `_PROSE_WORDS` words around it, or only settings of which one is a password.
+A note may explain keys and show one. So a file is secret only if it is a key with hardly any words around it,
+or is only settings that include a password.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ _BINARY_STARTS = frozenset({b"0", b"\x94", b"\x95", b"\xc5", b"\xfe", b"\x03"})
 
 
 def secret_content(name: str, head: bytes, whole: Callable[[], bytes]) -> str | None:
-    """Return the kind of secret in a file that begins with `head`, or None. `whole` reads more of it."""
+    """Return the kind of secret in a file, or None. `head` is its start, and `whole` reads the rest too."""
     if head[:1] in _BINARY_STARTS:
         for pattern, reason in _BINARY:
             if pattern.match(head):
@@ -166,7 +166,7 @@ def _short_secret(text: str) -> str | None:
 
 @cache
 def _seed() -> Mnemonic:
-    """Return the checker of BIP-39 seed phrases. Their checksum tells them from other word lists."""
+    """Return the checker of wallet seed phrases (BIP-39), which have a checksum unlike other words."""
     return Mnemonic("english")
 
 

@@ -81,7 +81,7 @@ def _by_name(name: str) -> str | None:
 
 
 def secret_file(path: str, name: str) -> str | None:
-    """Return the kind of secret in a file, by its name or content. None if unreadable too. Blocking."""
+    """Return the kind of secret in a file, by name or content. None if harmless or unreadable. Blocking."""
     return _by_name(name) or _by_content(path, name)
 
 

@@ -145,7 +145,7 @@ class _Scanner:
         return None
 
     def _closing(self, at: int, limit: int) -> int | None:
-        """Find the next `%%` outside code before `limit`. Once the work limit is reached, code counts too."""
+        """Find the next `%%` outside code before `limit`. In a text that takes too long, look in code too."""
         while self._budget > 0:
             token = _TOKEN.search(self._text, at, limit)
             self._budget -= max(0, (limit if token is None else token.end()) - at)
@@ -165,7 +165,7 @@ class _Scanner:
         return end if end < limit else None
 
     def _code_end(self, token: re.Match[str]) -> int:
-        """Return the end offset of the code that a token opens, or of the token if it opens none."""
+        """Return where the code that starts at `token` ends. If no code starts there, the token's end."""
         at = token.end()
         if token["fence"]:
             return self._fence_end(token)
@@ -194,7 +194,7 @@ class _Scanner:
         return len(self._text) if end is None else end.end()
 
     def _indented_end(self, token: re.Match[str]) -> int:
-        """Return the end offset of an indented code block, or of the token if it opens none."""
+        """Return where the indented code at `token` ends. If it is not code, the token's end."""
         text, above, least = self._text, token.start(), 4
         while above and text[above - 1].isspace():
             above -= 1

@@ -238,5 +238,5 @@ def _oddity(text: str) -> float:
 
 
 def _script(char: str) -> int:
-    """Return a number for a letter's alphabet, such as Latin or Greek; -1 for all later scripts."""
+    """Return a number for a letter's alphabet, such as Latin or Greek; -1 for one not listed."""
     return next((number for number, end in enumerate(_ALPHABETS) if char < end), -1)

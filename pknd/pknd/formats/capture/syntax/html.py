@@ -1,6 +1,4 @@
-"""Extraction of the title and the visible text from HTML.
-
-A record's sketch is made from the source (SPEC, Text). Lists and the local index use the visible text.
+"""Extraction of the title and the visible text from HTML, for lists and the local search index.
 
 The HTML is untrusted, and Python's html.parser takes quadratic time on broken input. These regular
 expressions take linear time. An unclosed element hides the rest, as in a browser (HTML, 13.2.5).

@@ -89,7 +89,7 @@ def markdown_of_element(
 ) -> str:
     """Convert a parsed HTML element to Markdown.
 
-    With `is_foreign`, all text is escaped. Otherwise a list that the user typed as text becomes a real one.
+    Set `is_foreign` for other people's HTML, to escape all its text. Otherwise typed lists become real ones.
     """
     return _joined(_Converter(replace, is_foreign=is_foreign).blocks(element, 0))
 

@@ -87,10 +87,7 @@ class FoundLink(NamedTuple):
 
 
 def links_of(body: str) -> tuple[str, ...]:
-    """List the distinct targets of a text's links in order, except those in code.
-
-    Files that its front matter names are included.
-    """
+    """List the distinct links in a text, and the files that its front matter names. Skip code."""
     named: list[str] = []
     if body.lstrip()[:3] in ("---", "+++") and (fields := _FIELDS.match(body[:_FIELDS_CHARS])):
         named = _FIELD.findall(fields[2])

@@ -153,7 +153,7 @@ def _blank(box: Box) -> tuple[Change, Change]:
 
 
 def _of_picture(read: Read, meta: Box) -> Iterator[Change]:
-    """Yield the changes that blank a `meta` box's Exif and XMP items, or all of it if it has no items."""
+    """Yield the changes that blank Exif and XMP data in a `meta` box, or the box if it lists no items."""
     if meta.end - meta.begin > _MOST_META_BYTES:
         raise BadFormat
     found = {box.kind: box for box in boxes(read, meta.begin + 4, meta.end)}
@@ -168,7 +168,7 @@ def _of_picture(read: Read, meta: Box) -> Iterator[Change]:
 
 
 def _told_items(read: Read, info: Box) -> dict[int, bytes]:
-    """Map the id of each Exif or XMP item to the bytes that an empty one begins with."""
+    """Find the Exif and XMP items in an `iinf` box. Map each id to the bytes that mark it as empty."""
     told = {}
     count_bytes = 2 if read(info.begin, 1) == b"\0" else 4
     for box in boxes(read, info.begin + 4 + count_bytes, info.end):

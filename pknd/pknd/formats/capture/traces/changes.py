@@ -31,7 +31,7 @@ def blanked(begin: int, end: int, head: bytes = b"") -> Change:
 
 
 def pieces_of(changes: Sequence[Change], size: int) -> tuple[Piece, ...]:
-    """Return the pieces that make up a file after some changes. Empty if there are no changes."""
+    """Return the ranges and new bytes that make up a file after `changes`; () if there are none."""
     pieces: list[Piece] = []
     at = 0
     for change in sorted(changes):

@@ -19,13 +19,10 @@ _RAW = (b"FUJIFILMCCD-RAW", b"FOVb", b"II+\0", b"MM\0+")
 
 @value_class
 class Cleaned:
-    """File without its camera metadata, as `pieces`. These are empty if nothing is removed.
+    """Result of removing the camera metadata from a file."""
 
-    `is_sure` is False if the file may still contain a GPS location.
-    """
-
-    pieces: tuple[Piece, ...] = ()
-    is_sure: bool = True
+    pieces: tuple[Piece, ...] = ()  # The parts of the cleaned file. Empty if nothing is removed.
+    is_sure: bool = True  # False if the file may still contain a GPS location.
 
 
 def cleaned(read: Read, size: int) -> Cleaned:
