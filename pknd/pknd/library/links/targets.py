@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 import sqlite3
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 from pkn_protocol.control.references import ITEM_LINK
@@ -101,12 +101,8 @@ def vault_of(path: Path) -> Path | None:
 
 def widest(folders: list[Path]) -> tuple[Path, ...]:
     """Keep only the folders that are not inside another of the given folders."""
-    return tuple(_widest(sorted(set(folders), key=lambda folder: len(folder.parts))))
-
-
-def _widest(ordered: list[Path]) -> Iterator[Path]:
     kept: list[Path] = []
-    for folder in ordered:
+    for folder in sorted(set(folders), key=lambda folder: len(folder.parts)):
         if not any(folder.is_relative_to(one) for one in kept):
             kept.append(folder)
-            yield folder
+    return tuple(kept)

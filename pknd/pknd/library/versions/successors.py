@@ -54,7 +54,7 @@ def continued(db: sqlite3.Connection, ref: str, request: EditRequest, me: Author
         bases = named_versions(db, held.record.item_id, named)
         held, heads = bases[0], [one.record.id for one in bases]
         item = check_may_continue(db, held, me)
-    elif request == EditRequest(restore=True) and _says_the_same(found, item):
+    elif request == EditRequest(restore=True) and [one.record.body for one in found if one.head] == [item]:
         raise DomainError(
             ErrorCode.CONFLICT,
             "the current version says the same already",
@@ -91,11 +91,6 @@ def kind_after(db: sqlite3.Connection, held: Held) -> ItemKind:
     by_owner = (one.record for one in found if one.record.author == owner)
     last = max(by_owner, key=lambda record: numbers[record.id], default=held.record)
     return ItemKind(last.kind if ItemKind.PAGE in (last.kind, held.record.kind) else held.record.kind)
-
-
-def _says_the_same(found: Sequence[Held], item: Item) -> bool:
-    current = [one.record.body for one in found if one.head]
-    return current == [item]
 
 
 def check_may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> Item:

@@ -45,7 +45,7 @@ _RST_TITLE = re.compile(
 _RST_ROLE = re.compile(r":[\w:-]+:`([^`<]*?)(?:\s*<[^`]*>)?`")
 
 
-def read_markup(syntax: str, text: str, front: FrontMatter) -> tuple[FrontMatter, str]:
+def read_markup(syntax: str, front: FrontMatter) -> tuple[FrontMatter, str]:
     """Add a text's Org, AsciiDoc or reST fields to its front matter. Also return its title, or ""."""
     read = _READERS.get(syntax)
     if read is None:

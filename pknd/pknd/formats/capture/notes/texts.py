@@ -35,7 +35,7 @@ def capture_plain(text: str, *, name: str, stem: str) -> Captured:
     # The first line of code or data is no title, and # begins a comment there.
     if text.startswith(_SCRIPT) or syntax == "data":
         return replace(capture_data(text, "text/plain", name=name), kind=ItemKind.NOTE)
-    front, heading = read_markup(syntax, text, read_front_matter(text))
+    front, heading = read_markup(syntax, read_front_matter(text))
     body = front.body[front.begin :]
     said = stated(front, hashtags(body) if syntax == "prose" else ())
     captured = with_stated(_text(text, "text/plain", name), said)
@@ -65,8 +65,7 @@ def capture_data(text: str, media_type: str, *, name: str) -> Captured:
     head = text[:FRONT_MATTER_CHARS]
     readers = Readers()
     if has_front_matter(head):
-        front = read_front_matter(text)
-        readers = readers_of(front.entries, unread=front.unread)
+        readers = read_front_matter(text).readers
     elif unread := unread_audience((), head, 0):
         readers = readers_of((), unread=unread)
     return narrowed(_text(text, media_type, name), readers)

@@ -38,7 +38,7 @@ def cleaned(read: Read, size: int) -> Cleaned:
         elif is_boxes(head):
             changes = box_changes(read, size)
         elif is_tiff(head):
-            changes = tiff_changes(read, size)
+            changes = tiff_changes(read)
         else:
             return Cleaned(is_sure=not head.startswith(_RAW))
         return Cleaned(pieces_of(changes, size))

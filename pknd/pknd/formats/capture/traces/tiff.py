@@ -26,7 +26,7 @@ def is_tiff(head: bytes) -> bool:
     return order is not None and len(head) >= 4 and struct.unpack_from(f"{order}H", head, 2)[0] in _MAGIC
 
 
-def tiff_changes(read: Read, size: int) -> list[Change]:
+def tiff_changes(read: Read) -> list[Change]:
     """List the changes that blank a TIFF's location. Maker and model stay, since raw decoders need them."""
     order = _ORDERS[read(0, 2)]
     (at,) = struct.unpack(f"{order}I", read(4, 4))
