@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import atexit
 import re
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from functools import cache
 from pathlib import Path
+from unittest.mock import patch
 
 import aiohttp
 import pytest
 
 from pkn_protocol.control.items import PublishRequest
 from pknd.daemon import Daemon
+from pknd.formats.html.renderer import Renderer
 from tests.support.inside import Inside
 
 KEY = "-----BEGIN OPENSSH PRIVATE KEY-----\n" + "b3BlbnNzaC1rZXktdjEAAAAABG5vbmUAAAAEbm9uZQ" * 8
@@ -36,6 +40,21 @@ class Browser:
             return answer.status, await answer.text()
 
 
+class _SharedRenderer(Renderer):
+    """One rendering process for all daemons, since its start costs more than most tests."""
+
+    async def close(self) -> None:
+        """Stay for the next daemon."""
+
+
+@cache
+def _renderer() -> Renderer:
+    shared = _SharedRenderer()
+    atexit.register(shared._worker.close)
+    atexit.register(shared._diagrams.close)
+    return shared
+
+
 @pytest.fixture
 async def anna(tmp_path: Path) -> AsyncIterator[Inside]:
     person = Inside("Anna", tmp_path)
@@ -51,7 +70,8 @@ async def browser(anna: Inside) -> AsyncIterator[Browser]:
 
 @asynccontextmanager
 async def browser_of(daemon: Daemon) -> AsyncIterator[Browser]:
-    invitation = await daemon.faces.browser.open()
+    with patch("pknd.faces.web.face.Renderer", _renderer):
+        invitation = await daemon.faces.browser.open()
     address = invitation.partition("/enter/")[0]
     async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as session:
         async with session.get(invitation) as answer:
