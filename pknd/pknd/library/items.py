@@ -91,10 +91,7 @@ _FETCH_SECONDS = 30.0
 
 
 class Items:
-    """Service that publishes, edits and shows items.
-
-    `holders` lists the connected devices, and `related` finds similar items.
-    """
+    """Service that publishes, edits, deletes, lists and shows items."""
 
     def __init__(
         self,
@@ -166,7 +163,10 @@ class Items:
             await self._env.store.write(lambda db: note_standalone(db, record.item_id))
 
     async def edit(self, ref: str, request: EditRequest, *, is_suggested: bool = False) -> Published:
-        """Write an item's next version, or send the edit to its author. `is_suggested`: a reader wrote it."""
+        """Publish an edit as an item's next version, or send it to the author if it needs their approval.
+
+        Set `is_suggested` when the edit is a reader's suggestion that the user has accepted.
+        """
         named = await self._env.store.read(lambda db: find_record(db, ref))
         change = await self.attaching.from_disk(named, request)
         published = await self._edit(ref, named, change.request, request.path, is_suggested=is_suggested)
@@ -358,7 +358,7 @@ class Items:
         return (_PLACE,) if keeps_place(draft.captured) else ()
 
     async def told(self, record: Record, notes: tuple[str, ...], *, unchanged: bool = False) -> Published:
-        """Build the reply that describes a written record, with `notes` and further warnings."""
+        """Build the API reply for a published record. Its warnings are `notes` plus any found here."""
         item = record.body
         notes += () if unchanged else await self.links.warnings(record)
         if record.item is not None:

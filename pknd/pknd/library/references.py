@@ -1,4 +1,4 @@
-"""Lookup of items, versions and remarks by what users type: an id or its prefix, a link, or a title."""
+"""Looks up items, versions and comments by what users type: an id or its prefix, a link, or a title."""
 
 from __future__ import annotations
 
@@ -34,13 +34,10 @@ SHOWN_CHARS = 8
 
 
 def find_item(db: sqlite3.Connection, typed: str) -> Held:
-    """Find the version of an item that a typed reference names.
+    """Find the version of an item that a typed id, link or title names. Raises DomainError if none fits.
 
-    An item's id means its newest version. A later version's id means that version. Either followed by `@3`
-    means the item's third version.
-
-    Raises:
-        DomainError: the reference is invalid, ambiguous, retracted or unknown, or names a remark.
+    An item's id means its newest version, and a later version's id means that version. `ID@3` means version
+    3.
     """
     held = find_record(db, typed)
     if held.record.kind not in ABOUT_KINDS:
@@ -54,12 +51,9 @@ def find_item(db: sqlite3.Connection, typed: str) -> Held:
 
 
 def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> Held:
-    """Find the item or remark that a typed reference names.
+    """Find the item or remark (such as a comment) that a typed id, link or title names, or raise DomainError.
 
-    With `follow`, the id of an item that an audience change replaced means the new item.
-
-    Raises:
-        DomainError: the reference is invalid, ambiguous, retracted or unknown.
+    An item gets a new id when its audience changes. With `follow`, the old id finds the new item.
     """
     try:
         return _by_id(db, without_address(typed), follow=follow)
@@ -75,7 +69,7 @@ def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> H
 
 
 def is_old_id(db: sqlite3.Connection, typed: str) -> bool:
-    """Tell whether a reference is an item's id from before an audience change. Raises as `find_record`."""
+    """Tell whether `typed` is an item's former id. An item gets a new id when its audience changes."""
     item = find_record(db, typed).record.item_id
     try:
         return find_record(db, typed, follow=False).record.item_id != item
@@ -84,11 +78,7 @@ def is_old_id(db: sqlite3.Connection, typed: str) -> bool:
 
 
 def check_certain(db: sqlite3.Connection, typed: str) -> None:
-    """Refuse an inexact or ambiguous title as the reference to something that is to be deleted.
-
-    Raises:
-        DomainError: the user may mean another item.
-    """
+    """Before a deletion, raise DomainError if `typed` is an inexact title or could mean several items."""
     if not (found := titled(db, " ".join(typed.split()))):
         return
     meant = find_record(db, typed).record
@@ -174,11 +164,7 @@ def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
 
 
 def find_version(db: sqlite3.Connection, held: Held, typed: str) -> Held:
-    """Find a version of the same item as `held`, by its number or its id.
-
-    Raises:
-        DomainError: the item has no such version.
-    """
+    """Find a version of the same item as `held`, by its number or id. Raises DomainError if there is none."""
     number = typed.strip().removeprefix(VERSION_MARK)
     if number.isdecimal():
         return _numbered(db, held, _number_of(number, typed, cid_text(held.record.item_id)))
@@ -193,11 +179,7 @@ def find_version(db: sqlite3.Connection, held: Held, typed: str) -> Held:
 
 
 def version_before(db: sqlite3.Connection, held: Held) -> Held:
-    """Return the version that `held` replaces.
-
-    Raises:
-        DomainError: it is the first one, or the ones before it are missing.
-    """
+    """Return the version that `held` replaces. Raises DomainError if this machine has none."""
     found = (get(db, cid) for cid in held.record.replaces)
     before = next((one for one in found if one is not None), None)
     if before is None:
@@ -254,7 +236,7 @@ def _new_item(db: sqlite3.Connection, found: list[Cid], low: bytes, high: bytes)
 
 
 def _without_first(db: sqlite3.Connection, low: bytes, high: bytes) -> Held | None:
-    """Find an item's current version by an id range, if the version with that id is missing or deleted."""
+    """Find the one item with an id between `low` and `high`, even if the version with that id is gone."""
     items = db.execute(
         "SELECT DISTINCT item FROM record WHERE item >= ? AND item <= ? LIMIT 2", (low, high)
     ).fetchall() or [(item,) for item in items_of_dropped(db, low, high)]
@@ -273,7 +255,7 @@ def _first(db: sqlite3.Connection, held: Held) -> Held:
 
 
 def current_version(db: sqlite3.Connection, item: Cid) -> Held | None:
-    """Find an item's newest current version, or else its newest stored one."""
+    """Find an item's newest version, preferring one that no other version replaces."""
     held = versions(db, item)
     return next((one for one in held if one.head), held[0] if held else None)
 

@@ -1,1 +1,1 @@
-"""Audience changes, which give an item other readers, and retraction."""
+"""Changing who can read an item, and retracting an item (deleting it for all readers)."""

@@ -1,4 +1,4 @@
-"""Drafts for an audience change: the new item, and the redirect notice that ends the old one."""
+"""Unsigned versions for an audience change: the copy for the new readers, and a link to it for the old."""
 
 from __future__ import annotations
 
@@ -56,10 +56,9 @@ def body_of(held: Held) -> Item:
 
 
 def stored(store: Store, held: Held, people: PeopleView) -> Captured:
-    """Load a version as the user sees it, with concurrent edits merged. Only texts get content. Blocking.
+    """Load a version for republishing, merged with concurrent edits. Binary content is left out. Blocking.
 
-    Raises:
-        DomainError: the text is not on this machine.
+    Raises DomainError if the text is not on this machine.
     """
     item, request = body_of(held), EditRequest()
     if joined := store.read_now(lambda db: joined_heads(db, store.files, held)):
@@ -72,10 +71,9 @@ def stored(store: Store, held: Held, people: PeopleView) -> Captured:
 
 
 def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) -> Draft:
-    """Draft a copy of an item for a new audience. Its content gets a new key. Blocking.
+    """Draft a copy of an item for a new audience. The content gets a new encryption key. Blocking.
 
-    Raises:
-        DomainError: the content is not on this machine, or too large to copy.
+    Raises DomainError if the content is not on this machine, or too large to copy.
     """
     old, captured = held.record.item_id, stored(store, held, people)
     try:
@@ -95,7 +93,7 @@ def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) 
 
 
 def with_ids(captured: Captured, new: Mapping[Cid, Cid]) -> Captured:
-    """Replace old item ids in a text by new ones, since earlier releases do not follow redirects."""
+    """Update the item ids in a text, since earlier releases cannot follow an old id to the new item."""
     for before, after in ((cid_text(old), cid_text(now)) for old, now in new.items()):
         if captured.text is not None and before in captured.text:
             text = captured.text.replace(before, after)
@@ -105,7 +103,7 @@ def with_ids(captured: Captured, new: Mapping[Cid, Cid]) -> Captured:
 
 
 def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
-    """Draft an old item's last version: a redirect that reveals neither the new audience nor folder."""
+    """Draft a "This has moved" version that links to the item `new`, without naming its readers or folder."""
     record = heads[0].record
     title = clipped(body_of(heads[0]).title, TITLE_BYTES - len(_MARK)) + _MARK
     text = f"This has moved. [Read it in its new place](pkn:{cid_text(new)}).\n"
@@ -121,7 +119,7 @@ def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
 
 
 def restored_draft(store: Store, notice: Held, people: PeopleView) -> Draft:
-    """Draft a version that restores the content from before a redirect. Blocking; raises as `stored`."""
+    """Draft a version that brings back the content that a "This has moved" version replaced. Blocking."""
     item = notice.record.item_id
     before, found = store.read_now(lambda db: (version_before(db, notice), versions(db, item)))
     captured, body = stored(store, before, people), body_of(before)

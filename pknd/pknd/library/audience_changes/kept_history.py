@@ -32,7 +32,10 @@ def past_of(db: sqlite3.Connection, item: Cid, now: int) -> tuple[list[Held], li
 def history_drafts(
     db: sqlite3.Connection, files: BlockFiles, item: Cid, people: PeopleView, now: int
 ) -> list[Draft]:
-    """Draft the history note, in several parts if long. Return none if there is no history or no new item."""
+    """Draft private notes that save the versions and comments of an item that is about to be deleted.
+
+    Return no notes if the item has no history, or if no new item replaces it.
+    """
     old, comments = past_of(db, item, now)
     new = next((current_version(db, one) for one in later_items(db, item)), None)
     if new is None or not (old or comments):

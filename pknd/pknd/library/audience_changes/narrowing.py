@@ -1,4 +1,4 @@
-"""Narrowing of an attachment's audience to that of the notes that still embed it."""
+"""Takes an attachment away from readers who can no longer see any note that embeds it."""
 
 from __future__ import annotations
 
@@ -22,10 +22,9 @@ from pknd.storage.store.store import Store
 
 
 async def narrow(store: Store, publisher: Publisher, attachment: Attachment, audience: str) -> None:
-    """Publish a copy of an attachment for `audience`, and update its notes to embed the copy.
+    """Publish a copy of an attachment for `audience`, and make the notes that embed it use the copy.
 
-    Raises:
-        DomainError: a content is not on this machine, or there is no room.
+    Raises DomainError if some content is not on this machine, or the disk is full.
     """
     old, people = attachment.held.record.item_id, publisher.people
     draft = await asyncio.to_thread(new_item_draft, store, attachment.held, audience, people)

@@ -42,7 +42,7 @@ _TEXT_KINDS = {ItemKind.NOTE, ItemKind.PAGE}
 
 
 class Ending(Enum):
-    """Fate of the old item after an audience change: it stays, becomes a redirect notice, or is retracted."""
+    """What an audience change does to the old item: keep it, turn it into a link to the new, or delete it."""
 
     STAYS = auto()
     NOTICE = auto()
@@ -51,7 +51,7 @@ class Ending(Enum):
 
 @value_class
 class ReplacedItem:
-    """Item that an audience change replaces. `done` is its replacement, if that exists already."""
+    """Item that gets copied for a new audience. `done` has the copy if an earlier attempt made one."""
 
     heads: list[Held]
     ending: Ending
@@ -72,20 +72,16 @@ class ReplacedItem:
 
 @value_class
 class AudienceChangePlan:
-    """Plan of one audience change.
-
-    `targets` are the link targets of the new text. `unreadable` are linked items that the new readers cannot
-    open. `retracted` are the items to retract, including those left by earlier audience changes.
-    """
+    """Everything that giving one item a new audience will copy and delete."""
 
     item: ReplacedItem
     audience: str
     kind: ItemKind
     path: str | None
     attachments: list[ReplacedItem]
-    targets: dict[str, bytes]
-    unreadable: list[Held]
-    retracted: list[Cid]
+    targets: dict[str, bytes]  # where each link in the new text leads
+    unreadable: list[Held]  # linked items that the new readers cannot open
+    retracted: list[Cid]  # items to delete, including those left by earlier audience changes
 
 
 def own_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Held:
@@ -111,7 +107,10 @@ def plan_audience_change(
     asked: ReadersRequest,
     people: PeopleView,
 ) -> AudienceChangePlan:
-    """Plan the audience change of a current version. `text` lacks hidden comments. Raises DomainError."""
+    """Work out what giving an item a new audience will copy and delete. Raise DomainError if not allowed.
+
+    `text` is the item's text without the comments that are hidden from readers.
+    """
     old, had, now = held.record.item_id, held.record.audience or PUBLIC, find_audience(people, asked.audience)
     kind, is_wider = ItemKind(asked.kind or held.record.kind), widens(had, now, people)
     if kind != held.record.kind and not {kind, ItemKind(held.record.kind)} <= _TEXT_KINDS:
@@ -168,7 +167,7 @@ def _replaced_item(
 
 
 def _is_copy(later: Held, held: Held, now: str) -> bool:
-    """Tell whether `later` is surely a copy of this never-edited item for the audience `now`."""
+    """Tell whether `later` can be reused as the copy of `held` for the audience `now`."""
     return (later.record.audience or PUBLIC) == now and held.record.item is None
 
 
@@ -189,7 +188,7 @@ def _retracted(db: sqlite3.Connection, one: ReplacedItem, now: str, people: Peop
 def _attachments(
     db: sqlite3.Connection, note: ReplacedItem, linked: set[Cid], now: str, people: PeopleView
 ) -> list[ReplacedItem]:
-    """Choose the attachments to copy for the new audience. The original stays if other notes need it."""
+    """Choose a note's attachments to copy for the audience `now`. Keep originals that other notes need."""
     found = []
     for one in attachments_of(db, [note.id], people):
         is_embedded = one.item.payload is not None and one.item.payload.type.startswith(_EMBEDDED)
@@ -223,7 +222,7 @@ def _check_origin(db: sqlite3.Connection, held: Held, now: str, people: PeopleVi
 
 
 def _check_file(db: sqlite3.Connection, item: Cid, now: str, people: PeopleView) -> None:
-    """Refuse an audience that the item's source file contradicts. Its next import would undo it."""
+    """Refuse an audience if the item's file names another, since the next import would undo the change."""
     path = file_of(db, item)
     if path is None or not path.name.lower().endswith(MARKUP):
         return

@@ -1,6 +1,7 @@
-"""Repetition of audience changes to `private` that were lost by restoring an older backup.
+"""Makes items private again when restoring an older backup has undone that change.
 
-The old item's retraction, which comes back from peers, waits until the private copy exists again.
+Making an item private means writing a private copy and deleting the shared item. After a restore, peers may
+send back only the deletion. So the deletion waits until the copy is made again.
 """
 
 from __future__ import annotations
@@ -39,7 +40,7 @@ class RepeatedAudienceChanges:
         return self._failures
 
     async def run(self, caught_up: Callable[[float], Awaitable[None]]) -> None:
-        """Keep making such items private again, and then apply their waiting retractions."""
+        """Loop forever: recreate each lost private copy, then let the shared item be deleted."""
         store, waiting = self._env.store, partial(waiting_retractions, me=self._env.keys.author)
         changed = store.changes.wakeup(Topic.REMARKS, Topic.PEOPLE)
         while True:

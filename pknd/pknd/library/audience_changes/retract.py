@@ -1,4 +1,4 @@
-"""Retraction of items and remarks: by reference, by source folder, or all of the last import."""
+"""Retraction: deleting the user's items and remarks (such as comments) here and on readers' machines."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ _AT_ONCE = 32
 
 @value_class
 class _Planned:
-    """Item or remark of the user's that is about to be retracted. `audience` is None if it is public."""
+    """Item or remark (such as a comment) about to be deleted. `audience` is None if it is public."""
 
     item: Cid
     title: str
@@ -80,7 +80,7 @@ class Retracting:
         self._people = people
 
     async def one(self, ref: str, *, archive: bool = False) -> Retracted:
-        """Retract the item or remark that a reference names. Return once its data is erased from disk."""
+        """Delete the user's item or remark (such as a comment) for all readers. Return once it is erased."""
         planned = await self._env.store.read(lambda db: _planned(db, self._own(db, ref)))
         if archive:
             [planned] = await self._sparing([planned])
@@ -103,10 +103,9 @@ class Retracting:
         )
 
     async def several(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
-        """Retract all that a request names, newest first. A dry run only lists it.
+        """Delete for all readers everything that a request names, newest first. A dry run only lists it.
 
-        Closing the generator stops the work. Finished retractions stay, and their data is erased when the
-        store is next idle.
+        Closing the generator stops the work. Finished deletions stay, and are erased from disk when idle.
         """
         paths = await asyncio.to_thread(lambda: [canonical(Path(path)) for path in request.paths])
         planned = await self._env.store.read(partial(self._plan, request=request, paths=paths))
@@ -156,7 +155,7 @@ class Retracting:
         yield RetractSummary(tuple(done), readers, attachments=tuple(followed), former_readers=former)
 
     async def _earlier(self, planned: Sequence[_Planned], *, archive: bool) -> list[_Planned]:
-        """Plan to also retract the items that audience changes left behind with the old versions."""
+        """Find the copies of the `planned` items that former audiences still have, to retract them too."""
         view, named = self._people.view, {one.item for one in planned}
         return await self._env.store.read(
             lambda db: [
@@ -176,7 +175,7 @@ class Retracting:
             await self._publisher.publish(drafts)
 
     async def _undo_audience_change(self, item: Cid) -> None:
-        """Restore the item that an import replaced when it changed the audience."""
+        """Restore the old item that an import replaced with `item` in order to change the audience."""
         store = self._env.store
         notices, was = await store.read(lambda db: (notices_before(db, item), lasting_fields(db, item).was))
         for notice in notices:
@@ -186,7 +185,7 @@ class Retracting:
                 await store.write(partial(return_files, item=item, version=made.record))
 
     async def _sparing(self, planned: Sequence[_Planned]) -> list[_Planned]:
-        """Mark the pages that others have edited, so that they are archived rather than retracted."""
+        """Mark the wiki pages that others have edited, to archive those pages instead of deleting them."""
         view = self._people.view
         return await self._env.store.read(
             lambda db: [
@@ -207,7 +206,7 @@ class Retracting:
         return await self._env.store.read(lambda db: attachments_of(db, items, view))
 
     async def _follow(self, one: Attachment) -> AttachmentOutcome:
-        """Retract an attachment, or narrow its audience, to match the notes that still embed it."""
+        """Delete an attachment that no note embeds any more, or limit it to the remaining notes' readers."""
         outcome = self._outcome(one)
         if one.now == one.audience:
             return outcome
@@ -310,9 +309,9 @@ class Retracting:
 
 
 def _undone(db: sqlite3.Connection, request: RetractRequest) -> set[Cid]:
-    """Find the items whose audience change must be reversed because the request undoes the last import.
+    """If a request undoes the last import, find the items whose audience that import changed.
 
-    After asking for confirmation, clients send all the import's ids instead of `last_import`.
+    Clients that ask for confirmation send all the import's ids instead of `last_import`.
     """
     last = last_import(db)
     items = () if last is None else last.items
@@ -329,7 +328,7 @@ def _instead_of_retracting(held: Held) -> NextStep | str:
 
 
 def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[tuple[SourceFile, bytes]]:
-    """Fingerprint the texts of an item's source files, to recognise them even if renamed and edited."""
+    """Fingerprint the files that an item was published from, to recognise them even if renamed and edited."""
     return [
         (source.file, fingerprint(captured.text))
         for source in sources_of(db, item)
@@ -340,7 +339,7 @@ def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[
 
 
 def _newest(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Held | None:
-    """Find the newest of the user's versions of an item, a current one first; None without any."""
+    """Find the user's newest version of an item, preferring one that no later version replaces."""
     own = [one for one in versions(db, item) if one.record.author == me]
     return next((one for one in own if one.head), own[0] if own else None)
 
@@ -360,11 +359,7 @@ def _planned(db: sqlite3.Connection, held: Held) -> _Planned:
 
 
 def _own_version(db: sqlite3.Connection, held: Held, me: AuthorId) -> Held:
-    """Return the newest of the user's own versions of an item.
-
-    Raises:
-        DomainError: the record is not an item, or the user wrote no version of it.
-    """
+    """Return the user's newest version of an item. Raises DomainError if the user wrote none."""
     if not isinstance(held.record.body, Item):
         raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot be retracted", "name an item")
     own = _newest(db, held.record.item_id, me)

@@ -1,4 +1,4 @@
-"""Service for audience changes. An item's audience is fixed, so a new item replaces it."""
+"""Changes who can read an item. An item's audience is fixed, so a copy with a new id replaces the item."""
 
 from __future__ import annotations
 
@@ -98,7 +98,10 @@ class ItemReaders:
             raise DomainError(ErrorCode.UNCONFIRMED, f"{past} would be deleted", NextStep(Step.CONFIRM))
 
     async def _apply(self, plan: AudienceChangePlan) -> tuple[Record, list[str]]:
-        """Carry out a plan. New items are written first, so that an interruption loses nothing."""
+        """Write the copies, then end the old items, so that an interruption loses nothing.
+
+        Return the new item's record and warnings for the user.
+        """
         await self._fetch_past(plan)
         new: dict[Cid, Cid] = {}
         notes = []
@@ -156,7 +159,7 @@ class ItemReaders:
             )
 
     async def _fetch_past(self, plan: AudienceChangePlan) -> None:
-        """Fetch old versions for the history note, before the retraction deletes them on all machines."""
+        """Download old versions before they are deleted, so that a private note can save their text."""
         past = await self._env.store.read(
             lambda db: [one for cid in plan.retracted for one in versions(db, cid)]
         )

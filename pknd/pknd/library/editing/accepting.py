@@ -1,4 +1,4 @@
-"""Accepting and declining of suggestions, and automatic acceptance of friends' edits to a page."""
+"""Accepts or declines the edits that readers suggest. Friends' edits to a wiki page need no approval."""
 
 from __future__ import annotations
 
@@ -61,10 +61,11 @@ class Accepting:
     async def accept(
         self, ref: str, request: MergeRequest, *, timeout_s: float, waits: bool = False
     ) -> Merged:
-        """Publish a suggestion as the item's next version. If it conflicts with later edits, write nothing.
+        """Publish a suggested edit as the item's next version. If it conflicts, only report the conflicts.
 
-        A text merged by hand comes with its base versions in `request.others`. `waits` is for automatic
-        acceptance: it refuses the edit while an attachment is missing, or if its title conflicts.
+        To resolve conflicts, pass the text in `request.text` and the versions it covers in `request.others`.
+        Set `waits` when no user is watching: a missing attachment or a title conflict then raises
+        DomainError.
         """
         store = self._env.store
         async with self._deciding:
@@ -110,7 +111,7 @@ class Accepting:
         return await self._items.comment(ref)
 
     async def run(self, sync: Sync) -> None:
-        """Keep accepting friends' edits that merge cleanly. The others remain as suggestions."""
+        """Loop forever, accepting friends' wiki edits that merge cleanly. The user decides on the rest."""
         store, topics = self._env.store, (Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
         changed = store.changes.wakeup(*topics)
         changed_or_files = store.changes.wakeup(*topics, Topic.ITEMS, Topic.CONNECTIONS)
@@ -156,7 +157,7 @@ class Accepting:
         return seen, due
 
     def _undecided(self, db: sqlite3.Connection, ref: str) -> tuple[Suggested, Held]:
-        """Find a suggestion that the user can accept, and the current version of its item."""
+        """Look up the suggestion `ref` and its item's current version. Raise if the user cannot accept it."""
         held = find_record(db, ref)
         found, head = suggestions_among(db, [held]), current_version(db, held.record.item_id)
         if not found or head is None:
@@ -169,7 +170,7 @@ class Accepting:
         return found[0], head
 
     async def _base(self, one: Suggested, now: Joined, timeout_s: float) -> Joined:
-        """Read the text that a suggestion was based on, or the current text if that is missing."""
+        """Read the text that a suggestion was written against. Fall back to the current text `now`."""
         store = self._env.store
         found = await store.read(partial(versions, item=one.record.item_id))
         bases = [held for held in found if held.record.id in one.base]

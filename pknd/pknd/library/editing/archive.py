@@ -1,4 +1,4 @@
-"""Archiving of a circle's wiki page. It replaces retraction, which would delete others' versions."""
+"""Archives a shared wiki page instead of deleting it, so that the other authors' versions survive."""
 
 from __future__ import annotations
 

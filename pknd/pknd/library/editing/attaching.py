@@ -50,7 +50,7 @@ _FRIENDS_BYTES = 2 * MOST_COPIED_BYTES
 
 @value_class
 class WithFiles:
-    """Edit request with the new attachments that it links to. They are stored once the edit succeeds."""
+    """Edit request and the new attachments that its text links to. Store the files after the edit."""
 
     request: EditRequest
     uploads: tuple[Upload, ...] = ()
@@ -71,9 +71,10 @@ class Attaching:
         self._contents = contents
 
     async def upload(self, request: PublishRequest, item: str | None = None) -> Upload:
-        """Sign a copy of a file for the request's audience, or else that of `item`. Do not store it yet.
+        """Sign a copy of a file as an attachment, but do not store it yet.
 
-        If only the item's author knows its readers, the file is addressed to the author, like a comment.
+        The audience is the request's, or else that of `item`. If only the author of `item` knows who its
+        readers are, the file goes to that author alone.
         """
         publisher, view = self._publisher, self._publisher.people
         if request.audience is None and item is not None:
@@ -132,10 +133,9 @@ class Attaching:
     async def from_friend(
         self, suggested: Suggested, before: str, request: EditRequest, *, waits: bool
     ) -> WithFiles:
-        """Republish the files that came with a friend's suggestion, so that all readers get them.
+        """Copy the files attached to a friend's suggested edit, so that all the item's readers get them.
 
-        Raises:
-            DomainError: a file has not arrived, or they are too large together.
+        Raises DomainError if a file has not arrived, or if the files are too large together.
         """
         text, only_me = request.text or "", circle_of_one(self._publisher.people.me)
         if (suggestion := suggested.record).audience != only_me:
@@ -178,7 +178,7 @@ class Attaching:
             return await self.upload(PublishRequest(path=str(path), widen=True), item)
 
     def _names_before(self, db: sqlite3.Connection, held: Held) -> set[str] | None:
-        """Collect the file names linked in any version of an item. None if `held` cannot be read."""
+        """Collect the file names linked in any version of an item. None if `held` has no readable text."""
         files = self._store.files
         if join(db, files, [held]) is None:
             return None

@@ -28,11 +28,7 @@ _WITHOUT_YES = "with a pkn before 0.3, publish the text as a new item instead"
 
 
 def capture_cutting(held: Held, request: CutRequest) -> Captured:
-    """Parse the text that the user chose as an excerpt of an item. Blocking.
-
-    Raises:
-        DomainError: the record is not an item, or the excerpt is empty or not a text.
-    """
+    """Parse the passage that the user chose from an item. Blocking. Raises DomainError if it has no text."""
     item = held.record.body
     if not isinstance(item, Item):
         raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot be cut", "name an item")
@@ -63,10 +59,9 @@ def cutting_draft(
     people: PeopleView,
     default: str,
 ) -> tuple[Draft, tuple[str, ...]]:
-    """Draft an excerpt as a new item. Also return notices about its audience.
+    """Draft a passage of the item `held` as a new item. Also return warnings about its audience.
 
-    Raises:
-        DomainError: it would show another's words to new readers, or the user must confirm it.
+    Raises DomainError if new readers would see another person's words, or if the user must confirm first.
     """
     audience, notes = _readers(held, captured, request.audience, me=people.me, default=default)
     was, item = held.record.audience or PUBLIC, held.record.body

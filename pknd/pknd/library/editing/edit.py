@@ -37,8 +37,7 @@ from pknd.storage.store.store import Store
 def edited(store: Store, held: Held, item: Item, request: EditRequest, view: PeopleView) -> Captured:
     """Apply an edit request to a version, and return the content for the next one. Blocking.
 
-    Raises:
-        DomainError: the file cannot be read, or the edit would change the audience or the type.
+    Raises DomainError if the file cannot be read, or the edit would change the audience or the type.
     """
     written = request.path is not None or request.text is not None
     was = held.record.audience or PUBLIC
@@ -74,12 +73,12 @@ def edited(store: Store, held: Held, item: Item, request: EditRequest, view: Peo
 
 
 def links_after(item: Item, request: EditRequest) -> tuple[Cid, ...]:
-    """Return the old links that an edit keeps: all if the text is unchanged, else only the origin."""
+    """Return the links that survive an edit. A new text keeps only an excerpt's link to its original."""
     return item.links if request.path is None and request.text is None else origin_of(item)
 
 
 def origin_of(item: Item) -> tuple[Cid, ...]:
-    """Return the item that an excerpt was taken from, as a tuple. It is empty for other items."""
+    """Return a tuple with the id of the item that this excerpt was taken from. Empty if it is no excerpt."""
     return () if item.derived_from is None else item.links[:1]
 
 
@@ -96,7 +95,7 @@ def _written(item: Item, request: EditRequest) -> Captured:
 
 
 def _title(store: Store, item: Item, captured: Captured) -> str:
-    """Choose an edit's title: a stated one, else its heading if the old title was one, else the old."""
+    """Choose the title after an edit. A heading counts only if the old title also came from the heading."""
     if captured.stated_title:
         return captured.stated_title
     if captured.heading and _is_headed(store, item):

@@ -1,6 +1,6 @@
-"""Merging of a source file's new version with the edits made to its item in pkn.
+"""Merges a changed file with the edits that were made to its item in pkn.
 
-The file's own text stays a version, because it is the base for the file's next change.
+The file's unmerged text is kept as a version too, to serve as the base of the next merge.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ _MERGED = "merged with edits that are not in the file"
 
 
 async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid) -> str | None:
-    """Merge a file's new version with concurrent edits and publish that. Return a notice for the user."""
+    """Merge a `version` just published from a file with edits made in pkn. Return a message for the user."""
     files, me = env.store.files, env.keys.author
 
     def plan(db: sqlite3.Connection) -> Draft | Notice | None:
@@ -50,7 +50,7 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
 def _across_audience_change(
     db: sqlite3.Connection, files: BlockFiles, new: Held, heads: list[Held]
 ) -> Joined | None:
-    """Merge a file's new version with edits when their common base predates an audience change."""
+    """Merge a changed file with edits made in pkn, when the item got a new audience (and id) in between."""
     earlier = {one.record.item_id for one in notices_before(db, new.record.item_id)}
     came = next((get(db, cid) for cid in new.record.replaces), None)
     if came is None or came.record.item_id not in earlier or is_notice(came.record):

@@ -1,4 +1,4 @@
-"""Interface of `Items`, so that lower packages can call it without an import cycle."""
+"""Interface for calling the item service (`library/items.py`) without an import cycle."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pknd.library.publishing.publisher import Draft
 
 
 class ItemService(Protocol):
-    """Methods of `Items` (`library/items.py`) that lower packages call."""
+    """The operations on items that the code for merges and audience changes needs."""
 
     contents: ContentReader
     attaching: Attaching

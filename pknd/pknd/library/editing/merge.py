@@ -31,26 +31,22 @@ _MARKDOWN = "text/markdown"
 
 @value_class
 class Merging:
-    """Set of versions to merge into the item of `held`.
+    """The versions that one merge combines, with the history needed to find their common base."""
 
-    `own` belong to that item, and `others` to its excerpts or its origin. `found` are all versions of the
-    item, and `known` adds all those of the others. `numbers` are as in `pkn history`.
-    """
-
-    held: Held
-    own: tuple[Held, ...]
-    others: tuple[Held, ...]
-    found: tuple[Held, ...]
-    known: tuple[Held, ...]
+    held: Held  # a version of the item that gets the result
+    own: tuple[Held, ...]  # the versions of that item to merge
+    others: tuple[Held, ...]  # the versions to merge from the item's excerpts, or from its original
+    found: tuple[Held, ...]  # all versions of the item
+    known: tuple[Held, ...]  # `found`, and all versions of the items in `others`
     ancestry: Ancestry[Cid]
-    numbers: dict[Cid, int]
+    numbers: dict[Cid, int]  # as in `pkn history`
 
     @property
     def versions(self) -> tuple[Held, ...]:
         return (*self.own, *self.others)
 
     def cut_from(self, held: Held) -> Cid | None:
-        """Return the version that the excerpt `held` was taken from. None if `held` is this item's origin."""
+        """Return the version that the excerpt `held` was taken from. None if `held` is the original."""
         item, other = self.held.record.body, held.record.body
         if not (isinstance(item, Item) and isinstance(other, Item)):
             return None
@@ -62,10 +58,9 @@ class Merging:
 
 
 def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], me: AuthorId) -> Merging:
-    """Find the versions to merge: those in `others`, or else all current ones of the item.
+    """Find the versions to merge into the item `ref`: those in `others`, or else all its current ones.
 
-    Raises:
-        DomainError: the user may not edit the item, there is nothing to merge, or a version is unrelated.
+    Raises DomainError if the user may not edit the item, nothing needs merging, or a version is unrelated.
     """
     held = find_item(db, ref)
     check_may_continue(db, held, me)
@@ -107,7 +102,7 @@ def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], me: Auth
 def merged_draft(
     db: sqlite3.Connection, merging: Merging, text: str, title: str | None, texts: Callable[[Cid], str | None]
 ) -> tuple[Draft, tuple[str, ...]]:
-    """Draft the version that holds a merged text. Also return notices about conflicting titles."""
+    """Draft the version that holds a merged `text`. Also return a warning if the titles conflicted."""
     own = sorted(merging.own, key=lambda one: (one.record.time, one.record.id))
     bodies = [one.record.body for one in own if isinstance(one.record.body, Item)]
     newest, record = bodies[-1], own[-1].record

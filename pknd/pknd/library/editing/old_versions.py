@@ -1,4 +1,4 @@
-"""Deletion of the user's old versions, and alerts about versions shared with hidden comments."""
+"""Deletes the user's old versions, and warns of versions that leaked private comments to readers."""
 
 from __future__ import annotations
 
@@ -46,10 +46,9 @@ class OldVersions:
         self._items = items
 
     async def drop(self, ref: str) -> Dropped:
-        """Delete the user's old versions of an item, on this machine and on its readers'.
+        """Delete the user's old versions of an item, on this machine and on the readers' machines.
 
-        Raises:
-            DomainError: the user wrote none, or the item has several current versions.
+        Raises DomainError if the user wrote no version, or if concurrent versions need merging first.
         """
         store, me = self._env.store, self._env.keys.author
         if split_version(ref)[1] is not None:
@@ -93,7 +92,7 @@ class OldVersions:
         return [f"the changes sent by {who} quote old lines: each writer retracts their own"] if who else []
 
     async def _drop_before(self, notice: Held) -> list[Cid]:
-        """Delete the user's old versions of an item that ends in a redirect notice."""
+        """Delete the user's versions that came before `notice`, an old item's "This has moved" version."""
         found = await self._env.store.read(partial(versions, item=notice.record.item_id))
         me = self._env.keys.author
         own = [one.record.id for one in reversed(found) if one.record.author == me and one != notice]
@@ -112,7 +111,7 @@ class OldVersions:
             )
 
     async def alerts(self) -> list[Alert]:
-        """Report the user's items that an earlier release shared together with their hidden comments."""
+        """Report the items whose private comments, such as `<!-- -->`, an earlier release sent to readers."""
         store, found = self._env.store, dict[Cid, str]()
         own = "SELECT rowid FROM record WHERE author = ? AND audience IS NOT ? AND kind IN "
         own += f"({ITEM_KIND_LIST})"
@@ -134,7 +133,7 @@ class OldVersions:
         return alerts
 
     def _plan(self, db: sqlite3.Connection, ref: str) -> tuple[Held, list[Cid], list[Held]]:
-        """Return an item's current version, the user's old ones (oldest first), and other people's."""
+        """Return an item's current version, the user's old versions (oldest first), and those by others."""
         item, me = find_item(db, ref).record.item_id, self._env.keys.author
         found = versions(db, item)
         others = [one for one in found if one.record.author != me]

@@ -153,7 +153,7 @@ class Editing:
     async def _planned(
         self, ref: str, others: tuple[str, ...], timeout_s: float
     ) -> tuple[Merging, VersionTexts, tuple[str, ...]]:
-        """Find the versions to merge, and load their texts. Also return a reference to each."""
+        """Find the versions to merge. Return them, their texts, and their ids in the form that users type."""
         merging = await self._env.store.read(lambda db: plan_merge(db, ref, others, self._env.keys.author))
         texts = VersionTexts(self._env, self._items.contents, timeout_s)
         for one in merging.versions:
@@ -200,7 +200,7 @@ def _check_new(merging: Merging, texts: VersionTexts) -> None:
 
 
 async def _add_left_out(texts: VersionTexts, cutting: Held, origin: Cid | None) -> None:
-    """Extend an excerpt's text with the lines that it omits, so that a merge does not delete them."""
+    """Pad an excerpt in `texts` with the rest of the original, so that a merge does not delete that rest."""
     if origin is not None:
         await texts.look_for(origin)
         whole, part = texts.known[origin], texts.known[cutting.record.id]

@@ -50,10 +50,9 @@ _AROUND_CHARS = 40
 async def suggest(
     env: Environment, publisher: Publisher, contents: ContentReader, held: Held, request: EditRequest
 ) -> Published:
-    """Send an edit to the owner of an item.
+    """Send an edit to the owner of an item, who can accept or decline it.
 
-    Raises:
-        DomainError: the item is the user's own or not a text, or the change is empty or too large.
+    Raises DomainError if the item is the user's own or not a text, or the change is empty or too large.
     """
     store, view, item = env.store, publisher.people, held.record.item_id
     owner = await store.read(lambda db: owner_of(db, item) or held.record.author)

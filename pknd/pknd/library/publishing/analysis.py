@@ -1,4 +1,4 @@
-"""Text analysis of new items: title, language, excerpt, search sketch, and word stems for the index.
+"""Text analysis of new items: finds the language, a short preview, and the word stems for search.
 
 A large import waits for a process to load this module, so it imports little.
 """
@@ -20,7 +20,7 @@ from pknd.formats.capture.syntax.html import seen_text
 
 
 class Wording(NamedTuple):
-    """Input of text analysis: the relevant fields of `Captured`, and the fallback language."""
+    """The parts of an item that text analysis reads. `default_lang` applies if no language is detected."""
 
     title: str
     text: str | None
@@ -32,27 +32,24 @@ class Wording(NamedTuple):
 
 
 class Analysed(NamedTuple):
-    """Result of text analysis. `sketch` has all stems for the local index; `packed` goes into the record."""
+    """Result of analysing an item's text: cleaned title, language, preview, and word stems for search."""
 
     title: str
     lang: str | None
     excerpt: str = ""
-    sketch: IndexedText | None = None
-    packed: bytes | None = None
+    sketch: IndexedText | None = None  # all stems, for the local index
+    packed: bytes | None = None  # the stems in compact form, for the record that peers get
 
 
 def analyse_items(items: Sequence[Wording]) -> list[Analysed]:
-    """Find the language, excerpt and word stems of each item. CPU-heavy, so call it in a thread.
-
-    An item without text, such as a picture, gets neither sketch nor excerpt.
-    """
+    """Find each item's language, preview and word stems. CPU-heavy, so call it in a thread."""
     read = [_read(one) for one in items]
     sketches = iter(make_sketches([stems for _, stems in read if stems is not None]))
     return [one if stems is None else one._replace(packed=next(sketches)) for one, stems in read]
 
 
 def _read(item: Wording) -> tuple[Analysed, list[int] | None]:
-    """Analyse one item. Return the result without its packed sketch, and the stems to pack."""
+    """Analyse one item. Leave `packed` empty and return its stems too, so that the caller packs in bulk."""
     # The title as it will be signed: others make the sketch again from the record and the text.
     title = clipped(" ".join(item.title.split()), limits.TITLE_BYTES) or "Untitled"
     if (text := item.text) is None:

@@ -28,17 +28,13 @@ _MOST_NOTES = 10_000
 
 @value_class
 class Attachment:
-    """Attachment of a note that is being retracted.
-
-    `now` is its future audience, or None if it is retracted too. `notes` are those that still embed it.
-    `is_standalone` means that it may be an item in its own right, and is left alone.
-    """
+    """Picture or file that is embedded in a note being deleted, and what will happen to that file."""
 
     held: Held
     item: Item
-    now: str | None
-    notes: tuple[Held, ...] = ()
-    is_standalone: bool = False
+    now: str | None  # the future audience; None if the file is deleted too
+    notes: tuple[Held, ...] = ()  # the notes that still embed the file
+    is_standalone: bool = False  # the file may be an item in its own right, so it is left alone
 
     @property
     def audience(self) -> str:
@@ -79,7 +75,7 @@ def attachments_of(
 
 
 def _narrowed(audience: str, showing: Collection[str], people: PeopleView) -> str:
-    """Narrow an attachment's audience as far as the notes that still embed it allow."""
+    """Return a smaller audience that still covers all audiences in `showing`, or else `audience` itself."""
     now = at_most(audience, showing)
     serves_all = not any(widens(now, one, people) for one in showing)
     return now if serves_all and not widens(audience, now, people) else audience
@@ -88,7 +84,7 @@ def _narrowed(audience: str, showing: Collection[str], people: PeopleView) -> st
 def _shown_by(
     db: sqlite3.Connection, note: list[Record], but: Collection[Cid]
 ) -> Iterator[tuple[Held, Item]]:
-    """Yield the author's own files that any version of a note links to, except those in `but`."""
+    """Yield the files by a note's author that any version of the note links to. Skip the ids in `but`."""
     targets: dict[Cid, str] = {}
     for record in note:
         if isinstance(body := record.body, Item) and body.payload is not None:
@@ -112,7 +108,7 @@ def _shown_by(
 
 
 def _came_with(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool:
-    """Tell whether a file was published as an attachment. Say no in doubt, since a retraction is final."""
+    """Tell whether a file was published only as an attachment. In doubt say no, since deletion is final."""
     if is_standalone(db, file):
         return False
     if is_marked_attached(db, file):
@@ -129,5 +125,5 @@ def _came_with(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool
 
 
 def _counts(note: Record, audience: str, people: PeopleView) -> bool:
-    """Tell whether a note keeps an attachment in use: it is the user's, or in the file's circle."""
+    """Tell whether a note is a reason to keep an attachment: the user wrote it, or both are in one circle."""
     return note.author == people.me or (note.audience == audience and name_in(audience) is not None)

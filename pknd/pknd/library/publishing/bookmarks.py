@@ -21,11 +21,7 @@ _NOTE = "text/markdown"
 
 
 def bookmark(url: str, note: str | None, title: str | None) -> Captured:
-    """Build a bookmark from a URL and a note in Markdown.
-
-    Raises:
-        CaptureError: the URL is not http or https, or the note's front matter is invalid.
-    """
+    """Build a bookmark from a URL and a Markdown note. Raises CaptureError if either is invalid."""
     if not url.lower().startswith(("http://", "https://")):
         raise CaptureError("bad-url", f"{url!r} is not a web address", "begin the address with https://")
     data = note.encode("utf-8") if note else None
@@ -79,11 +75,7 @@ def _is_of(held: Held, url: str) -> bool:
 
 
 def note_of(db: sqlite3.Connection, files: BlockFiles, item: Item) -> str:
-    """Read the note of a bookmark.
-
-    Raises:
-        DomainError: the note is not readable on this machine.
-    """
+    """Read the note of a bookmark. Raises DomainError if the note is not readable on this machine."""
     if item.payload is None:
         return ""
     try:
@@ -97,7 +89,7 @@ def note_of(db: sqlite3.Connection, files: BlockFiles, item: Item) -> str:
 
 
 def carried_bookmark(before: Held, item: Item, note: str, *, is_new: bool) -> Captured:
-    """Build a bookmark's next version with this note and the old metadata. `is_new`: the note has changed."""
+    """Build a bookmark's next version from `note` and the old metadata. Set `is_new` if the note changed."""
     return replace(
         bookmark(item.url or "", note, item.title),
         kind=ItemKind(before.record.kind),

@@ -1,4 +1,4 @@
-"""Publisher of the user's records: it analyses, signs, encrypts, stores and announces them."""
+"""Signs, encrypts and stores what the user writes, and tells peers about it."""
 
 from __future__ import annotations
 
@@ -69,21 +69,18 @@ from pknd.storage.store.sources.web_pages import put_web_page
 
 @value_class
 class Draft:
-    """New item or version that is not signed yet.
-
-    `item` and `replaces` are set for a later version. `traces` keeps a picture's or video's camera metadata.
-    """
+    """New item, or new version of an item, that is not signed yet."""
 
     captured: Captured
     audience: str
-    item: Cid | None = None
+    item: Cid | None = None  # None for a new item
     replaces: tuple[Cid, ...] = ()
     links: tuple[Cid, ...] = ()
     source: SourceFile | None = None
     """The file that it is published from."""
     moved_from: Path | None = None
     """The previous path of that file, if it has moved."""
-    traces: bool = False
+    traces: bool = False  # keep the camera metadata of a picture or video
     same_as: Record | None = None
     """The version whose binary content it reuses."""
     derived_from: Cid | None = None
@@ -102,20 +99,20 @@ class Draft:
     """Whether it is a new item, published only because a note embeds it."""
     path: str | None = None
     """Its folder. This and the next two fields keep the item's present values unless they are set."""
-    was: tuple[Cid, ...] = ()
+    was: tuple[Cid, ...] = ()  # the item's ids before its audience changes
     editors: str | None = None
     is_by_others: bool = False
     """Whether other people wrote some of it. Its new links then must not resolve to the user's files."""
     is_notice: bool = False
-    """Whether it is the redirect notice that ends an item after an audience change."""
+    """Whether it is the "This has moved" version that ends an old item after an audience change."""
 
     def parted(self) -> tuple[Captured, Sequence[Insertion]]:
-        """Split the content into the part that readers get and the hidden comments, which stay private."""
+        """Split the content into the part for readers and the private comments in it, such as `<!-- -->`."""
         return (self.captured, ()) if self.audience == PRIVATE else for_others(self.captured)
 
     @property
     def content(self) -> Captured:
-        """Return the content that readers get, without hidden comments. Blocking."""
+        """Return the content for readers, without private comments such as `<!-- -->`. Blocking."""
         return self.parted()[0]
 
 
@@ -134,8 +131,8 @@ class Made:
 class Publisher:
     """Service that signs the user's records, stores them and announces them to peers.
 
-    `announce` gets the records for peers once they are on disk. `check_room` raises DomainError if that many
-    bytes would not fit on disk; it is called from threads.
+    It calls `announce` with records once they are on disk. It calls `check_room` from threads with a size in
+    bytes, and expects DomainError if the disk is too full.
     """
 
     def __init__(
@@ -177,7 +174,6 @@ class Publisher:
 
     @property
     def people(self) -> PeopleView:
-        """Return the current view of the user's contacts and circles."""
         return self._people.view
 
     @property
@@ -193,10 +189,9 @@ class Publisher:
         return described(captured, self._media)
 
     def make_all(self, drafts: Sequence[Draft], epochs: Mapping[str, EpochKey]) -> list[Made]:
-        """Analyse and sign drafts for `write`. `epochs` has the key of each non-public audience. Blocking.
+        """Analyse and sign drafts, and check that they fit on disk. Do not store them yet. Blocking.
 
-        Raises:
-            CaptureError, DomainError: as `make` and `check_room` do.
+        `epochs` has the encryption key of each non-public audience. Raises CaptureError or DomainError.
         """
         drafts = [replace(draft, captured=self.described(draft.captured)) for draft in drafts]
         analysed = analyse_items([wording_of(draft.content, self.default_lang) for draft in drafts])
@@ -208,10 +203,9 @@ class Publisher:
         return made
 
     def make(self, draft: Draft, analysed: Analysed, epoch: EpochKey | None) -> Made:
-        """Sign a draft, and encrypt it with `epoch` unless it is public. Blocking.
+        """Sign a draft, and encrypt it with the key `epoch` unless the draft is public. Blocking.
 
-        Raises:
-            CaptureError: the file cannot be read. DomainError: the record would be invalid.
+        Raises CaptureError if the file cannot be read, and DomainError if the record would be invalid.
         """
         captured, hidden = draft.parted()
         traces = draft.traces or draft.audience == PRIVATE or self._config.config.keep_metadata
@@ -245,7 +239,7 @@ class Publisher:
         return Made(record, wire, plan, draft, analysed.sketch, hidden)
 
     def make_copy(self, draft: Draft, body: Item, epoch: EpochKey | None) -> Made:
-        """Sign a version that reuses an existing `body`, with the draft's folder and editors. Blocking."""
+        """Sign a version that copies `body` and changes only its folder or who may edit it. Blocking."""
         kind, dated, body = draft.captured.kind.value, draft.captured.dated, self._with_lasting(body, draft)
         signed = self._sign(
             kind, body, draft.audience, epoch, draft.item, draft.replaces, dated, draft.expires
@@ -318,10 +312,10 @@ class Publisher:
         hidden: Sequence[Insertion] = (),
         extra: dict[str, Value] | None = None,
     ) -> tuple[Record, Outcome]:
-        """Sign, store and announce a record without content, such as a profile or a retraction.
+        """Sign, store and announce a record that has no file content, such as a profile or a comment.
 
-        `along` runs in the same transaction. `hidden` are the hidden comments removed from its text. `extra`
-        are further fields for the record.
+        `along` runs in the same transaction. `hidden` has private passages cut from the text, to store for
+        the user alone. `extra` has further fields for the record.
         """
         # What was written into a circle can be taken back by somebody who has left it.
         has_left = kind == "retraction"
@@ -354,7 +348,7 @@ class Publisher:
     async def epoch(self, audience: str, *, has_left: bool = False) -> EpochKey:
         """Get an audience's current encryption key. If there is none, create it and send it to the members.
 
-        With `has_left`, a circle that the user is no longer in gives its last key.
+        Set `has_left` to accept the last known key of a circle that the user has left.
         """
         # Mostly there is one, and reading need not wait for what is being written.
         known = await self._env.store.read(lambda db: self.known_epoch(db, audience, has_left=has_left))
@@ -422,7 +416,7 @@ class Publisher:
         return self._env.store.read_now(lambda db: with_web_page_of(db, item, draft.replaces[0]))
 
     async def _sign_hidden(self, texts: Sequence[tuple[Record, Sequence[Insertion]]]) -> list[Arrival]:
-        """Sign the hidden comments of texts as records that only the user's devices can decrypt."""
+        """Sign the private comments cut from texts, as records that only the user's devices can decrypt."""
         if not texts:
             return []
         epoch = await self.epoch(PRIVATE)
@@ -434,7 +428,7 @@ class Publisher:
         return await asyncio.to_thread(lambda: [Arrival(wire, record) for record, wire in signed])
 
     def _time_after(self, item: Cid, replaces: Sequence[Cid]) -> int:
-        """Choose a timestamp later than the item's concurrent versions, since readers see the newest."""
+        """Choose a timestamp that puts a new version after concurrent ones, since readers see the newest."""
         now = self._env.now()
         heads = self._env.store.read_now(lambda db: head_times(db, item))
         # Readers would hide a version that is further ahead.
@@ -485,11 +479,7 @@ class Publisher:
 def _circle_key(
     db: sqlite3.Connection, view: PeopleView, audience: str, *, has_left: bool
 ) -> EpochKey | None:
-    """Get the current encryption key of a named circle. Return None if it has yet to be created.
-
-    Raises:
-        DomainError: the user is not in the circle.
-    """
+    """Get a circle's encryption key, or None if there is none yet. Raises DomainError for a non-member."""
     if audience in view.circles:
         return writing_key(db, view, audience)
     members = stored_membership(db, audience) if has_left else None

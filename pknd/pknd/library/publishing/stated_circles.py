@@ -13,10 +13,10 @@ from pknd.social.trust.view import PeopleView
 
 
 def with_circle(captured: Captured, view: PeopleView, asked: str | None) -> Captured:
-    """Set a text's audience to the circle or person that it names. An unknown name leaves it private.
+    """Address a text to the circle or person named in its front matter. An unknown name keeps it private.
 
-    A friend can give a circle or themselves any name, also one that old notes have. So a name counts only if
-    the user has chosen it, has joined the circle, or has `asked` for that audience.
+    A friend could pick a name that old notes already use, and so receive those notes. So the user must have
+    chosen the name, joined the circle, or requested that audience in `asked`.
     """
     if captured.circle is None:
         return captured

@@ -10,11 +10,7 @@ _QUOTED_CHARS = 80
 
 
 def checked_folder(typed: str) -> str:
-    """Turn a typed folder name into a path. An empty name means the top folder.
-
-    Raises:
-        DomainError: the name is invalid.
-    """
+    """Turn a typed folder name into a path, or raise DomainError. An empty name means the top folder."""
     path = typed_path(typed)
     if (problem := path_problem(path)) is not None:
         raise DomainError(

@@ -42,7 +42,7 @@ def embedded_names(text: str) -> list[str]:
 
 
 def hidden_names(text: str) -> set[str]:
-    """Collect the files that only hidden comments link to. They stay private."""
+    """Collect the file names that are linked only inside comments such as `<!-- -->`, and so stay private."""
     return names_in(text) - names_in(without_comments(text))
 
 

@@ -1,4 +1,4 @@
-"""Fetching of a bookmark's web page. The record gets only an excerpt and a search sketch of it."""
+"""Fetches a bookmark's web page. Peers get only a preview and word stems for search, not the full text."""
 
 from __future__ import annotations
 
@@ -41,16 +41,16 @@ _TYPES = (*_HTML, "text/plain", "text/markdown", PDF)
 
 @value_class
 class WebPage:
-    """Fetched web page. `problem` says why it has no text. `is_private`: it is on a private network."""
+    """Title and text of a fetched web page, or the `problem` that left it without text."""
 
     title: str = ""
     text: str = ""
     problem: str | None = None
-    is_private: bool = False
+    is_private: bool = False  # the page is on a private network
 
 
 class WebPageFetcher:
-    """Fetcher of web pages. It parses HTML in a sandboxed child process, and PDFs with `media`."""
+    """Downloads web pages and PDFs and extracts their text. Parsing runs in sandboxed child processes."""
 
     def __init__(self, client: HttpClient, media: MediaReader) -> None:
         self._client = client
@@ -58,11 +58,7 @@ class WebPageFetcher:
         self._articles = MediaReader("articles")
 
     async def fetch(self, url: str) -> WebPage:
-        """Fetch a web page and extract its title and text.
-
-        Raises:
-            FetchError: the URL is not a web address.
-        """
+        """Fetch a web page and extract its title and text. Raises FetchError if `url` is no web address."""
         host = web_address(url).host or ""
         is_private = place_of_host(host, self._client.intranet()) is not Place.INTERNET
         try:
@@ -99,12 +95,12 @@ class WebPageFetcher:
 
 
 def entry_as_web_page(title: str, markdown: str) -> WebPage:
-    """Use a feed entry's text as its web page. Remove URLs, since those of a paid feed hold a token."""
+    """Use a feed entry's text in place of its web page. Strip URLs, since a paid feed's hold a secret."""
     return WebPage(title, clipped(_LINK_OR_MARK.sub("", markdown), WEB_PAGE_TEXT_BYTES).strip())
 
 
 def with_web_page(item: Item, text: str) -> Item:
-    """Give a bookmark the excerpt and the search sketch of its web page's text."""
+    """Add a preview and the word stems of a web page's `text` to its bookmark, so that search finds it."""
     return replace(
         item,
         excerpt=clipped(excerpt_of(text, item.title), limits.EXCERPT_BYTES),
@@ -113,7 +109,7 @@ def with_web_page(item: Item, text: str) -> Item:
 
 
 def with_web_page_of(db: sqlite3.Connection, item: Item, version: Cid) -> Item:
-    """Copy the web page's excerpt and search sketch from an earlier version, unless the URL has changed."""
+    """Copy a web page's preview and word stems from a bookmark's earlier version, if the URL is the same."""
     held = get(db, version)
     before = None if held is None else held.record.body
     if not isinstance(before, Item) or before.page_sketch is None or before.url != item.url:

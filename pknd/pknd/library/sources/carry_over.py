@@ -1,7 +1,6 @@
-"""Metadata that a file's next version inherits because the user set it outside the file.
+"""Keeps the metadata that the user set in pkn when a changed file is published again.
 
-The user may give a title, kind, language, date or tags when publishing or editing. These are kept when the
-file is published again. A value that the file itself states always takes its present value.
+This covers title, kind, language, date and tags. A value written in the file itself wins.
 """
 
 from __future__ import annotations
@@ -48,10 +47,10 @@ def carried(
     digest: bytes,
     default_lang: str,
 ) -> Captured:
-    """Add to a file the metadata that the user set outside it, such as a title given in the editor.
+    """Add to a file's content the metadata that the user set in pkn, such as a title given in the editor.
 
-    `came` is the version last published from the file, and `digest` the file's digest at that time. `newest`
-    is the version that the next one follows.
+    `came` is the version last published from the file. `digest` is the hash that the file had then. `newest`
+    is the item's latest version.
     """
     item, latest = came.body, newest.body
     if not isinstance(item, Item) or not isinstance(latest, Item):
@@ -81,7 +80,7 @@ def carried(
 
 
 def stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> Captured | None:
-    """Parse the stored text of a version, which lacks its front matter. Return None if it is not a text."""
+    """Load and parse a version's text, without front matter. None if it is binary, huge or missing."""
     item = record.body
     payload = item.payload if isinstance(item, Item) else None
     if (
@@ -99,7 +98,7 @@ def stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> Ca
 
 
 def _as_it_was(old: Captured, came: Record, item: Item, path: Path, digest: bytes) -> Captured | None:
-    """Guess the metadata that a file stated when it was published, by trying until `digest` matches."""
+    """Reconstruct the file as last published, by trying likely metadata until its hash equals `digest`."""
     tries = max(16, _HASHED_BYTES // (len(old.data or b"") + 1024))
     for number, one in enumerate(_readings(old, came, item)):
         if number >= tries:
@@ -110,7 +109,7 @@ def _as_it_was(old: Captured, came: Record, item: Item, path: Path, digest: byte
 
 
 def _readings(old: Captured, came: Record, item: Item) -> Iterator[Captured]:
-    """Yield the combinations of metadata that the old file may have stated, the likeliest first."""
+    """Yield guesses of the metadata that was written in the file when last published, likeliest first."""
     media_type = old.media_type if item.payload is None else item.payload.type
     text = old.text or ""
     heading = _ANY_HEADING.search(text)
@@ -141,7 +140,7 @@ def _readings(old: Captured, came: Record, item: Item) -> Iterator[Captured]:
 
 
 def _says_all(alone: Captured, came: Record, item: Item) -> bool:
-    """Tell whether a version has exactly the title, kind, tags and date that its file stated."""
+    """Tell whether the version `came` has the same title, kind, tags and date as the parsed file `alone`."""
     return (_plain(alone.title), alone.kind, alone.tags, alone.dated) == (
         item.title,
         came.kind,

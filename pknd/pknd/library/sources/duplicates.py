@@ -26,7 +26,7 @@ from pknd.storage.store.sources.source_files import Source, all_sources, put_sou
 
 @value_class
 class _Pair:
-    """Suspected duplicate: a local file's version, and another item with the same name, size and audience."""
+    """Two items that may be duplicates: `here` was published from a local file, and `twin` looks the same."""
 
     source: Source
     here: Record
@@ -44,7 +44,7 @@ class DuplicateItems:
         self._publisher = publisher
 
     async def duplicates(self, request: DuplicatesRequest) -> AsyncGenerator[Progress | Duplicates, None]:
-        """List the duplicates. On request, retract the local copies and point their files at the others."""
+        """List duplicate items. With `request.retract`, delete the spare copies made on this machine."""
         store = self._env.store
         alike, found = await store.read(lambda db: list(self._alike(db))), []
         paired: set[Cid] = set()

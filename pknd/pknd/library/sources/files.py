@@ -42,7 +42,7 @@ _TELLING_BYTES = 64
 
 
 def file_now(path: Path, captured: Captured, names: Iterable[str] = ()) -> SourceFile:
-    """Build a file's entry for the source table: path, digests and names. Raises OSError if it is missing."""
+    """Record a file's path and hashes, to recognise it later. Raises OSError if the file is missing."""
     return SourceFile(path, digest_of(path, captured), _content_of(path, captured), tuple(names))
 
 
@@ -51,7 +51,7 @@ def source_of(
 ) -> Source | None:
     """Find the item that a file was published as, even if the file was moved or renamed since.
 
-    `taken` are old paths that other files have already been matched to.
+    `taken` has old paths to skip, because other files were already matched to them.
     """
     known = source_at(db, file.path) or _replaced_elsewhere(db, file)
     if known is not None:
@@ -71,7 +71,7 @@ def source_of(
 
 
 def _replaced_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | None:
-    """Find a file's new item after another machine changed its audience, if the retraction arrived first."""
+    """Find the item that replaced a file's deleted item when another machine changed the audience."""
     for old in retracted_sources(db, file):
         if (new := new_item_of(db, old.item)) is not None and path_of(db, new) is None:
             return Source(old.file, new, first_held(db, new))
@@ -79,7 +79,7 @@ def _replaced_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | No
 
 
 def _has_left(source: Source, path: Path, taken: Collection[Path]) -> bool:
-    """Tell whether the file recorded in `source` may have been moved to `path`."""
+    """Tell whether the file at `path` may be the one that was once published from `source.path`."""
     if source.path in taken or source.path.is_relative_to(EXPORTS) != path.is_relative_to(EXPORTS):
         return False
     return not os.path.lexists(source.path) or canonical(source.path) == path
@@ -104,7 +104,10 @@ def file_of(db: sqlite3.Connection, item: Cid) -> Path | None:
 def note_on_edit(
     db: sqlite3.Connection, item: Cid, given: str | None, *, is_suggested: bool
 ) -> tuple[str, ...]:
-    """Tell the user how an edit fares when the item's source file changes. `given` is the edit's own file."""
+    """Tell the user whether an edit will survive the next import of the file that the item came from.
+
+    `given` is the file that the edit was read from. If that is the item's own file, say nothing.
+    """
     path = file_of(db, item)
     if path is None or (given is not None and canonical(Path(given)) == path):
         return ()
@@ -134,7 +137,7 @@ def note_on_place(item: Cid) -> str:
 
 
 def digest_of(path: Path, captured: Captured) -> bytes:
-    """Hash a file's metadata and content to detect changes. For a file read in place, use size and mtime."""
+    """Hash a file's metadata and content to detect changes. If pkn keeps no copy, use size and mtime."""
     digest = blake2b(digest_size=_DIGEST_BYTES)
     if captured.media_type in ONCE_PLAIN_TEXT:
         # As earlier releases digested it, so that a retracted mail does not count as a changed file.
@@ -162,14 +165,14 @@ def digest_of(path: Path, captured: Captured) -> bytes:
 def digest_of_content(data: bytes) -> bytes:
     """Hash a file's content, to recognise the file after it has moved.
 
-    A short content gets a short digest, which identifies it only together with the file name.
+    Tiny files may be equal by chance. They get a shorter hash, which tells callers to compare names too.
     """
     size = _DIGEST_BYTES if len(data) >= _TELLING_BYTES else _SHORT_DIGEST_BYTES
     return blake2b(data, digest_size=size).digest() if data else b""
 
 
 def digest_of_state(size: int, mtime_ns: int) -> bytes:
-    """Hash the size and mtime of a file that is read in place rather than copied into the store."""
+    """Hash a file's size and mtime. This stands in for the content hash if pkn keeps no copy of the file."""
     return blake2b(_state(size, mtime_ns), digest_size=_DIGEST_BYTES).digest()
 
 

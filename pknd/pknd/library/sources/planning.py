@@ -1,7 +1,4 @@
-"""Planning of a file's next version: its audience, whether it has changed, and which versions it replaces.
-
-`pkn publish` and `pkn import` both use it.
-"""
+"""Decides how `pkn publish` and `pkn import` publish a file: for whom, and as which version of an item."""
 
 from __future__ import annotations
 
@@ -48,26 +45,23 @@ SAVED = "pkn wrote it from items with fewer readers"
 
 @value_class
 class Readers:
-    """All inputs that decide a file's audience.
+    """Settings and limits that decide who may read a published file."""
 
-    `asked` is the request's audience. `stated` is the one in the file's text, explained by `reason`.
-    `default` applies without either. `most` are the audiences of the notes that embed the file, an upper
-    limit. `saved` is another limit: the audience of the items that pkn wrote this file from. With `keeps`, an
-    existing item ignores `asked`. With `widen`, the user has agreed to add readers.
-    """
-
-    default: str
-    asked: str | None = None
-    stated: str | None = None
-    reason: str = ""
-    most: frozenset[str] | None = None
-    keeps: bool = False
-    saved: str | None = None
-    widen: bool = False
+    default: str  # applies if neither of the next two is set
+    asked: str | None = None  # the audience in the request
+    stated: str | None = None  # the audience in the file's own text
+    reason: str = ""  # explains `stated` to the user
+    most: frozenset[str] | None = None  # upper limit: the audiences of the notes that embed the file
+    keeps: bool = False  # an existing item ignores `asked`
+    saved: str | None = None  # upper limit: the audience of the items that pkn wrote the file from
+    widen: bool = False  # the user has agreed to add readers
     people: PeopleView | None = field(default=None, compare=False)
 
     def audience(self, before: str | None) -> tuple[str, str]:
-        """Return a file's audience, and why it is not the requested one. `before` is its last audience."""
+        """Choose a file's audience. Add no readers to the previous audience `before` unless `widen` is set.
+
+        Also return the reason if the choice differs from the request.
+        """
         found, why = self.wanted(before)
         if before is None or self.widen or not widens(before, found, self.people):
             return found, why
@@ -76,10 +70,9 @@ class Readers:
         return before, AS_BEFORE
 
     def wanted(self, before: str | None) -> tuple[str, str]:
-        """Decide a file's audience and the reason, assuming that the user agrees to add readers.
+        """Choose a file's audience as if the user agreed to add readers. `before` is the previous audience.
 
-        Raises:
-            DomainError: the audience does not exist.
+        Also return the reason if the choice differs from the request. Raises DomainError for an unknown one.
         """
         wished = self.asked or self.default
         is_kept = self.keeps and self.stated is None and before is not None
@@ -97,20 +90,15 @@ class Readers:
 
 @value_class
 class Plan:
-    """Decision on how to publish one file.
-
-    `source` records its last publication, perhaps under another path. `before` is the version that the next
-    one follows, or None for a new item. `left` is the old item's audience if the audience changes. `is_same`
-    means that there is nothing to write.
-    """
+    """Decision on how to publish one file: as a new item, as a new version, or not at all."""
 
     file: SourceFile
     audience: str
-    why: str
-    source: Source | None = None
-    before: Cid | None = None
-    left: str | None = None
-    is_same: bool = False
+    why: str  # why the audience is not the requested one
+    source: Source | None = None  # the last publication, perhaps under another path
+    before: Cid | None = None  # the version that the next one follows; None for a new item
+    left: str | None = None  # the old audience, if the audience changes
+    is_same: bool = False  # there is nothing to write
 
     @property
     def moved_from(self) -> Path | None:
@@ -118,7 +106,7 @@ class Plan:
         return None if self.source is None or self.source.path == self.file.path else self.source.path
 
     def left_item(self) -> LeftItem | None:
-        """Describe for the user the old item that an audience change leaves behind, if there is one."""
+        """Describe the item that stays with the old readers when the file gets a new audience, if any."""
         if self.left is None or self.source is None:
             return None
         return LeftItem(shown(self.file.path), cid_text(self.source.item), self.left, self.audience)
@@ -135,13 +123,10 @@ def plan_file(
     *,
     traces: bool = False,
 ) -> Plan:
-    """Plan how to publish a file that was last published as `source`. `traces` keeps camera metadata.
+    """Decide a file's audience, and whether the file needs a new item, a new version or nothing.
 
-    The file keeps its audience unless another is requested. Its own text, or the notes that embed it, can
-    narrow the audience.
-
-    Raises:
-        DomainError: the audience does not exist.
+    `source` records the file's last publication. `traces` asks to keep camera metadata. Raises DomainError if
+    the audience does not exist.
     """
     held = None if source is None else get(db, source.record)
     if source is None or held is None or not isinstance(held.record.body, Item):
@@ -176,7 +161,7 @@ def _lacks_traces(item: Item, path: Path) -> bool:
 def next_version(
     db: sqlite3.Connection, files: BlockFiles, plan: Plan, captured: Captured, *, default_lang: str
 ) -> tuple[Draft, str | None]:
-    """Draft the version that a plan calls for, without its links. Also return any notice for the user."""
+    """Build the unsigned version of a file, with links unresolved. Also return any warning for the user."""
     draft = Draft(captured, plan.audience, source=plan.file, moved_from=plan.moved_from)
     if plan.left is not None and plan.source is not None:
         left = get(db, plan.source.record)
@@ -225,7 +210,7 @@ def as_page(db: sqlite3.Connection, plan: Plan) -> Plan:
 
 
 def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) -> tuple[Cid, ...]:
-    """List the versions that a file's next version replaces. Edits made in pkn are left out, to be merged."""
+    """List the versions that a changed file supersedes. Leave out edits made in pkn, to merge them later."""
     found, came = versions(db, source.item), get(db, source.record)
     if came is None or (stored := stored_text(db, files, came.record)) is None:
         return replaced_by(found, [source.record])
@@ -240,7 +225,10 @@ def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) ->
 
 
 def _base_before_audience_change(db: sqlite3.Connection, files: BlockFiles, source: Source) -> Cid | None:
-    """Find the version with a file's last text from before an audience change, or else its redirect."""
+    """Find a merge base for a changed file among the items that audience changes have replaced.
+
+    Prefer the version with the file's last published text, else take the "This has moved" version.
+    """
     notices = notices_before(db, source.item)
     for one in (one for notice in notices for one in versions(db, notice.record.item_id)):
         stored = stored_text(db, files, one.record)
@@ -272,7 +260,7 @@ def _added_to(
 
 
 def lacks_links(db: sqlite3.Connection, plan: Plan, links: Targets) -> bool:
-    """Tell whether the unedited version of an unchanged file lacks any of these link targets."""
+    """Tell whether an unchanged, unedited file needs a new version because more of its links now resolve."""
     if not plan.is_same or plan.source is None or plan.before != plan.source.record:
         return False
     held = get(db, plan.before)
@@ -280,7 +268,7 @@ def lacks_links(db: sqlite3.Connection, plan: Plan, links: Targets) -> bool:
 
 
 def with_links(db: sqlite3.Connection, plan: Plan, captured: Captured, links: Targets) -> Draft | None:
-    """Draft a version of an unchanged file that only adds the missing link targets, if there are any."""
+    """Draft a new version of an unchanged file, to record where its links now lead. None if not needed."""
     held = None if plan.before is None else get(db, plan.before)
     if held is None or plan.source is None or not lacks_links(db, plan, links):
         return None

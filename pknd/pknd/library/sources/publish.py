@@ -50,20 +50,17 @@ from pknd.storage.store.store import Store
 
 @value_class
 class Given:
-    """Content of a publish request, with the request's title, tags and other fields applied.
+    """The file, text or URL of a publish request, read and parsed."""
 
-    For a file, `file` has its path and digests, and `alone` its content without the request's fields.
-    """
-
-    captured: Captured
+    captured: Captured  # with the request's title, tags and other fields applied
     file: SourceFile | None = None
-    alone: Captured | None = None
+    alone: Captured | None = None  # a file's content without the request's fields
     web_page: WebPage = field(default_factory=WebPage)
 
 
 @value_class
 class ToWrite:
-    """Result of planning when there is a draft to write, with notices for the user."""
+    """Unsigned item or version that a publish request results in, with warnings for the user."""
 
     draft: Draft
     notes: tuple[str, ...] = ()
@@ -71,23 +68,16 @@ class ToWrite:
 
 @value_class
 class Unchanged:
-    """Result of planning when an existing version already matches the request.
-
-    `moved` is the file's old and new path. `returned` pairs the file with an own item received from peers.
-    """
+    """Outcome of a publish request that needs no new version, because `record` already matches it."""
 
     record: Record
-    moved: tuple[Path, Path] | None = None
-    returned: tuple[Source, ...] = ()
+    moved: tuple[Path, Path] | None = None  # the file's old and new path
+    returned: tuple[Source, ...] = ()  # the existing item that the file was just matched to
     notes: tuple[str, ...] = ()
 
 
 def capture_given(request: PublishRequest) -> Given:
-    """Read the file, text or URL that a request gives. Blocking.
-
-    Raises:
-        DomainError: not exactly one is given, it cannot be read, or a field is invalid.
-    """
+    """Read the one file, text or URL in a request. Blocking. Raises DomainError if that fails."""
     given = [part for part in (request.path, request.text, request.url) if part is not None]
     if request.path is not None and len(given) == 1:
         path = canonical(Path(request.path))
@@ -133,7 +123,10 @@ def prepare(
     default: str,
     is_attached: bool = False,
 ) -> Unchanged | tuple[ToWrite, Made | None]:
-    """Read, plan and sign a publish request. Skip signing if the audience needs a new key first. Blocking."""
+    """Turn a publish request into a signed version, but do not store it yet. Blocking.
+
+    The signed version is None if the audience has no encryption key yet. The caller must then sign.
+    """
     given = replace(
         _with_circles(capture_given(request), publisher.people, request.audience), web_page=web_page
     )
@@ -171,7 +164,7 @@ def plan(
     default: str,
     default_lang: str,
 ) -> ToWrite | Unchanged:
-    """Decide what to write. A file or bookmark keeps its audience unless the request names another."""
+    """Decide whether a publish request makes a new item, a new version or no change."""
     me = people.me
     check = partial(
         check_widening,
@@ -272,7 +265,7 @@ def _bookmark_again(
 
 
 def _left_behind(before: Item, new: Captured) -> tuple[str, ...]:
-    """Tell the user that a bookmark's copy for another audience lacks the note and tags of the original."""
+    """Warn if a bookmark that is published again for other readers lacks its earlier note or tags."""
     lacks = []
     if before.payload is not None and not new.text:
         lacks.append("note")
@@ -286,14 +279,14 @@ def _left_behind(before: Item, new: Captured) -> tuple[str, ...]:
 
 
 def _named_by(web_page: WebPage, captured: Captured, default_lang: str) -> Captured:
-    """Give a bookmark the language of its web page, and that page's title unless the user chose one."""
+    """Copy a web page's language to its bookmark. Copy the title too, unless the user chose one."""
     if web_page.title and captured.title == address_title(captured.url or ""):
         captured = replace(captured, title=web_page.title)
     return replace(captured, lang=guess_language(web_page.text, default_lang)) if web_page.text else captured
 
 
 def _held_back(given: Given, request: PublishRequest) -> str | None:
-    """Return the reason to keep a bookmark private. None if there is none, or the user named an audience."""
+    """Say why a bookmark's URL looks too private to share. None if it does not, or readers were chosen."""
     if request.audience is not None or given.captured.audience is not None:
         return None
     return IN_PRIVATE_NETWORK if given.web_page.is_private else private_reason(request.url or "")

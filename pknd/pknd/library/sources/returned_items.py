@@ -1,4 +1,4 @@
-"""Matching of local files to the user's own items that were received from peers."""
+"""Matches local files to items that the user already published, so that an import makes no duplicates."""
 
 from __future__ import annotations
 
@@ -21,10 +21,9 @@ from pknd.storage.store.sources.source_files import Source, SourceFile
 
 
 class ReturnedItems:
-    """Matcher of files to the user's own items that have no recorded source file.
+    """Finds a file's existing item when this machine has no record of publishing the file.
 
-    Such items exist after the database was lost, or when the user has several machines. `found` collects the
-    matches.
+    That happens after the database was lost, or if another of the user's machines published the file.
     """
 
     def __init__(self, db: sqlite3.Connection, me: AuthorId) -> None:
@@ -50,7 +49,10 @@ class ReturnedItems:
                 self._rows.setdefault(length, []).append(row)
 
     def take(self, db: sqlite3.Connection, file: SourceFile, captured: Captured) -> Source | None:
-        """Claim the item with a file's name and content, preferring one with its title. Blocking."""
+        """Find an item with the file's name and content, and add it to `found`. No item matches twice.
+
+        An item that also has the file's title is preferred. Blocking.
+        """
         if not self._rows and not self._named:
             return None
         alike = [record for size in content_sizes(captured) for record in self._with(db, size, captured.name)]
@@ -68,7 +70,7 @@ class ReturnedItems:
     def caught_up(
         self, db: sqlite3.Connection, source: Source, file: SourceFile, captured: Captured
     ) -> Source:
-        """Match a changed file to a newer version, if another own machine published the same change."""
+        """Point `source` at a newer version if another of the user's machines published the same change."""
         if self._is_shared and source.digest != file.digest and source.path == file.path:
             found = versions(db, source.item)
             # Where edits are kept, a merge has replaced the file's version at once.
@@ -84,7 +86,7 @@ class ReturnedItems:
         return source
 
     def _with(self, db: sqlite3.Connection, size: int, name: str | None) -> list[Record]:
-        """List the candidates with this content size and file name."""
+        """List the user's unmatched versions that have this content size and file name."""
         for row in self._rows.pop(size, ()):
             held = get_row(db, row)
             if held is not None and isinstance(held.record.body, Item):
