@@ -337,11 +337,7 @@ class Items:
 
     async def history(self, ref: str) -> History:
         view = self._people.view
-
-        def work(db: sqlite3.Connection) -> History:
-            return history_of(db, find_item(db, ref), view)
-
-        return await self._env.store.read(work)
+        return await self._env.store.read(lambda db: history_of(db, find_item(db, ref), view))
 
     async def tags(self, *, author: str | None, limit: int) -> Tags:
         view = self._people.view

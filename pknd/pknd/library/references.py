@@ -149,9 +149,10 @@ def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
             else _by_title(typed),
         )
     if len(found) > 1:
+        several = f"more than {_MOST_CANDIDATES}" if len(found) > _MOST_CANDIDATES else len(found)
         raise DomainError(
             ErrorCode.AMBIGUOUS,
-            f"{typed!r} is the beginning of {_number(found)} ids",
+            f"{typed!r} is the beginning of {several} ids",
             "type more of it",
             tuple(_candidate(db, cid) for cid in found[:_MOST_CANDIDATES]),
         )
@@ -303,10 +304,6 @@ def _range(typed: str) -> tuple[bytes, bytes]:
             Notice("references have only the letters a to z and the digits 2 to 7", _by_title(typed)),
         ) from None
     return low, high
-
-
-def _number(found: list[Cid]) -> str:
-    return f"more than {_MOST_CANDIDATES}" if len(found) > _MOST_CANDIDATES else str(len(found))
 
 
 def _by_title(typed: str) -> NextStep:

@@ -149,7 +149,7 @@ class Publisher:
         self._people = people
         self._config = config
         self._announce = announce
-        self._check_room = check_room
+        self.check_bytes = check_room
         self._media = media
 
     async def publish(self, drafts: Sequence[Draft]) -> list[Made]:
@@ -167,10 +167,6 @@ class Publisher:
     def check_room(self, made: Sequence[Made]) -> None:
         """Raise DomainError if the disk has no room for these records. Call it before `write`. Blocking."""
         self.check_bytes(sum(_bytes_needed(one) for one in made))
-
-    def check_bytes(self, size: int) -> None:
-        """Raise DomainError if the disk has no room for `size` bytes. Blocking."""
-        self._check_room(size)
 
     @property
     def people(self) -> PeopleView:
@@ -208,7 +204,7 @@ class Publisher:
         Raises CaptureError if the file cannot be read, and DomainError if the record would be invalid.
         """
         captured, hidden = draft.parted()
-        traces = draft.traces or draft.audience == PRIVATE or self._config.config.keep_metadata
+        traces = draft.traces or draft.audience == PRIVATE or self.keep_metadata
         plan = (
             plan_payload(
                 captured, sealed=epoch is not None, random_bytes=self._env.random_bytes, traces=traces

@@ -7,11 +7,12 @@ import sqlite3
 from collections.abc import Collection, Iterable
 from dataclasses import replace
 from hashlib import blake2b, file_digest
+from itertools import takewhile
+from operator import eq
 from pathlib import Path
 
-from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.file_formats import ONCE_PLAIN_TEXT
-from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files.reading import shown
@@ -85,14 +86,9 @@ def _has_left(source: Source, path: Path, taken: Collection[Path]) -> bool:
     return not os.path.lexists(source.path) or canonical(source.path) == path
 
 
-def _likeness(one: Path, other: Path) -> tuple[bool, int]:
-    """Score two paths by how alike they are: the same file name, then the number of equal trailing parts."""
-    alike = 0
-    for mine, theirs in zip(reversed(one.parts), reversed(other.parts), strict=False):
-        if mine != theirs:
-            break
-        alike += 1
-    return one.name == other.name, alike
+def _likeness(one: Path, other: Path) -> int:
+    """Count the trailing parts that two paths have in common."""
+    return sum(takewhile(bool, map(eq, reversed(one.parts), reversed(other.parts))))
 
 
 def file_of(db: sqlite3.Connection, item: Cid) -> Path | None:
@@ -120,20 +116,6 @@ def is_here(db: sqlite3.Connection, held: Held) -> bool:
     """Tell whether the content of a version is completely stored on this machine."""
     item = held.record.body
     return not isinstance(item, Item) or item.payload is None or is_complete(db, held.rowid)
-
-
-def note_on_import(item: Cid) -> str:
-    """Tell the user that an import replaces an edit."""
-    return Notice(
-        "it replaces a version that you edited here", NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})
-    )
-
-
-def note_on_place(item: Cid) -> str:
-    """Tell the user that an earlier version of a picture still contains its GPS location."""
-    return Notice(
-        "its earlier version still names the place", NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)})
-    )
 
 
 def digest_of(path: Path, captured: Captured) -> bytes:

@@ -19,14 +19,8 @@ from pknd.library.links.tables import Targets, lacks_targets
 from pknd.library.publishing.bookmarks import note_of
 from pknd.library.publishing.publisher import Draft
 from pknd.library.sources.carry_over import carried, stored_text
-from pknd.library.sources.files import (
-    ADDED_TO,
-    SHARED_WITH_PLACE,
-    digest_of_content,
-    is_here,
-    note_on_import,
-    note_on_place,
-)
+from pknd.library.sources.files import ADDED_TO, SHARED_WITH_PLACE, digest_of_content, is_here
+from pknd.library.sources.returned_items import has_content
 from pknd.library.versions.successors import replaced_by, replaced_by_next
 from pknd.library.versions.suggestions import keeps_edits
 from pknd.social.trust.audiences import at_most, audience_label, audience_of, widens
@@ -99,6 +93,7 @@ class Plan:
     before: Cid | None = None  # the version that the next one follows; None for a new item
     left: str | None = None  # the old audience, if the audience changes
     is_same: bool = False  # there is nothing to write
+    as_page: bool = False  # publish a note as a wiki page
 
     @property
     def moved_from(self) -> Path | None:
@@ -110,9 +105,6 @@ class Plan:
         if self.left is None or self.source is None:
             return None
         return LeftItem(shown(self.file.path), cid_text(self.source.item), self.left, self.audience)
-
-    as_page: bool = False
-    """Whether to publish a note as a wiki page."""
 
 
 def plan_file(
@@ -183,17 +175,19 @@ def next_version(
         digest=plan.source.digest,
         default_lang=default_lang,
     )
-    note = None
+    note: str | None = None
     if plan.source.digest == ADDED_TO:
         captured, note = _added_to(db, files, newest.record, captured, title=title)
     elif plan.source.digest == SHARED_WITH_PLACE:
-        note = note_on_place(item)
+        step = NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)})
+        note = Notice("its earlier version still names the place", step)
     elif captured.text is not None and (plan.as_page or keeps_edits(db, item)):
         return replace(
             draft, captured=captured, item=item, replaces=_file_versions(db, files, plan.source)
         ), None
     elif not came_of_file(db, item, newest.record.id):
-        note = note_on_import(item)
+        step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})
+        note = Notice("it replaces a version that you edited here", step)
     return (
         replace(draft, captured=captured, item=item, replaces=replaced_by_next(db, item, came.record.author)),
         note,
@@ -273,10 +267,8 @@ def with_links(db: sqlite3.Connection, plan: Plan, captured: Captured, links: Ta
     if held is None or plan.source is None or not lacks_links(db, plan, links):
         return None
     record, item = held.record, held.record.body
-    if not isinstance(item, Item) or item.payload is None:
-        return None
     # After old versions were dropped, the file's version may be an edited one.
-    if not any(is_content_of(captured, item.payload, traces=whole) for whole in (False, True)):
+    if not isinstance(item, Item) or not has_content(record, captured):
         return None
     same = replace(
         captured,
