@@ -129,7 +129,7 @@ async def test_every_route_is_served_and_answers_as_the_document_says(home: Path
 def test_the_document_is_valid_openapi(step: int) -> None:
     """One generator writes all paths and schemas, so the quick run checks a sample of them."""
     paths, schemas = list(OPENAPI["paths"].items()), list(OPENAPI["components"]["schemas"].items())
-    sample = {name: {} for name, _ in schemas} | dict(schemas[::step])
+    sample: dict[str, Any] = {name: {} for name, _ in schemas} | dict(schemas[::step])
     components = OPENAPI["components"] | {"schemas": sample}
     validate(OPENAPI | {"paths": dict(paths[::step]), "components": components})
 

@@ -52,14 +52,16 @@ async def test_whom_one_trusts_no_longer_one_vouches_for_no_longer(tmp_path: Pat
         after = await getattr(ann.social.people, act)("bea")
         assert (after.vouched, after.vouch_withdrawn) == (False, True)
         # What friends count by: the records, of which theirs are copies.
-        assert await inside.env.store.read(vouches) == {}
+        assert await inside.env.store.read(lambda db: vouches(db, now=inside.now())) == {}
         assert not (await getattr(ann.social.people, act)("cat")).vouch_withdrawn
         if act == "block":
             await ann.social.people.unblock("bea")
         await ann.social.people.trust("bea", petname=None)
         assert not (await ann.social.people.person("bea")).vouched
         assert (await ann.social.people.vouch("bea", withdraw=False)).vouched
-        assert [*(await inside.env.store.read(vouches)).values()] == [frozenset({bea})]
+        assert [*(await inside.env.store.read(lambda db: vouches(db, now=inside.now()))).values()] == [
+            frozenset({bea})
+        ]
 
 
 @pytest.mark.parametrize("before", ["", "z6Mk", "did:key:z6Mk"])
