@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import os
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -23,10 +22,11 @@ from pkn_protocol.records.payload import BLOCK_BYTES, FAN_OUT, ManifestEntry, bu
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync.wants import PairKey
 from pknd.network.channel.link import Link
-from tests.support.harness import PKN
+from tests.support.harness import Node
 from tests.support.inside import DEADLINE_SECONDS, Inside, until
 from tests.support.party import LOOPBACK, Party, _Handlers
 from tests.support.people import Person
+from tests.support.settling import settle
 from tests.vectors.generate import AUTHOR, DEVICE, ME, TIME, invalid_records
 
 DAY_MS = 86_400_000
@@ -182,7 +182,8 @@ async def test_records_of_later_versions_and_far_times_are_refused_and_the_conne
         ahead = note("From the day after tomorrow", time=daemon.now() + 2 * DAY_MS)
         tomorrow = note("By a clock that is half a day fast", time=daemon.now() + DAY_MS // 2)
         await push(mallory, link, daemon, ahead.block, too_new, vouch, tomorrow.block)
-        await mallory.until(lambda: sum(isinstance(said, m.Refused) for said in mallory.heard.messages) == 3)
+        await settle()
+        assert sum(isinstance(said, m.Refused) for said in mallory.heard.messages) == 3
         refused = {said.reason: said.ids for said in mallory.heard.messages if isinstance(said, m.Refused)}
         assert refused == {
             "its time lies more than a day ahead": (ahead.id,),
@@ -196,16 +197,8 @@ async def test_records_of_later_versions_and_far_times_are_refused_and_the_conne
 
 async def get(daemon: Inside, record: Record) -> tuple[int, bytes, str]:
     """`pkn get`: status, the content, and what it said on stderr."""
-    process = await asyncio.create_subprocess_exec(
-        str(PKN),
-        *("get", cid_text(record.id)),
-        env={**os.environ, "PKN_HOME": str(daemon.folder), "NO_COLOR": "1"},
-        stdout=asyncio.subprocess.PIPE,
-        stderr=asyncio.subprocess.PIPE,
-    )
-    output, errors = await process.communicate()
-    assert process.returncode is not None
-    return process.returncode, output, errors.decode()
+    done = await asyncio.to_thread(Node(daemon.name, daemon.folder.parent).run, "get", cid_text(record.id))
+    return done.returncode, done.stdout.encode(), done.stderr
 
 
 ANNOUNCED = b"Ten bytes."
@@ -229,7 +222,8 @@ async def test_a_block_that_is_not_the_one_announced_ends_the_connection(
         record = note("Ten bytes", payload=Payload("text/plain", len(ANNOUNCED), root))
         mallory.blocks[root] = given
         await push(mallory, link, daemon, record.block)
-        await until("the record", lambda: record.id in known(daemon))
+        await settle()
+        assert record.id in known(daemon)
         status, output, errors = await get(daemon, record)
         assert (status, output) == (1, b"")
         assert errors.count("\n") == 1, errors
@@ -259,8 +253,9 @@ async def test_a_block_whose_length_its_author_has_announced_wrongly_is_never_ke
         ]
         witness.blocks[root] = block
         await push(mallory, link, daemon, *(record.block for record in records))
+        await settle()
         for record in records:
-            await until("the record", lambda cid=record.id: cid in known(daemon))  # type: ignore[misc]
+            assert record.id in known(daemon)
             for _ in range(2):
                 status, output, errors = await get(daemon, record)
                 assert (status, output) == (1, b"")
@@ -270,7 +265,8 @@ async def test_a_block_whose_length_its_author_has_announced_wrongly_is_never_ke
             assert await is_served(witness, daemon, record)
         honest = note("As announced", payload=Payload("application/octet-stream", length, root))
         await push(mallory, link, daemon, honest.block)
-        await until("the record", lambda: honest.id in known(daemon))
+        await settle()
+        assert honest.id in known(daemon)
         assert (await get(daemon, honest))[:2] == (0, block)
         for record in records:
             assert (await get(daemon, record))[:2] == (1, b"")
@@ -292,7 +288,8 @@ async def test_a_manifest_that_unfolds_without_bound_is_not_followed(tmp_path: P
         mallory.blocks |= blocks
         holding(mallory)
         await push(mallory, link, daemon, record.block)
-        await until("the record", lambda: record.id in known(daemon))
+        await settle()
+        assert record.id in known(daemon)
         status, output, errors = await get(daemon, record)
         assert (status, output) == (1, b"")
         assert errors.count("\n") == 1, errors
@@ -356,5 +353,6 @@ async def test_an_answer_without_end_is_cut_off_and_what_was_asked_for_is_kept(t
         await push(mallory, link, daemon, share.block)
         async with asyncio.timeout(DEADLINE_SECONDS):
             await cut_off.wait()
-        await until("the shared item", lambda: item.id in known(daemon))
+        await settle()
+        assert item.id in known(daemon)
         assert not link.closed

@@ -10,12 +10,13 @@ from typing import Any
 
 import pytest
 
-from tests.support.harness import Node, running
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode
 
 
 @pytest.fixture
-def ann(tmp_path: Path) -> Iterator[Node]:
-    node = Node("Ann", tmp_path / "home")
+def ann(tmp_path: Path) -> Iterator[InsideNode]:
+    node = InsideNode("Ann", tmp_path / "home")
     with running(node):
         yield node
 
@@ -29,16 +30,16 @@ def notes(tmp_path: Path) -> Path:
     return folder
 
 
-def _import(node: Node, folder: Path, *words: str) -> dict[str, Any]:
+def _import(node: InsideNode, folder: Path, *words: str) -> dict[str, Any]:
     done: dict[str, Any] = node.pkn("import", str(folder), "--yes", *words)
     return done
 
 
-def _titles(node: Node, audience: str) -> list[str]:
+def _titles(node: InsideNode, audience: str) -> list[str]:
     return sorted(item["title"] for item in node.pkn("list", "--to", audience)["items"])
 
 
-def test_files_stay_for_those_for_whom_they_were_imported(ann: Node, notes: Path) -> None:
+def test_files_stay_for_those_for_whom_they_were_imported(ann: InsideNode, notes: Path) -> None:
     assert _import(ann, notes, "--to", "public")["by_audience"] == {"public": 3}
     again = _import(ann, notes)
     assert (again["imported"], again["unchanged"]) == (0, 3)
@@ -50,7 +51,7 @@ def test_files_stay_for_those_for_whom_they_were_imported(ann: Node, notes: Path
     assert _titles(ann, "trusted") == []
 
 
-def test_another_audience_says_what_stays(ann: Node, notes: Path) -> None:
+def test_another_audience_says_what_stays(ann: InsideNode, notes: Path) -> None:
     _import(ann, notes, "--to", "public")
     old = {item["title"]: item["id"] for item in ann.pkn("list")["items"]}
     (notes / "pear.md").write_text("---\naudience: private\n---\n# Pear\n\nA fruit.\n")
@@ -72,7 +73,7 @@ def test_another_audience_says_what_stays(ann: Node, notes: Path) -> None:
     assert len(moved["left"]) == 2
 
 
-def test_what_was_retracted_does_not_come_back_unasked(ann: Node, notes: Path) -> None:
+def test_what_was_retracted_does_not_come_back_unasked(ann: InsideNode, notes: Path) -> None:
     _import(ann, notes)
     [pear] = [item for item in ann.pkn("list")["items"] if item["title"] == "Pear"]
     ann.pkn("retract", pear["id"], "--yes")
@@ -89,7 +90,7 @@ def test_what_was_retracted_does_not_come_back_unasked(ann: Node, notes: Path) -
     assert _import(ann, notes)["unchanged"] == 3
 
 
-def test_a_text_whose_front_matter_cannot_be_read_goes_to_nobody(ann: Node, notes: Path) -> None:
+def test_a_text_whose_front_matter_cannot_be_read_goes_to_nobody(ann: InsideNode, notes: Path) -> None:
     (notes / "diary.md").write_text("---\naudience: private\n\n# Diary\n\nsecret\n")
     done = _import(ann, notes, "--to", "public")
     assert done["by_audience"]["private"] == 1
@@ -100,14 +101,16 @@ def test_a_text_whose_front_matter_cannot_be_read_goes_to_nobody(ann: Node, note
     assert ann.pkn("publish", str(notes / "diary.md"), "--to", "public")["audience"] == "private"
 
 
-def test_a_file_that_failed_is_named_once(ann: Node, notes: Path) -> None:
+def test_a_file_that_failed_is_named_once(ann: InsideNode, notes: Path) -> None:
     (notes / "dangling.md").symlink_to(notes / "nowhere.md")
     shown = ann.run("import", str(notes), "--yes")
     assert shown.stdout.count("dangling.md") == 1
     assert "is a broken link" in shown.stdout
 
 
-def test_whatever_lies_in_a_folder_is_imported_or_named_and_once_is_enough(ann: Node, tmp_path: Path) -> None:
+def test_whatever_lies_in_a_folder_is_imported_or_named_and_once_is_enough(
+    ann: InsideNode, tmp_path: Path
+) -> None:
     folder, secret = tmp_path / "all sorts", tmp_path / "secret.md"
     folder.mkdir()
     secret.write_text("# Outside\n\nNobody asked for this.\n")
@@ -143,7 +146,7 @@ def test_whatever_lies_in_a_folder_is_imported_or_named_and_once_is_enough(ann: 
     assert len(ann.query("pomelo")) == 4
 
 
-def test_secrets_and_clutter_stay_home_and_an_import_can_be_taken_back(ann: Node, notes: Path) -> None:
+def test_secrets_and_clutter_stay_home_and_an_import_can_be_taken_back(ann: InsideNode, notes: Path) -> None:
     key = "-----BEGIN OPENSSH PRIVATE KEY-----\nbm90IGEgcmVhbCBrZXk=\n-----END OPENSSH PRIVATE KEY-----\n"
     (notes / "backup.txt").write_text(key)
     (notes / ".env").write_text("API_TOKEN=not-a-real-one\n")
@@ -168,7 +171,7 @@ def test_secrets_and_clutter_stay_home_and_an_import_can_be_taken_back(ann: Node
 
 
 def test_an_edited_note_links_to_what_it_linked_to(tmp_path: Path) -> None:
-    ann, folder = Node("Ann", tmp_path), tmp_path / "linked"
+    ann, folder = InsideNode("Ann", tmp_path), tmp_path / "linked"
     folder.mkdir()
     (folder / "hive.md").write_text("# Hive\n\nBees live there.")
     (folder / "queen.md").write_text("# Queen\n\nThere is one in a [hive](hive.md).")
@@ -187,14 +190,14 @@ def test_an_edited_note_links_to_what_it_linked_to(tmp_path: Path) -> None:
         assert linked(ann.pkn("edit", queen, "-", text="# Queen\n\nShe flew away.")["id"]) == 0
 
 
-def _links(node: Node, title: str) -> set[str]:
+def _links(node: InsideNode, title: str) -> set[str]:
     """The titles of what an item links to."""
     items = {item["title"]: item["id"] for item in node.pkn("list", "--limit", "200")["items"]}
     found = node.pkn("show", items[title])
     return {node.pkn("show", one)["title"] for one in found["links"]}
 
 
-def test_notes_that_link_to_each_other_both_have_their_link(ann: Node, notes: Path) -> None:
+def test_notes_that_link_to_each_other_both_have_their_link(ann: InsideNode, notes: Path) -> None:
     (notes / "apple.md").write_text("# Apple\n\nSee [pear](pear.md) and [itself](apple.md).\n")
     (notes / "pear.md").write_text("# Pear\n\nSee [apple](apple.md).\n")
     done = _import(ann, notes)
@@ -206,12 +209,12 @@ def test_notes_that_link_to_each_other_both_have_their_link(ann: Node, notes: Pa
     assert _notes(ann) == before
 
 
-def _notes(node: Node) -> int:
+def _notes(node: InsideNode) -> int:
     """How many versions of notes there are."""
     return len(node.asked_of_disk("SELECT id FROM record WHERE kind = 'note'"))
 
 
-def test_a_link_to_a_file_that_comes_later_is_found(ann: Node, notes: Path) -> None:
+def test_a_link_to_a_file_that_comes_later_is_found(ann: InsideNode, notes: Path) -> None:
     (notes / "apple.md").write_text("# Apple\n\nSee [zest](zest.md).\n")
     for number in range(130):
         (notes / f"m{number}.md").write_text(f"# M{number}\n\nA filling.\n")

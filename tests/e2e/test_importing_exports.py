@@ -14,25 +14,26 @@ import pytest
 from pkn_system import system
 from tests.support import foreign_exports as made
 from tests.support.harness import Node, running
+from tests.support.inside_node import InsideNode
 
 
 @pytest.fixture(scope="module")
-def ann(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    node = Node("Ann", tmp_path_factory.mktemp("ann") / "home")
+def ann(tmp_path_factory: pytest.TempPathFactory) -> Iterator[InsideNode]:
+    node = InsideNode("Ann", tmp_path_factory.mktemp("ann") / "home")
     with running(node):
         yield node
 
 
-def _import(node: Node, *words: str | Path) -> dict[str, Any]:
+def _import(node: InsideNode, *words: str | Path) -> dict[str, Any]:
     done: dict[str, Any] = node.pkn("import", *map(str, words), "--yes")
     return done
 
 
-def _items(node: Node) -> dict[str, dict[str, Any]]:
+def _items(node: InsideNode) -> dict[str, dict[str, Any]]:
     return {item["title"]: item for item in node.pkn("list", "--limit", "1000")["items"]}
 
 
-def test_several_programs_at_once(ann: Node, tmp_path: Path) -> None:
+def test_several_programs_at_once(ann: InsideNode, tmp_path: Path) -> None:
     made.write_evernote(tmp_path / "Kitchen.enex")
     made.write_joplin(tmp_path / "all.jex")
     made.write_notion(tmp_path / "notion.zip")
@@ -73,7 +74,7 @@ def test_several_programs_at_once(ann: Node, tmp_path: Path) -> None:
     assert (tmp_path / "book.pdf").read_bytes() == made.LARGE
 
 
-def test_a_newer_export_changes_what_has_changed(ann: Node, tmp_path: Path) -> None:
+def test_a_newer_export_changes_what_has_changed(ann: InsideNode, tmp_path: Path) -> None:
     made.write_joplin(tmp_path / "monday.jex")
     _import(ann, tmp_path / "monday.jex")
     before = _items(ann)
@@ -86,7 +87,7 @@ def test_a_newer_export_changes_what_has_changed(ann: Node, tmp_path: Path) -> N
     assert changed <= {"Train times"}
 
 
-def test_a_bookmark_is_one_item_for_all_programs(ann: Node, tmp_path: Path) -> None:
+def test_a_bookmark_is_one_item_for_all_programs(ann: InsideNode, tmp_path: Path) -> None:
     url = "https://example.org/salt"
     mine = ann.pkn("publish", url, "--offline", "--tag", "mine")["id"]
     ann.pkn("edit", mine, "-", text="My words")
@@ -105,7 +106,7 @@ def test_a_bookmark_is_one_item_for_all_programs(ann: Node, tmp_path: Path) -> N
     assert ann.pkn("show", mine)["text"] == "My words"
 
 
-def test_the_folder_of_a_vault_gives_tags_to_new_notes(ann: Node, tmp_path: Path) -> None:
+def test_the_folder_of_a_vault_gives_tags_to_new_notes(ann: InsideNode, tmp_path: Path) -> None:
     for name in (".obsidian/app.json", "Top.md", "areas/home/Roof.md", "areas/Old.md"):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(f"About {name}")
@@ -116,7 +117,7 @@ def test_the_folder_of_a_vault_gives_tags_to_new_notes(ann: Node, tmp_path: Path
     assert [items[title]["tags"] for title in ("Top", "Roof", "Old")] == [[], ["areas/home"], []]
 
 
-def test_links_of_an_edited_note_stay(ann: Node, tmp_path: Path) -> None:
+def test_links_of_an_edited_note_stay(ann: InsideNode, tmp_path: Path) -> None:
     made.write_joplin(tmp_path / "all.jex")
     _import(ann, tmp_path / "all.jex")
     trip = _items(ann)["Trip to Oslo"]["id"]
@@ -127,7 +128,7 @@ def test_links_of_an_edited_note_stay(ann: Node, tmp_path: Path) -> None:
     assert set(after["links"]) == set(before["links"])
 
 
-def test_a_hostile_archive_is_refused_whole(ann: Node, tmp_path: Path) -> None:
+def test_a_hostile_archive_is_refused_whole(ann: InsideNode, tmp_path: Path) -> None:
     made.write_zip(tmp_path / "a.zip", {"fine.md": "Fine", "../up.md": "Up"})
     failed = ann.run("import", str(tmp_path / "a.zip"), "--yes")
     assert failed.returncode == 1
@@ -136,12 +137,12 @@ def test_a_hostile_archive_is_refused_whole(ann: Node, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("name", ["d/" * 1500 + "a.md", "fine.md/a.md"], ids=["deep", "file as folder"])
-def test_an_archive_that_no_disk_takes_is_refused(ann: Node, tmp_path: Path, name: str) -> None:
+def test_an_archive_that_no_disk_takes_is_refused(ann: InsideNode, tmp_path: Path, name: str) -> None:
     made.write_zip(tmp_path / "a.zip", {"fine.md": "Fine", name: "Odd"})
     assert "unpack it" in ann.run("import", str(tmp_path / "a.zip"), "--yes").stderr
 
 
-def test_archives_and_exports_in_a_folder_stay_private(ann: Node, tmp_path: Path) -> None:
+def test_archives_and_exports_in_a_folder_stay_private(ann: InsideNode, tmp_path: Path) -> None:
     made.write_zip(tmp_path / "packed.zip", {"diary.md": "Mine"})
     made.write_zip(tmp_path / "drawing.vsdx", {"[Content_Types].xml": "<t/>"})
     (tmp_path / "old.tar.gz").write_bytes(gzip.compress(b"notes"))
@@ -163,7 +164,7 @@ def test_archives_and_exports_in_a_folder_stay_private(ann: Node, tmp_path: Path
     assert [one["audience"] for one in _import(ann, tmp_path, "--dry-run")["files"]] == ["private"]
 
 
-def test_a_zip_of_notes_is_judged_file_by_file(ann: Node, tmp_path: Path) -> None:
+def test_a_zip_of_notes_is_judged_file_by_file(ann: InsideNode, tmp_path: Path) -> None:
     files = {
         "log.md": "---\ndraft: true\n---\nA",
         "open.md": "B",
@@ -180,7 +181,7 @@ def test_a_zip_of_notes_is_judged_file_by_file(ann: Node, tmp_path: Path) -> Non
     }
 
 
-def test_different_notes_stay_different_items(ann: Node, tmp_path: Path) -> None:
+def test_different_notes_stay_different_items(ann: InsideNode, tmp_path: Path) -> None:
     def bring(notebook: str, *notes: tuple[str, str], year: int = 2011) -> int:
         path = tmp_path / f"{notebook}.enex"
         path.write_text(made.enex(*(made.enex_note(*one, f"{year}0102T030405Z") for one in notes)))
@@ -198,7 +199,10 @@ def test_different_notes_stay_different_items(ann: Node, tmp_path: Path) -> None
 
 
 def test_an_undated_note_stays_undated(tmp_path: Path) -> None:
-    with running(one := Node("Ann", tmp_path / "a")), running(other := Node("Ben", tmp_path / "b")):
+    with (
+        running(one := InsideNode("Ann", tmp_path / "a")),
+        running(other := InsideNode("Ben", tmp_path / "b")),
+    ):
         one.pkn("publish", "-", text="# Plans until 2031-05-06\n\nMany.")
         one.pkn("export", "markdown", str(tmp_path / "out"))
         _import(other, tmp_path / "out")
@@ -211,7 +215,7 @@ def test_a_folder_of_a_released_home(tmp_path: Path) -> None:
     with tarfile.open(Path(__file__).parent / "homes" / "archive-20.tar.gz") as archive:
         archive.extractall(tmp_path, filter="data")
     (tmp_path / "anna").chmod(0o700)
-    with running(anna := Node("Anna", tmp_path)):
+    with running(anna := InsideNode("Anna", tmp_path)):
         told = anna.run("import", str(tmp_path / "files"), "--yes").stderr
         assert "jpeg.png: it was retracted" in told and "old.7z: it is still for" in told
         anna.pkn("publish", str(tmp_path / "files/old.7z"))
@@ -219,7 +223,7 @@ def test_a_folder_of_a_released_home(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(system.user_id() == 0, reason="root opens every folder")
-def test_a_file_in_a_closed_folder_is_not_called_missing(ann: Node, tmp_path: Path) -> None:
+def test_a_file_in_a_closed_folder_is_not_called_missing(ann: InsideNode, tmp_path: Path) -> None:
     (tmp_path / "closed").mkdir(mode=0)
     for command in ("import", "publish"):
         assert "may not open" in ann.run(command, str(tmp_path / "closed/a.md")).stderr

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import sqlite3
 from dataclasses import replace
 from pathlib import Path
@@ -15,14 +14,17 @@ from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import did_key, raw_cid
 from pkn_protocol.records.model import Payload, Record
 from pknd.daemon import Daemon
+from pknd.network.contents.fetcher import BACKGROUND_EVERY_S
 from pknd.network.contents.withheld_texts import ROUNDS
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import get
-from tests.support.inside import Inside, until, until_so
+from tests.support.inside import Inside
 from tests.support.liar import Liar
 from tests.support.links import linked, taken
+from tests.support.settling import settle
 
 TEXT = "turbulence turbulence, said twice"
+ALL_ROUNDS_S = ROUNDS * BACKGROUND_EVERY_S
 
 
 async def found(daemon: Daemon) -> list[tuple[str, float]]:
@@ -32,26 +34,21 @@ async def found(daemon: Daemon) -> list[tuple[str, float]]:
     return [(hit.title, (hit.explain or {})["claim"]) for hit in last.result.hits]
 
 
-async def test_a_text_that_its_author_does_not_serve_counts_for_less_until_it_comes(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("pknd.network.contents.fetcher.BACKGROUND_EVERY_S", 0.05)
+async def test_a_text_that_its_author_does_not_serve_counts_for_less_until_it_comes(tmp_path: Path) -> None:
     ann, liar = Inside("Ann", tmp_path), Liar("liar")
     withheld = Payload("text/plain", len(TEXT), raw_cid(TEXT.encode()))
     lie = liar.note("Claimed", words=TEXT, time=ann.now() - 1000, payload=withheld)
     async with ann.running() as daemon, linked(liar, daemon) as link:
         await trusted_beside_an_own_note(daemon, liar)
         await liar.push(link, [lie])
-        await taken(ann, lie)
-        await until_so("the text to be missed", lambda: found(daemon), [("Here", 1.0), ("Claimed", 0.5)])
+        await settle(ALL_ROUNDS_S)
+        assert await found(daemon) == [("Here", 1.0), ("Claimed", 0.5)]
         assert liar.text(TEXT) == withheld
-        await until_so("the text to come", lambda: found(daemon), [("Claimed", 1.0), ("Here", 1.0)])
+        await settle(BACKGROUND_EVERY_S)
+        assert await found(daemon) == [("Claimed", 1.0), ("Here", 1.0)]
 
 
-async def test_that_others_lack_a_text_is_nothing_against_a_device_that_is_away(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("pknd.network.contents.fetcher.BACKGROUND_EVERY_S", 0.05)
+async def test_that_others_lack_a_text_is_nothing_against_a_device_that_is_away(tmp_path: Path) -> None:
     ann, laptop, friend = Inside("Ann", tmp_path), Liar("laptop"), Liar("friend")
     phone = Liar("phone", of=laptop)
     payload = Payload("text/plain", len(TEXT), raw_cid(TEXT.encode()))
@@ -62,19 +59,16 @@ async def test_that_others_lack_a_text_is_nothing_against_a_device_that_is_away(
         await phone.party.until(lambda: link in phone.party.heard.wanting)
         blocks = laptop.party.device_record, note.block
         await link.send(m.Push(phone.hash_for(link), blocks))
-        await taken(ann, note)
+        await settle(3 * ROUNDS * BACKGROUND_EVERY_S)
         for other in (phone, friend):
-            asked = other.party.heard.blocks
-            await until("many rounds", lambda asked=asked: asked.count(payload.cid) > 3 * ROUNDS)  # type: ignore[misc]
+            assert other.party.heard.blocks.count(payload.cid) > 3 * ROUNDS
         assert await found(daemon) == [("Claimed", 1.0), ("Here", 1.0)]
         async with linked(laptop, daemon):
-            await until_so("the text to be missed", lambda: found(daemon), [("Here", 1.0), ("Claimed", 0.5)])
+            await settle(ALL_ROUNDS_S)
+            assert await found(daemon) == [("Here", 1.0), ("Claimed", 0.5)]
 
 
-async def test_that_a_device_gives_no_blocks_to_anybody_is_nothing_against_a_text(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr("pknd.network.contents.fetcher.BACKGROUND_EVERY_S", 0.05)
+async def test_that_a_device_gives_no_blocks_to_anybody_is_nothing_against_a_text(tmp_path: Path) -> None:
     ann, author, friend = Inside("Ann", tmp_path), Liar("author"), Liar("friend")
     payload = Payload("text/plain", len(TEXT), raw_cid(TEXT.encode()))
     note = author.note("Claimed", words=TEXT, time=ann.now() - 1000, payload=payload)
@@ -84,9 +78,8 @@ async def test_that_a_device_gives_no_blocks_to_anybody_is_nothing_against_a_tex
         await daemon.social.people.trust(did_key(friend.party.author), petname="friend")
         await trusted_beside_an_own_note(daemon, author)
         await author.push(link, [note])
-        await taken(ann, note)
-        asked = friend.party.heard.blocks
-        await until("enough rounds", lambda: asked.count(payload.cid) > ROUNDS)
+        await settle(ALL_ROUNDS_S)
+        assert friend.party.heard.blocks.count(payload.cid) > ROUNDS
         assert not author.party.heard.blocks
         assert await found(daemon) == [("Claimed", 1.0), ("Here", 1.0)]
 
@@ -99,8 +92,8 @@ async def test_a_text_of_another_size_than_its_author_signed_counts_for_less_at_
     async with ann.running() as daemon, linked(liar, daemon) as link:
         await trusted_beside_an_own_note(daemon, liar)
         await liar.push(link, [lie])
-        await taken(ann, lie)
-        await until_so("the contradiction", lambda: found(daemon), [("Here", 1.0), ("Claimed", 0.5)])
+        await settle()
+        assert await found(daemon) == [("Here", 1.0), ("Claimed", 0.5)]
         assert liar.party.heard.blocks == [served.cid]
 
 
@@ -118,8 +111,8 @@ async def test_texts_that_are_withheld_do_not_keep_an_older_one_from_being_fetch
     async with ann.running() as daemon, linked(liar, daemon) as link:
         await daemon.social.people.trust(did_key(liar.party.author), petname="liar")
         await liar.push(link, [honest, *newer])
-        await taken(ann, newer[-1])
-        await until("the oldest text", lambda: ann.env.store.read_now(lambda db: is_here(db, honest)))
+        await settle()
+        assert ann.env.store.read_now(lambda db: is_here(db, honest))
 
 
 async def test_who_lets_requests_stall_does_not_keep_the_texts_of_others_back(
@@ -142,10 +135,9 @@ async def test_who_lets_requests_stall_does_not_keep_the_texts_of_others_back(
         await taken(ann, newer[-1])
         async with linked(friend, daemon) as other:
             await friend.push(other, [honest])
-            await taken(ann, honest)
-            # The network gives a silent transfer up after half a minute.
-            async with asyncio.timeout(15):
-                await until("the text", lambda: ann.env.store.read_now(lambda db: is_here(db, honest)))
+            # The network gives a silent transfer up only after half a minute.
+            await settle()
+            assert ann.env.store.read_now(lambda db: is_here(db, honest))
 
 
 def is_here(db: sqlite3.Connection, record: Record) -> bool:

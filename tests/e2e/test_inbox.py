@@ -17,17 +17,18 @@ from pkn_protocol.records.ids import did_key, parse_cid
 from pknd.base.errors import DomainError
 from pknd.library.remarks.verdicts import YEAR_MS
 from pknd.storage.store.records.lookup import get
-from tests.support.inside import Inside, until_so
+from tests.support.inside import Inside
 from tests.support.machines import meet
-from tests.support.office import Office, circles, open_office, until_members
+from tests.support.office import Office, circles, open_office
 from tests.support.page import Browser
+from tests.support.settling import settle
 
 
 @pytest.fixture
 async def office(tmp_path: Path) -> AsyncIterator[Office]:
     async with open_office(tmp_path, admin=False) as opened:
         for one in opened.people[:3]:
-            await until_members(one, *opened.people[:3])
+            assert opened.members(one) == set(opened.people[:3])
         yield opened
 
 
@@ -43,10 +44,9 @@ async def page(office: Office) -> AsyncIterator[Browser]:
 
 
 async def reaches(written: Published | Remark, *readers: Inside) -> str:
-    async def is_there() -> bool:
-        return all([await one.env.store.read(lambda db: get(db, parse_cid(written.id))) for one in readers])
-
-    await until_so("the record", is_there, True)
+    await settle()
+    for one in readers:
+        assert await one.env.store.read(lambda db: get(db, parse_cid(written.id)))
     return written.id
 
 
@@ -104,7 +104,8 @@ async def test_a_mention_is_told_once_and_kept(office: Office, page: Browser) ->
     assert await inbox(chiara) == []
     assert "Which minute" in (await page.get("/inbox"))[1]
     await bruno.daemon.library.items.retract(said)
-    await until_so("the retraction", lambda: inbox(chiara, seen=True), [("Anna", "mention", 1)])
+    await settle()
+    assert await inbox(chiara, seen=True) == [("Anna", "mention", 1)]
 
     for number in range(7):
         await reaches(await write(anna, f"# Minutes {number}\n\n@Chiara was there."), chiara)
@@ -128,7 +129,8 @@ async def test_petnames_strangers_and_former_members(office: Office, page: Brows
     assert [one.text for one in (*seen.mentions, *seen.comments[0].mentions)] == ["@Bruno"] * 2
     _, asked = await page.send("/write", title="Is it so, @Grumpy?", text="I wonder.", to="aero")
     assert "Is it so, @Bruno?" in asked
-    await until_so("all three", lambda: inbox(bruno), [("Chiara", "mention", 1)] * 3)
+    await settle()
+    assert await inbox(bruno) == [("Chiara", "mention", 1)] * 3
     draft = await write(chiara, "For @Anna.", to="private")
     assert "Anna cannot read this" in " ".join(draft.warnings)
     assert "Anna cannot read this" in (await page.send(f"/items/{draft.id}/comments", text="@Anna look"))[1]
@@ -155,7 +157,8 @@ async def test_a_verdict_stays_with_its_version(office: Office, page: Browser) -
     assert (await say(bruno, tunnel, mark="still-true")).unchanged
     assert "Still true</strong>: Bruno" in (await page.get("/search?q=hall&only=here"))[1]
     await page.send(f"/items/{tunnel}/verdict", mark="out-of-date", base=tunnel, text="It moved.")
-    await until_so("both", lambda: inbox(anna), [("Chiara", "out-of-date", 1), ("Bruno", "still-true", 1)])
+    await settle()
+    assert await inbox(anna) == [("Chiara", "out-of-date", 1), ("Bruno", "still-true", 1)]
     assert [one.text for one in (await show(anna, tunnel)).comments] == [
         "Still true.",
         "Out of date. It moved.",

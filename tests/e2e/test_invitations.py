@@ -17,6 +17,7 @@ from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from tests.support.inside import DEADLINE_SECONDS, Inside, until
+from tests.support.settling import settle
 
 WEEK = 7 * 24 * 3_600_000
 
@@ -104,10 +105,8 @@ async def test_an_invitation_waits_for_the_inviter_and_survives_a_restart(tmp_pa
             [problem] = (await b.network.joins.join(JoinRequest(text))).problems
             assert "another person" in problem.problem
     async with bruno.running() as b, anna.running() as a:
-        await until(
-            "both to trust each other",
-            lambda: bool(b.social.people.view.trusted and a.social.people.view.trusted),
-        )
+        await settle()
+        assert b.social.people.view.trusted and a.social.people.view.trusted
         assert (await b.network.joins.joins()).joins == ()
         [told] = (await b.library.news.news(limit=9, bundled=True)).joined
         assert (told.name, told.inviter) == ("Anna", True)

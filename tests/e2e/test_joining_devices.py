@@ -15,8 +15,9 @@ from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
 from pknd.base.errors import DomainError
 from pknd.storage.store.social.own_settings import setting_blocks
 from tests.support.harness import Node, running, wait_for
-from tests.support.inside import Inside, until
-from tests.support.machines import another_machine, befriend, join, until_read, until_same_state, write
+from tests.support.inside import Inside
+from tests.support.machines import another_machine, befriend, have_same_state, join, readable, write
+from tests.support.settling import settle
 
 HERE = ("--listen", "127.0.0.1:0", "--no-mdns")
 
@@ -116,7 +117,8 @@ async def test_the_own_state_of_another_person_is_ignored(tmp_path: Path) -> Non
             m.Own(tuple(bruno.env.store.read_now(setting_blocks)))
         )
         await write(bruno, "Behind it")
-        await until_read(anna, "Behind it")
+        await settle()
+        assert "Behind it" in readable(anna)
         assert anna.env.store.read_now(setting_blocks) == []
 
 
@@ -126,8 +128,9 @@ async def test_a_batch_of_the_own_state_cannot_be_filled_with_tiny_blocks(tmp_pa
     async with desk.running() as a:
         await join(laptop, desk)
         async with laptop.running():
-            await until_same_state(desk, laptop)
-            await until("the laptop", lambda: laptop.env.keys.device in a.network.channel.links)
+            await settle()
+            assert have_same_state(desk, laptop)
+            assert laptop.env.keys.device in a.network.channel.links
             with pytest.raises(ChannelError, match="too short"):
                 await a.network.exchange.receive(
                     a.network.channel.links[laptop.env.keys.device], m.Own((b"xy",), more=True)

@@ -16,7 +16,8 @@ from pknd.storage.home import Home
 from tests.support.disk import files_with
 from tests.support.homes import back_up, go_back
 from tests.support.inside import Inside
-from tests.support.machines import befriend, meet, until_read, write
+from tests.support.machines import befriend, meet, readable, write
+from tests.support.settling import settle
 
 FORMS = ["markdown", "site", "feed", "bundle"]
 
@@ -136,12 +137,14 @@ async def test_hidden_comments_outlast_a_lost_database(tmp_path: Path) -> None:
         async with anna.running():
             await befriend(anna, bruno)
             await ask(anna, "POST", "items", text="# Kale\n\nSow it. %%slugs%%\n", audience="public")
-            await until_read(bruno, "Kale")
+            await settle()
+            assert "Kale" in readable(bruno)
             await export(anna, "markdown", out)
         Home(anna.folder).database.unlink()
         async with anna.running():
             await meet(anna, bruno)
-            await until_read(anna, "Kale")
+            await settle()
+            assert "Kale" in readable(anna)
             for _ in range(2):
                 await export(anna, "markdown", out)
                 assert len(files_with(out, b"slugs")) == 1

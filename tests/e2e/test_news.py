@@ -12,7 +12,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
-from tests.support.harness import PKN, Node, running, trust_each_other, wait_for
+from tests.support.harness import PKN, AnyNode, Node, running, trust_each_other, wait_for
+from tests.support.inside_node import InsideNode, settle
 
 KEEL = "# Keels\n\nA keel gives a sailing boat its righting moment and stops leeway.\n"
 BALLAST = "# Ballast\n\nLead in the keel of a sailing boat makes the righting moment grow with the heel.\n"
@@ -20,7 +21,7 @@ BREAD = "# Bread\n\nFlour, water, salt and a lid.\n"
 SECONDS = 30.0
 
 
-def peek(node: Node, *words: str) -> list[dict[str, Any]]:
+def peek(node: AnyNode, *words: str) -> list[dict[str, Any]]:
     lines: list[dict[str, Any]] = node.pkn("news", "--peek", *words)["lines"]
     return lines
 
@@ -32,7 +33,7 @@ def told(lines: list[dict[str, Any]]) -> list[tuple[str, str]]:
 class Stream:
     """A command that goes on; its lines as they come."""
 
-    def __init__(self, node: Node, *words: str) -> None:
+    def __init__(self, node: AnyNode, *words: str) -> None:
         self.process = subprocess.Popen(
             [PKN, *words], env=node.environment, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
         )
@@ -59,7 +60,7 @@ class Stream:
 
 
 @contextmanager
-def streaming(node: Node, *words: str) -> Iterator[Stream]:
+def streaming(node: AnyNode, *words: str) -> Iterator[Stream]:
     stream = Stream(node, *words)
     try:
         yield stream
@@ -111,7 +112,7 @@ def test_news_are_told_once_also_after_a_restart_and_go_with_what_was_taken_back
 
 
 def test_a_first_meeting_is_one_line_a_person(tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     notes = tmp_path / "notes"
     notes.mkdir()
     for number in range(120):
@@ -120,7 +121,8 @@ def test_a_first_meeting_is_one_line_a_person(tmp_path: Path) -> None:
         ben.pkn("import", str(notes), "--to", "public", "--yes")
         trust_each_other(ann, ben)
         ann.connect(ben)
-        wait_for("all of them", lambda: ann.pkn("status")["news"] == 120)
+        settle()
+        assert ann.pkn("status")["news"] == 120
         [line] = peek(ann)
         assert (line["reason"], line["count"]) == ("published", 120)
         assert "Ben published 120 items, newest: Tide " in ann.run("news", "--peek").stdout
@@ -131,7 +133,7 @@ def test_a_first_meeting_is_one_line_a_person(tmp_path: Path) -> None:
 
 
 def test_a_question_is_news_to_who_knows_about_it_and_trusts_the_asker(tmp_path: Path) -> None:
-    ann, ben, cat = (Node(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
+    ann, ben, cat = (InsideNode(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
     with running(ann, ben, cat):
         for text in (KEEL, BALLAST):
             ben.publish(text, "--to", "public")
@@ -139,13 +141,15 @@ def test_a_question_is_news_to_who_knows_about_it_and_trusts_the_asker(tmp_path:
         trust_each_other(ann, ben, cat)
         for other in (ben, cat):
             ann.connect(other)
-        wait_for("what they know", lambda: len(ann.titles("keel", "--local")) == 2)
-        wait_for("and Cat's", lambda: ann.titles("flour", "--local") == ["Bread"])
+        settle()
+        assert len(ann.titles("keel", "--local")) == 2
+        assert ann.titles("flour", "--local") == ["Bread"]
         asked = ann.run("ask", "How does a keel make a righting moment?")
         assert asked.returncode == 0, asked.stderr
         assert "question" in asked.stdout and "may know the answer: Ben;" in asked.stderr
-        wait_for("Ben to be asked", lambda: any(line["reason"] == "question" for line in peek(ben)))
-        wait_for("Cat to have it", lambda: any(line["item"]["kind"] == "question" for line in peek(cat)))
+        settle()
+        assert any(line["reason"] == "question" for line in peek(ben))
+        assert any(line["item"]["kind"] == "question" for line in peek(cat))
         [line] = [line for line in peek(cat) if line["item"]["kind"] == "question"]
         assert line["reason"] == "published"
         # First of all news, and named as what it is.
@@ -157,26 +161,20 @@ def test_a_question_is_news_to_who_knows_about_it_and_trusts_the_asker(tmp_path:
 
 
 def test_matches_are_printed_as_they_come_from_here_and_from_elsewhere(tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
         ann.publish("# Before\n\nAn old keel.\n")
         trust_each_other(ann, ben)
         ann.connect(ben)
         with (
-            streaming(ann, "watch", "keel", "-bread", "--json") as words,
+            streaming(ann, "watch", "keel", "-bread", "--json", "--ready") as words,
             streaming(ann, "watch", '"righting moment"') as phrase,
             streaming(ann, "watch", "tag:boats", "--author", "Ben") as filtered,
         ):
             for stream in (phrase, filtered):
                 assert "watching" in stream.err.get(timeout=SECONDS)
-
-            def is_watching() -> bool:
-                # With --json the command does not say when it is ready.
-                ann.publish("# Probe\n\nA keel.\n")
-                return not words.out.empty()
-
-            wait_for("a first match", is_watching)
-            matches = (one for one in map(json.loads, iter(words.line, None)) if one["title"] != "Probe")
+            matches = map(json.loads, iter(words.line, None))
+            assert next(matches) == {"ready": True}
             ann.publish("# Own\n\nMy keel, whose moment of righting is small.\n")
             own = next(matches)
             assert (own["title"], own["trust"]) == ("Own", "self")
@@ -226,12 +224,13 @@ def test_saved_questions_stay_and_their_matches_are_news(tmp_path: Path) -> None
 
 
 def test_news_are_followed_and_the_text_of_others_is_made_harmless(tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
         trust_each_other(ann, ben)
         ann.connect(ben)
         ben.publish("# Early\n\none\n")
-        wait_for("it", lambda: len(peek(ann)) == 1)
+        settle()
+        assert len(peek(ann)) == 1
         with streaming(ann, "news", "--follow") as follow, streaming(ann, "watch", "two") as watching:
             assert "Early" in follow.line()
             assert "watching" in watching.err.get(timeout=SECONDS)
@@ -243,9 +242,10 @@ def test_news_are_followed_and_the_text_of_others_is_made_harmless(tmp_path: Pat
 
 
 def test_the_words_of_a_question_that_is_removed_are_in_no_file_afterwards(tmp_path: Path) -> None:
-    ann = Node("Ann", tmp_path)
+    ann = InsideNode("Ann", tmp_path)
     with running(ann):
         ann.pkn("watch", "xylotomist", "--save", "mine")
         assert ann.files_with(b"xylotomist") != []
         ann.pkn("watch", "remove", "mine")
-        wait_for("the words to be gone", lambda: ann.files_with(b"xylotomist") == [])
+        settle()
+        assert ann.files_with(b"xylotomist") == []

@@ -15,8 +15,9 @@ from pkn_protocol.records.payload import BLOCK_BYTES
 from pknd.network.channel.blocks import token_text
 from pknd.network.channel.link import Link
 from pknd.network.channel.tls import client_context
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside
 from tests.support.links import Tap, dial, in_step, on_disk
+from tests.support.settling import settle
 from tests.support.titles import titles
 
 SECRET = b"The walnut ledger lies under the third zinnia."
@@ -78,14 +79,16 @@ async def test_whoever_is_not_trusted_receives_nothing_of_it_and_learns_nothing_
         file = await a.library.items.publish(PublishRequest(path=str(large)))
         open_note = PublishRequest(text="# Weather\n\nFog by noon, and a last walk.", audience="public")
         await a.library.items.publish(open_note)
-        await until("all at Ben's", lambda: titles(ben) == {"Ledger", "Cellar", "Weather"})
+        await settle()
+        assert titles(ben) == {"Ledger", "Cellar", "Weather"}
         content = await b.library.items.payload(file.id, timeout_s=20)
         assert b"".join([chunk async for chunk in content.chunks]) == large.read_bytes()
         shown = await b.library.items.show(note.id, fetch=True, timeout_s=20)
         assert shown.text is not None
         assert SECRET.decode() in shown.text
-        await until("the public one at Cat's", lambda: titles(cat) == {"Weather"})
-        await until("its text too", lambda: tap.came(b"Fog by noon, and a last walk."))
+        await settle()
+        assert titles(cat) == {"Weather"}
+        assert tap.came(b"Fog by noon, and a last walk.")
         # They part and meet again: all that there is now is compared.
         for link in (to_ann, to_ben):
             await link.close(CloseCode.GOING_AWAY, "until later")

@@ -21,10 +21,11 @@ from pknd.storage.repair import repair
 from pknd.storage.store.engine.backups import backups
 from tests.support.harness import Node, running
 from tests.support.homes import back_up, go_back
-from tests.support.inside import Inside, until, until_so
-from tests.support.machines import another_machine, befriend, join, key, meet, opinions, until_read, write
+from tests.support.inside import Inside, until
+from tests.support.machines import another_machine, befriend, join, key, meet, opinions, readable, write
 from tests.support.page import Browser
-from tests.support.sharing import rows, until_state_is_kept
+from tests.support.settling import settle
+from tests.support.sharing import rows, state_is_kept
 from tests.support.titles import titles
 
 YEAR_MS = 365 * 86_400_000
@@ -51,7 +52,9 @@ async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> No
             ]
             await back_up(anna)
             save("Leek")
-            await until_read(bruno, "Leek")
+            await until("the saved file", lambda: "Leek" in titles(bruno))
+            await settle()
+            assert "Leek" in readable(bruno)
             await anna.daemon.transfer.folders.unfollow(str(notes))
         save("Diary")
         go_back(anna)
@@ -60,7 +63,8 @@ async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> No
             aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as session,
         ):
             await meet(anna, bruno)
-            await until_read(anna, "Leek")
+            await settle()
+            assert "Leek" in readable(anna)
             assert [one.state for one in (await anna.daemon.transfer.folders.listed()).folders] == [PAUSED]
             address, enter, secret = (await anna.daemon.faces.browser.open()).partition("/enter/")
             browser = Browser(session, address)
@@ -76,8 +80,8 @@ async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> No
             assert (await browser.send("/review", digest=seen))[0] == 409
             seen = (await anna.daemon.faces.review.review()).digest
             assert "Nothing waits" in (await browser.send("/review", digest=seen))[1]
-            await until_read(bruno, "Kale", "Leek", "Peas")
-            assert titles(bruno) == {"Kale", "Leek", "Peas"}
+            await settle()
+            assert readable(bruno) == {"Kale", "Leek", "Peas"}
         async with anna.running():
             assert not await is_paused(anna)
 
@@ -101,7 +105,8 @@ async def test_invitations_and_feeds_wait_but_new_ones_work(tmp_path: Path) -> N
         await daemon.faces.review.resume()
         assert (await daemon.transfer.own_feeds.read(secret, None))[1]
         bruno.daemon.network.joining.retry_all()
-        await until("Bruno to be admitted", lambda: len(opinions(anna)) == 2)
+        await settle()
+        assert len(opinions(anna)) == 2
 
 
 async def test_keys_wait_for_others_but_not_for_an_own_machine(tmp_path: Path) -> None:
@@ -118,14 +123,17 @@ async def test_keys_wait_for_others_but_not_for_an_own_machine(tmp_path: Path) -
         async with anna.running():
             async with laptop.running():
                 await meet(laptop, anna)
-                await until_read(laptop, "Sealed")
+                await settle()
+                assert "Sealed" in readable(laptop)
                 assert not await is_paused(laptop)
             await meet(anna, bruno)
             await write(anna, "Open", "public")
-            await until_read(bruno, "Open")
+            await settle()
+            assert "Open" in readable(bruno)
             assert not (await bruno.daemon.social.people.person(key(anna))).granted
             await anna.daemon.faces.review.resume()
-            await until_read(bruno, "Sealed")
+            await settle()
+            assert "Sealed" in readable(bruno)
 
 
 @pytest.mark.parametrize("mishap", ["repaired", "copied by hand", "lost"])
@@ -133,7 +141,8 @@ async def test_the_pause_outlasts_a_restart_and_a_year(tmp_path: Path, mishap: s
     anna = Inside("Anna", tmp_path)
     async with anna.running():
         await anna.env.store.maintain(now=anna.now())
-        await until("the daily copy", lambda: bool(backups(anna.folder)))
+        await settle()
+        assert backups(anna.folder)
         assert not await is_paused(anna)
     database = Home(anna.folder).database
     if mishap == "repaired":
@@ -157,11 +166,13 @@ async def test_a_home_that_was_copied_back_pauses_when_a_friend_knows_more(tmp_p
     async with bruno.running():
         async with anna.running():
             await befriend(anna, bruno)
-            await until_state_is_kept(anna, bruno)
+            await settle()
+            assert state_is_kept(anna, bruno)
         anna.folder = tmp_path / "copy"
         async with anna.running():
             await meet(anna, bruno)
-            await until_so("the pause", lambda: is_paused(anna), True)
+            await settle()
+            assert await is_paused(anna)
 
 
 def test_a_backup_of_the_released_program_is_restored_and_reviewed(tmp_path: Path) -> None:
@@ -203,7 +214,8 @@ async def test_remarks_joins_and_a_new_machine_wait(tmp_path: Path) -> None:
             anna.listen = f"127.0.0.1:{a.network.channel.port}"
             await befriend(anna, bruno)
             item = await write(anna, "Sealed", "trusted")
-            await until_read(bruno, "Sealed")
+            await settle()
+            assert "Sealed" in readable(bruno)
             assert (await a.network.joins.join(JoinRequest(from_chiara))).state is JoinState.TRYING
             for_laptop = (await a.network.device_invitations.invite_device(InviteDeviceRequest())).invitation
             await back_up(anna)
@@ -211,9 +223,8 @@ async def test_remarks_joins_and_a_new_machine_wait(tmp_path: Path) -> None:
         async with chiara.running(), anna.running() as a:
             await b.library.remarks.comment(item, CommentRequest("Good."))
             await meet(anna, bruno)
-            await until(
-                "the comment", lambda: bool(rows(anna, "SELECT 1 FROM record WHERE kind = 'comment'"))
-            )
+            await settle()
+            assert rows(anna, "SELECT 1 FROM record WHERE kind = 'comment'")
             with pytest.raises(DomainError):
                 await join(laptop, anna, for_laptop)
             assert {"remarks", "join", "invitation"} <= {
@@ -221,5 +232,6 @@ async def test_remarks_joins_and_a_new_machine_wait(tmp_path: Path) -> None:
             }
             assert not rows(anna, relayed) and not opinions(chiara)
             await a.faces.review.resume()
-            await until("the comment and the join", lambda: bool(rows(bruno, relayed) and opinions(chiara)))
+            await settle()
+            assert rows(bruno, relayed) and opinions(chiara)
             await join(laptop, anna, for_laptop)

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.harness import CommandFailed, Node, running, trust_each_other, wait_for
+from tests.support.harness import CommandFailed, running, trust_each_other
+from tests.support.inside_node import InsideNode, settle
 
 
 @pytest.fixture
@@ -23,13 +24,13 @@ def film(tmp_path: Path) -> Path:
 def test_a_copy_comes_from_a_peer_when_the_original_is_gone(
     audience: str, film: Path, tmp_path: Path
 ) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     bytes_then = film.read_bytes()
     with running(ann, ben):
         ben.connect(ann)
         trust_each_other(ann, ben)
         item = ann.pkn("publish", str(film), "--to", audience)["id"]
-        wait_for("Ben to have heard of it", lambda: ben.run("show", item, "--local").returncode == 0)
+        settle()
         ben.pkn("get", item, "-o", str(tmp_path / "copy.bin"))
         film.rename(tmp_path / "elsewhere.bin")
         shown = ann.pkn("show", item, "--local")
@@ -46,7 +47,7 @@ def test_a_copy_comes_from_a_peer_when_the_original_is_gone(
 def test_without_a_copy_it_is_said_what_happened_and_a_file_that_is_back_is_good(
     film: Path, tmp_path: Path
 ) -> None:
-    ann = Node("Ann", tmp_path)
+    ann = InsideNode("Ann", tmp_path)
     with running(ann):
         item = ann.pkn("publish", str(film))["id"]
         film.rename(tmp_path / "elsewhere.bin")
@@ -63,12 +64,12 @@ def test_without_a_copy_it_is_said_what_happened_and_a_file_that_is_back_is_good
 
 @pytest.mark.parametrize("back", ["moved", "copied"])
 def test_a_get_that_finds_nothing_takes_nothing_away(back: str, film: Path, tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     bytes_then, elsewhere, copy = film.read_bytes(), tmp_path / "elsewhere.bin", tmp_path / "copy.bin"
     with running(ann, ben):
         ben.connect(ann)
         item = ann.pkn("publish", str(film), "--to", "public")["id"]
-        wait_for("Ben to have heard of it", lambda: ben.run("show", item, "--local").returncode == 0)
+        settle()
         film.rename(elsewhere)
         with pytest.raises(CommandFailed, match="put the file back"):
             ann.pkn("get", item, "-o", str(copy))
@@ -89,7 +90,7 @@ def test_a_get_that_finds_nothing_takes_nothing_away(back: str, film: Path, tmp_
 def test_a_file_that_is_back_with_other_bytes_of_the_same_length_is_not_taken_for_it(
     film: Path, tmp_path: Path
 ) -> None:
-    ann = Node("Ann", tmp_path)
+    ann = InsideNode("Ann", tmp_path)
     with running(ann):
         item = ann.pkn("publish", str(film), "--to", "public")["id"]
         film.write_bytes(film.read_bytes()[:-1] + b"?")
@@ -99,7 +100,7 @@ def test_a_file_that_is_back_with_other_bytes_of_the_same_length_is_not_taken_fo
 
 
 def test_the_state_of_an_earlier_version_is_not_bad_but_no_longer_here(film: Path, tmp_path: Path) -> None:
-    ann = Node("Ann", tmp_path / "home")
+    ann = InsideNode("Ann", tmp_path / "home")
     with running(ann):
         ann.pkn("import", str(film), "--yes")
         film.write_bytes(film.read_bytes() + b"more")
@@ -111,7 +112,7 @@ def test_the_state_of_an_earlier_version_is_not_bad_but_no_longer_here(film: Pat
 
 
 def test_a_file_that_was_let_go_of_is_taken_in_again(film: Path, tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
         ben.connect(ann)
         ann.pkn("import", str(film), "--to", "public", "--yes")
@@ -125,7 +126,7 @@ def test_a_file_that_was_let_go_of_is_taken_in_again(film: Path, tmp_path: Path)
         assert ann.pkn("verify")["bad"] == []
 
 
-def _flip(node: Node) -> int:
+def _flip(node: InsideNode) -> int:
     """Change a byte of each block that the daemon of a node holds, as a failing disk would; how many."""
     flipped = 0
     with contextlib.closing(sqlite3.connect(node.home / "pkn.db")) as db, db:
@@ -142,7 +143,7 @@ def _flip(node: Node) -> int:
 
 @pytest.mark.parametrize("size", [2_000, 300_000, 2_500_000])
 def test_what_the_disk_has_spoiled_comes_again_from_a_peer(size: int, tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     path = tmp_path / "long.bin"
     path.write_bytes(b"\0" + random.Random(size).randbytes(size))
     copy = tmp_path / "copy.bin"
@@ -150,7 +151,7 @@ def test_what_the_disk_has_spoiled_comes_again_from_a_peer(size: int, tmp_path: 
         ben.connect(ann)
         trust_each_other(ann, ben)
         item = ann.pkn("publish", str(path))["id"]
-        wait_for("Ben to have heard of it", lambda: ben.run("show", item, "--local").returncode == 0)
+        settle()
         ben.pkn("get", item, "-o", str(copy))
         ben.stop()
         assert _flip(ben) > 0
@@ -168,18 +169,20 @@ def test_what_the_disk_has_spoiled_comes_again_from_a_peer(size: int, tmp_path: 
 
 
 def test_a_text_that_the_disk_has_spoiled_is_shown_again(tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
         ben.connect(ann)
         trust_each_other(ann, ben)
         mine = ben.publish("# Mine\n\nsloe gin")
         item = ann.publish("# Medlars\n\nRipe when bletted.")
-        wait_for("Ben to have the text", lambda: ben.pkn("show", item)["text"] is not None)
-        wait_for("Ann to have his", lambda: ann.pkn("show", mine)["text"] is not None)
+        settle()
+        assert ben.pkn("show", item)["text"] is not None
+        assert ann.pkn("show", mine)["text"] is not None
         ben.stop()
         assert _flip(ben) == 2
         ben.start()
-        wait_for("them to meet", lambda: ben.online() == 1)
+        settle()
+        assert ben.online() == 1
         for one, text in ((item, "bletted"), (mine, "sloe gin")):
             assert text in ben.pkn("show", one)["text"]
         assert ben.pkn("verify")["bad"] == []

@@ -15,9 +15,10 @@ from pkn_protocol.records.ids import did_key
 from pkn_protocol.text.languages import guess_language
 from pknd.library.search.second_try import final_result
 from tests.support.homes import HOMES
-from tests.support.inside import Inside, until, until_so
+from tests.support.inside import Inside, until_so
 from tests.support.liar import Liar
 from tests.support.links import linked
+from tests.support.settling import settle
 
 NOTES = (
     "# Timesheets\n\nHand them in on Friday.",
@@ -123,7 +124,8 @@ async def test_nothing_found_is_not_complete_before_a_friend_has_sent_their_reco
     assert (await ask(daemon, "zeppelin")).complete
     ben = Liar("ben")
     async with linked(ben, daemon):
-        await until("the connection", lambda: ben.party.device in daemon.network.channel.links)
+        await settle()
+        assert ben.party.device in daemon.network.channel.links
         await daemon.social.people.trust(did_key(ben.party.author), petname="Ben")
         result = await ask(daemon, "zeppelin")
         assert (result.arriving, result.complete) == (True, False)
@@ -168,7 +170,8 @@ async def test_notes_and_comments_of_a_released_home_get_their_word_forms(tmp_pa
         archive.extractall(tmp_path, filter="data")
     anna.folder.chmod(0o700)
     async with anna.running() as daemon:
-        await until_so("all to be read again", lambda: is_arriving(daemon), False)
+        await settle()
+        assert not await is_arriving(daemon)
         for title, words in (
             ("Orto", "pomodori pomodoro zucchine zucchina"),
             ("Jutro", "książka gazety gazeta"),
@@ -192,11 +195,13 @@ async def test_arriving_lasts_until_the_texts_are_here_and_then_ends(daemon, tmp
         for one, other in ((daemon, ben), (ben, daemon)):
             await one.social.people.trust(did_key(other.social.people.view.me), petname="Friend")
         await ben.network.channel.dial("127.0.0.1", daemon.network.channel.port)
-        await until("the texts to be asked for", asked.is_set)
-        await until_so("Ann to have all", lambda: is_arriving(daemon), False)
+        await settle()
+        assert asked.is_set()
+        assert not await is_arriving(daemon)
         assert await is_arriving(ben)
         let_through.set()
-        await until_so("Ben to have all", lambda: is_arriving(ben), False)
+        await settle()
+        assert not await is_arriving(ben)
 
 
 async def test_a_right_word_with_a_sharp_s_is_no_typing_error(daemon):

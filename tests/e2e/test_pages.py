@@ -2,57 +2,52 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
-from functools import partial
 from pathlib import Path
 
 import pytest
 
-from tests.support.harness import START_SECONDS, CommandFailed, Node, running, trust_each_other, wait_for
+from tests.support.harness import CommandFailed, running, trust_each_other
+from tests.support.inside_node import InsideNode, settle
 
 PAGE = "# Sourdough\n\nFeed it daily. Keep it warm.\n\nUse rye flour.\n\nBake at 230 degrees.\n"
 CHANGES = (("daily", "twice a day"), ("rye", "spelt"), ("230", "240"))
 
 
-def text(node: Node, item: str) -> str:
+def text(node: InsideNode, item: str) -> str:
     return str(node.pkn("show", item)["text"])
 
 
-def heads(node: Node, item: str) -> list[str]:
+def heads(node: InsideNode, item: str) -> list[str]:
     return [one["id"] for one in node.pkn("history", item)["versions"] if one["head"]]
 
 
-def wait_for_all(nodes: Iterable[Node], what: str, happened: Callable[[Node], bool]) -> None:
-    for node in nodes:
-        wait_for(f"{node.name} to {what}", partial(happened, node))
-
-
-def connect(ann: Node, ben: Node, cat: Node) -> None:
+def connect(ann: InsideNode, ben: InsideNode, cat: InsideNode) -> None:
     ben.connect(ann)
     cat.connect(ann)
     cat.connect(ben)
 
 
 def test_three_people_write_one_page_apart_merge_it_and_see_the_same(tmp_path: Path) -> None:
-    ann, ben, cat = nodes = [Node(name, tmp_path) for name in ("Ann", "Ben", "Cat")]
+    ann, ben, cat = nodes = [InsideNode(name, tmp_path) for name in ("Ann", "Ben", "Cat")]
     with running(*nodes):
         connect(ann, ben, cat)
         trust_each_other(*nodes)
         item = ann.publish(PAGE, "--kind", "page", "--to", "public")
-        wait_for_all((ben, cat), "have the page", lambda node: node.titles("sourdough", "--local") != [])
+        settle()
+        assert ben.titles("sourdough", "--local") == cat.titles("sourdough", "--local") == ["Sourdough"]
         assert text(ben, item) == text(cat, item) == PAGE
 
         # Their ports are new ones then: each is alone.
         for node in nodes:
             node.stop()
         for node in nodes:
-            node.launch()
+            node.start()
         for node, (old, new) in zip(nodes, CHANGES, strict=True):
-            wait_for(f"{node.name} to answer", node.answers, seconds=START_SECONDS)
             node.pkn("edit", item, "-", text=PAGE.replace(old, new))
             assert len(heads(node, item)) == 1
         connect(ann, ben, cat)
-        wait_for_all(nodes, "see three versions", lambda node: len(heads(node, item)) == 3)
+        settle()
+        assert [len(heads(node, item)) for node in nodes] == [3, 3, 3]
         assert len(ann.pkn("show", item)["shown"]) == 3
         ann.pkn("export", "markdown", str(tmp_path / "out"))
         [exported] = (tmp_path / "out").glob("*.md")
@@ -63,10 +58,10 @@ def test_three_people_write_one_page_apart_merge_it_and_see_the_same(tmp_path: P
         expected = PAGE
         for old, new in CHANGES:
             expected = expected.replace(old, new)
-        wait_for_all(nodes, "have the merged one", lambda node: heads(node, item) == [merged])
+        settle()
         histories = []
         for node in nodes:
-            assert text(node, item) == expected
+            assert (heads(node, item), text(node, item)) == ([merged], expected)
             histories.append([(one["number"], one["id"]) for one in node.pkn("history", item)["versions"]])
         assert histories[0] == histories[1] == histories[2]
         assert [number for number, _ in histories[0]] == [5, 4, 3, 2, 1]
@@ -75,20 +70,23 @@ def test_three_people_write_one_page_apart_merge_it_and_see_the_same(tmp_path: P
 
         # Ben takes back his part; the page is Ann's, and stays.
         assert ben.pkn("retract", item, "--yes")["versions"] == 1
-        wait_for("Ann to hear it", lambda: len(ann.pkn("history", item)["versions"]) == 4)
+        settle()
+        assert len(ann.pkn("history", item)["versions"]) == 4
         assert text(ann, item) == expected
 
 
 def test_a_refused_edit_becomes_a_suggestion_that_its_author_accepts(tmp_path: Path) -> None:
-    ann, ben = nodes = [Node(name, tmp_path) for name in ("Ann", "Ben")]
+    ann, ben = nodes = [InsideNode(name, tmp_path) for name in ("Ann", "Ben")]
     with running(*nodes):
         ben.connect(ann)
         trust_each_other(*nodes)
         item, hotter = ann.publish(PAGE), PAGE.replace("230", "240")
-        wait_for("the note", lambda: ben.titles("sourdough") != [])
+        settle()
+        assert ben.titles("sourdough") != []
         assert "--suggest" in ben.run("edit", item).stderr
         sent = ben.pkn("edit", item, "-", "--suggest", text=hotter)["id"]
-        wait_for("the suggestion", lambda: "+Bake at 240" in ann.run("diff", sent).stdout)
+        settle()
+        assert "+Bake at 240" in ann.run("diff", sent).stdout
         assert ann.pkn("merge", sent, "--decline")["suggestion"]["state"] == "declined"
         ann.pkn("merge", sent)
         assert text(ann, item) == hotter and "with Ben" in ann.run("history", item).stdout

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import time
 from pathlib import Path
 from typing import Any
@@ -9,6 +10,7 @@ from typing import Any
 import pytest
 
 from tests.support.harness import WAIT_SECONDS, CommandFailed, Node, running, trust_each_other, wait_for
+from tests.support.inside_node import InsideNode, settle
 
 SECRET = "The walnut ledger lies under the third zinnia."
 
@@ -37,8 +39,11 @@ def test_a_newcomer_who_trusts_nobody_finds_public_items_at_once(tmp_path: Path,
             assert "claimed" in shown
 
 
-def test_trusted_items_reach_those_who_are_trusted_and_nobody_else(tmp_path: Path) -> None:
-    ann, ben, cat = (Node(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
+def test_trusted_items_reach_those_who_are_trusted_and_nobody_else(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    caplog.set_level(logging.DEBUG, "pkn")
+    ann, ben, cat = (InsideNode(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
     with running(ann, ben, cat):
         ben.connect(ann)
         cat.connect(ann)
@@ -47,15 +52,17 @@ def test_trusted_items_reach_those_who_are_trusted_and_nobody_else(tmp_path: Pat
         ben.trust(ann)
         ann.publish("# Ledger\n\n" + SECRET)
         ann.publish("# Weather\n\nFog by noon.", "--to", "public")
-        wait_for("Ben to find it", lambda: "Ledger" in ben.titles("walnut", "zinnia"))
-        wait_for("Cat to find the public one", lambda: "Weather" in cat.titles("fog", "--everyone"))
+        settle()
+        assert "Ledger" in ben.titles("walnut", "zinnia")
+        assert "Weather" in cat.titles("fog", "--everyone")
         assert cat.titles("walnut", "zinnia", "--everyone") == []
         for word in (b"zinnia", b"Ledger"):
             # On the author's disk the search finds it: so it would elsewhere.
             assert ann.files_with(word) != []
             assert cat.files_with(word) == []
-            assert word not in cat.log_path.read_bytes()
-        wait_for("the text to be at Ben's", lambda: ben.query("zinnia")[0]["have_payload"])
+            assert not any(word.decode() in str(vars(record)) for record in caplog.records)
+        settle()
+        assert ben.query("zinnia")[0]["have_payload"]
         ann.stop()
         shown = ben.pkn("show", ben.query("zinnia")[0]["id"])
         assert SECRET in shown["text"]
@@ -63,53 +70,60 @@ def test_trusted_items_reach_those_who_are_trusted_and_nobody_else(tmp_path: Pat
 
 
 def test_an_item_is_sealed_anew_for_those_who_are_left_after_somebody_is_untrusted(tmp_path: Path) -> None:
-    ann, ben, cat = (Node(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
+    ann, ben, cat = (InsideNode(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
     with running(ann, ben, cat):
         ben.connect(ann)
         cat.connect(ann)
         trust_each_other(ann, ben)
         trust_each_other(ann, cat)
         ann.publish("# Before\n\nquince one")
-        wait_for("both to have it", lambda: all(node.titles("quince") == ["Before"] for node in (ben, cat)))
+        settle()
+        assert ben.titles("quince") == cat.titles("quince") == ["Before"]
         ann.pkn("untrust", "Cat")
         ann.publish("# After\n\nquince two")
-        wait_for("Ben to have both", lambda: sorted(ben.titles("quince")) == ["After", "Before"])
+        settle()
+        assert sorted(ben.titles("quince")) == ["After", "Before"]
         assert cat.titles("quince") == ["Before"]
         assert cat.files_with(b"quince two") == []
 
 
 def test_whoever_is_trusted_later_reads_what_was_published_before(tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
         ann.publish("# Early\n\nmedlar jelly")
         ben.connect(ann)
         ben.trust(ann)
+        settle()
         assert ben.titles("medlar") == []
         ann.trust(ben)
-        wait_for("Ben to find it", lambda: ben.titles("medlar") == ["Early"])
+        settle()
+        assert ben.titles("medlar") == ["Early"]
 
 
 def test_private_items_stay(tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
         ben.connect(ann)
         trust_each_other(ann, ben)
         ann.publish("# Diary\n\npersimmon", "--to", "private")
         ann.publish("# Open\n\npersimmon", "--to", "public")
-        wait_for("the public one", lambda: ben.titles("persimmon") == ["Open"])
+        settle()
+        assert ben.titles("persimmon") == ["Open"]
         assert ben.files_with(b"Diary") == []
         assert sorted(ann.titles("persimmon")) == ["Diary", "Open"]
 
 
 def test_a_new_version_takes_the_place_of_the_one_before_on_all_machines(tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
         ben.connect(ann)
         trust_each_other(ann, ben)
         item = ann.publish("# Recipe\n\nten eggs", "--to", "public")
-        wait_for("Ben to have it", lambda: ben.titles("eggs", "--local") == ["Recipe"])
+        settle()
+        assert ben.titles("eggs", "--local") == ["Recipe"]
         ann.pkn("edit", item, "-", text="# Recipe\n\ntwelve partridges")
-        wait_for("Ben to have the new one", lambda: ben.titles("partridges", "--local") == ["Recipe"])
+        settle()
+        assert ben.titles("partridges", "--local") == ["Recipe"]
         assert ben.titles("eggs") == []
         assert [version["head"] for version in ben.pkn("history", item)["versions"]] == [True, False]
         with pytest.raises(CommandFailed):
@@ -173,7 +187,7 @@ def test_a_second_meeting_sends_no_record(tmp_path: Path) -> None:
 
 
 def test_a_question_reaches_those_whom_the_asker_does_not(tmp_path: Path) -> None:
-    ann, ben, cat = (Node(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
+    ann, ben, cat = (InsideNode(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
     with running(ann, ben, cat):
         ben.connect(ann)
         ben.connect(cat)
@@ -181,7 +195,8 @@ def test_a_question_reaches_those_whom_the_asker_does_not(tmp_path: Path) -> Non
         trust_each_other(ben, cat)
         cat.publish("# Far away\n\nThe medlar is eaten when it is bletted.", "--to", "public")
         cat.publish("# Not for all\n\nThe medlar tree by the wall.")
-        wait_for("Ben to have both", lambda: len(ben.titles("medlar", "--local")) == 2)
+        settle()
+        assert len(ben.titles("medlar", "--local")) == 2
         assert ann.titles("medlar", "--local") == []
         hits: list[dict[str, Any]] = []
 
@@ -197,7 +212,7 @@ def test_a_question_reaches_those_whom_the_asker_does_not(tmp_path: Path) -> Non
 
 
 def test_people_whom_the_trusted_vouch_for_are_heard(tmp_path: Path) -> None:
-    ann, ben, cat = (Node(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
+    ann, ben, cat = (InsideNode(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
     with running(ann, ben, cat):
         ben.connect(ann)
         ben.connect(cat)
@@ -205,24 +220,29 @@ def test_people_whom_the_trusted_vouch_for_are_heard(tmp_path: Path) -> None:
         trust_each_other(ben, cat)
         cat.publish("# Cherries\n\nmaraschino", "--to", "public")
         ben.pkn("vouch", "Cat")
-        wait_for("Ann to hold it", lambda: ann.titles("maraschino", "--local") == ["Cherries"])
+        settle()
+        assert ann.titles("maraschino", "--local") == ["Cherries"]
         assert ann.query("maraschino")[0]["distance"] == 2
         ann.pkn("block", cat.id)
         assert ann.titles("maraschino", "--local") == []
         ann.pkn("unblock", cat.id)
-        wait_for("Ann to hold it again", lambda: ann.titles("maraschino", "--local") == ["Cherries"])
+        settle()
+        assert ann.titles("maraschino", "--local") == ["Cherries"]
 
 
 def test_who_is_unblocked_is_met_again_at_once(tmp_path: Path) -> None:
-    ann, ben = Node("Ann", tmp_path), Node("Ben", tmp_path)
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
         ben.connect(ann)
         trust_each_other(ann, ben)
-        wait_for("them to meet", lambda: ann.online() == ben.online() == 1)
+        settle()
+        assert ann.online() == ben.online() == 1
         ann.pkn("block", "Ben")
-        wait_for("the connection to end", lambda: ann.online() == ben.online() == 0)
+        settle()
+        assert ann.online() == ben.online() == 0
         ben.publish("# Written meanwhile", "--to", "public")
         ann.pkn("unblock", "Ben")
         ann.trust(ben)
-        wait_for("them to meet again", lambda: ann.online() == 1, seconds=10)
-        wait_for("what was written meanwhile", lambda: ann.titles("meanwhile") == ["Written meanwhile"])
+        settle()
+        assert ann.online() == 1
+        assert ann.titles("meanwhile") == ["Written meanwhile"]

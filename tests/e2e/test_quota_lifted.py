@@ -2,26 +2,37 @@
 
 from __future__ import annotations
 
+import logging
 from pathlib import Path
+
+import pytest
 
 from pkn_protocol.control.people import PEERS
 from pkn_protocol.trust.quotas import STRANGER_RECORDS
-from tests.support.harness import Node, running, wait_for
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+from tests.support.sizes import sizes
 
-NOTES = STRANGER_RECORDS + 1500
 
-
-def test_all_notes_come_over_the_same_connection_once_their_author_is_trusted(tmp_path: Path) -> None:
+@sizes("quota", 200, STRANGER_RECORDS)
+def test_all_notes_come_over_the_same_connection_once_their_author_is_trusted(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture, quota: int
+) -> None:
+    monkeypatch.setattr("pkn_protocol.trust.quotas.STRANGER_RECORDS", quota)
+    caplog.set_level(logging.DEBUG, "pkn")
+    notes = quota * 7 // 4
     folder = tmp_path / "notes"
     folder.mkdir()
-    for number in range(NOTES):
+    for number in range(notes):
         (folder / f"{number}.txt").write_text(f"Note {number}")
-    anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
     with running(anna, bruno):
         anna.pkn("import", str(folder), "--to", "public", "--yes")
         bruno.connect(anna)
-        wait_for("the quota to be full", lambda: bool(bruno.asked_of_disk("SELECT 1 FROM floor")))
-        wait_for("the fetch to end", lambda: not bruno.control.json(PEERS)["peers"][0]["fetching"])
+        settle()
+        assert bruno.asked_of_disk("SELECT 1 FROM floor")
+        assert not bruno.control.json(PEERS)["peers"][0]["fetching"]
         bruno.pkn("trust", anna.id, "--yes")
-        wait_for("all notes", lambda: bruno.asked_of_disk("SELECT count(*) FROM document") == [(NOTES,)])
-        assert "peer.disconnected" not in bruno.log_path.read_text()
+        settle()
+        assert bruno.asked_of_disk("SELECT count(*) FROM document") == [(notes,)]
+        assert caplog.messages.count("peer.connected") == 2 and "peer.disconnected" not in caplog.messages

@@ -11,8 +11,9 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import Hit, QueryRequest, QueryResult, Scope
 from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.records.model import Comment, Rating
-from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import Node, running, trust_each_other
 from tests.support.inside import Inside, until_so
+from tests.support.inside_node import InsideNode, settle
 from tests.support.liar import Liar
 from tests.support.links import linked, taken
 
@@ -24,7 +25,7 @@ BREAD = "# Bread aboard\n\nFlour, water, salt and a lid: bread can be baked on a
 
 
 def test_one_text_is_one_result_and_a_slip_of_the_pen_is_understood(tmp_path: Path) -> None:
-    anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
     with running(anna, bruno):
         anna.publish(KEEL, "--to", "public")
         anna.publish(BREAD, "--to", "public")
@@ -32,9 +33,9 @@ def test_one_text_is_one_result_and_a_slip_of_the_pen_is_understood(tmp_path: Pa
         bruno.publish(KEEL + "\nSeen on the slip.\n", "--to", "public")
         anna.trust(bruno)
         anna.connect(bruno)
-        wait_for("Bruno's notes to come", lambda: len(anna.titles("keel", "--all", "--local")) == 3)
-        # A summary alone may rank above a text.
-        wait_for("their texts", lambda: all(hit["have_payload"] for hit in anna.query("keel", "--all")))
+        settle()
+        assert len(anna.titles("keel", "--all", "--local")) == 3
+        assert all(hit["have_payload"] for hit in anna.query("keel", "--all"))
 
         hits = anna.query("sailing", "boat", "keel")
         assert [hit["title"] for hit in hits] == ["Keels", "Bread aboard"]
@@ -129,7 +130,7 @@ async def test_a_phrase_that_only_a_text_could_show_is_marked_until_a_holder_ans
 
 
 def test_a_holder_that_has_much_to_read_is_waited_for_to_confirm_a_phrase(tmp_path: Path) -> None:
-    ann, ben, cal = (Node(name, tmp_path) for name in ("Ann", "Ben", "Cal"))
+    ann, ben, cal = (InsideNode(name, tmp_path) for name in ("Ann", "Ben", "Cal"))
     with running(ann, ben, cal):
         # More than is fetched unasked of a friend's friend.
         much = "Filler and more filler. " * 12_000
@@ -139,14 +140,15 @@ def test_a_holder_that_has_much_to_read_is_waited_for_to_confirm_a_phrase(tmp_pa
         trust_each_other(ann, cal)
         cal.trust(ben)
         cal.pkn("vouch", "Ben")
-        wait_for("the summary", lambda: [hit["distance"] for hit in ann.query("laminar", "--local")] == [2])
+        settle()
+        assert [hit["distance"] for hit in ann.query("laminar", "--local")] == [2]
         phrase = '"laminar boundary layer"'
         assert [hit["confirmed"] for hit in ann.query(phrase, "--local")] == [False]
         assert [hit["confirmed"] for hit in ann.query(phrase)] == [True]
 
 
 def test_filters_alone_are_answered_with_the_command_that_lists(tmp_path: Path) -> None:
-    ann = Node("Ann", tmp_path)
+    ann = InsideNode("Ann", tmp_path)
     with running(ann):
         done = ann.run("query", "tag:physics/air", "kind:note")
         assert (done.returncode, done.stdout, done.stderr.count("\n")) == (2, "", 1)

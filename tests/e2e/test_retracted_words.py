@@ -11,7 +11,9 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.records.ids import did_key
 from pknd.daemon import Daemon
 from pknd.storage.store.engine.backups import backups
-from tests.support.inside import Inside, until, until_so
+from tests.support.disk import files_with
+from tests.support.inside import Inside
+from tests.support.settling import settle
 from tests.support.titles import listed_titles
 
 LARGE_LINES = 8_000
@@ -22,15 +24,7 @@ SEALED = (b"Zugzwanger", b"floccinaucical")
 
 def holding(person: Inside, words: bytes) -> list[str]:
     """The files of somebody's home that hold some bytes, by their folder's name or their own."""
-    found = []
-    for path in person.folder.rglob("*"):
-        try:
-            if path.is_file() and words in path.read_bytes():
-                found.append(path.relative_to(person.folder).parts[0])
-        except FileNotFoundError:
-            # A log of the database that was just folded in.
-            continue
-    return sorted(found)
+    return sorted(path.relative_to(person.folder).parts[0] for path in files_with(person.folder, words))
 
 
 async def trust(one: Daemon, other: Daemon, name: str) -> None:
@@ -55,15 +49,17 @@ async def test_a_retracted_word_is_in_no_file_block_backup_or_log_of_anybody(
         sealed = await a.library.items.publish(PublishRequest(text="# Zugzwanger\n\nfloccinaucical"))
         await a.library.items.publish(PublishRequest(text="# Staying\n\nperseverant", audience="public"))
         everything = {"Xylotomist", "Steps", "Zugzwanger", "Staying"}
-        await until_so("Ben to have all", lambda: listed_titles(b), everything)
-        await until_so("Cat to have what is public", lambda: listed_titles(c), everything - {"Zugzwanger"})
+        await settle()
+        assert await listed_titles(b) == everything
+        assert await listed_titles(c) == everything - {"Zugzwanger"}
         for daemon in (b, c):
             for item in (short, large):
                 shown = await daemon.library.items.show(item.id, fetch=True, timeout_s=20)
                 assert shown.text is not None
         assert (await b.library.items.show(sealed.id, fetch=True, timeout_s=20)).text is not None
         await a.library.items.edit(short.id, EditRequest(text="# Xylotomist again\n\nquagswagging twice"))
-        await until_so("the new version", lambda: listed_titles(c), {"Xylotomist again", "Steps", "Staying"})
+        await settle()
+        assert await listed_titles(c) == {"Xylotomist again", "Steps", "Staying"}
         for person in (ann, ben, cat):
             await person.env.store.back_up()
         # So the search finds them where they are: in databases, blocks and backups.
@@ -78,14 +74,11 @@ async def test_a_retracted_word_is_in_no_file_block_backup_or_log_of_anybody(
 
         for item in (short, large, sealed):
             await a.library.items.retract(item.id)
-        for person, daemon in ((ann, a), (ben, b), (cat, c)):
-            await until_so(f"{person.name} to know", lambda d=daemon: listed_titles(d), {"Staying"})  # type: ignore[misc]
-            for word in (*PUBLIC, *SEALED):
-                await until(
-                    f"{word!r} to be gone at {person.name}'s",
-                    lambda p=person, w=word: holding(p, w) == [],  # type: ignore[misc]
-                )
-            await until("a backup without them", lambda p=person: len(backups(p.folder)) == 1)  # type: ignore[misc]
+        await settle()
+        for person in (ann, ben, cat):
+            assert await listed_titles(person.daemon) == {"Staying"}
+            assert [word for word in (*PUBLIC, *SEALED) if holding(person, word)] == [], person.name
+            assert len(backups(person.folder)) == 1
             assert "backups" in holding(person, b"Staying")
     for word in (*PUBLIC, *SEALED):
         # Whoever reads the logs learns nothing either, at whatever level.

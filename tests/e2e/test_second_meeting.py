@@ -19,8 +19,10 @@ from pknd.daemon import Daemon
 from pknd.network.channel import link as channel_link
 from pknd.storage.store.records.floors import Floor, forget_below
 from pknd.storage.store.records.ingest import ingest
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside
 from tests.support.liar import Liar
+from tests.support.links import in_step
+from tests.support.settling import settle
 
 TEN_MINUTES = 600_000
 TWO_HOURS = 7_200_000
@@ -35,21 +37,14 @@ async def meet(ann: Daemon, ben: Daemon) -> None:
     await ben.network.channel.dial("127.0.0.1", ann.network.channel.port)
 
 
-async def in_step(*daemons: Daemon) -> None:
-    for daemon in daemons:
-        await until("a peer", lambda d=daemon: len(d.network.sync.peers()) == 1)  # type: ignore[misc]
-    for daemon in daemons:
-        [peer] = daemon.network.sync.peers().values()
-        await peer.in_step.wait()
-
-
 async def hear(ann: Inside, vera: Liar, notes: Sequence[Record]) -> None:
     """Vera connects, pushes what she wrote, and leaves when it is there."""
     await vera.party.start()
     try:
         link = await vera.party.network.dial("127.0.0.1", ann.daemon.network.channel.port)
         await vera.push(link, notes)
-        await until("Vera's notes", lambda: len(held(ann, "note")) == len(notes))
+        await settle()
+        assert len(held(ann, "note")) == len(notes)
     finally:
         await vera.party.network.stop()
 
@@ -95,10 +90,12 @@ async def test_a_second_meeting_sends_no_record_whatever_clocks_floors_and_expir
         )  # fmt: skip
         await ann.env.store.write(lambda db: ingest(db, fleeting, now=ann.now()))
         await meet(a, b)
-        await until("all notes at both", lambda: len(held(ann, "note")) == len(held(ben, "note")) == 12)
-        await until("the sealed one too", lambda: len(held(ben, "sealed")) == 1)
+        await settle()
+        assert len(held(ann, "note")) == len(held(ben, "note")) == 12
+        assert len(held(ben, "sealed")) == 1
         await items.retract(gone.id)
-        await until("the retraction", lambda: held(ben, "retraction") == held(ann, "retraction") != set())
+        await settle()
+        assert held(ben, "retraction") == held(ann, "retraction") != set()
 
     async with ben.running() as b:
         await b.social.people.block("Vera")
@@ -122,7 +119,8 @@ async def test_a_second_meeting_sends_no_record_whatever_clocks_floors_and_expir
         sent.records.clear()
         assert before[0] - before[1] > {record.id for record in of_vera}
         await meet(a, b)
-        await in_step(a, b)
+        await in_step(a, peers=1)
+        await in_step(b, peers=1)
         # A recovery record may have been written since they parted, and an old grant not been fetched yet.
         assert [record.kind for record in sent.records if record.kind not in ("grant", "recovery")] == []
         assert [record.kind for record in sent.records if record.id in at_both] == []

@@ -12,10 +12,12 @@ from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import Cid, did_key, raw_cid
 from pknd.network.channel.link import Link
+from pknd.network.contents.fetcher import FIRST_RETRY_S
 from pknd.storage.store.changes import Topic
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside
 from tests.support.liar import Liar
 from tests.support.links import linked
+from tests.support.settling import settle
 
 
 def complete(one: Inside) -> list[Cid]:
@@ -51,8 +53,9 @@ async def test_many_texts_come_in_few_transactions_and_each_sketch_is_checked(tm
         ]
         before = ann.env.store.changes.count(Topic.COMMITS)
         await friend.push(link, notes)
-        await until("the texts to come", lambda: len(complete(ann)) == len(texts))
-        await until("the false sketch to be found", lambda: bool(ann.daemon.social.people.view.doubted))
+        await settle()
+        assert len(complete(ann)) == len(texts)
+        assert ann.daemon.social.people.view.doubted
         assert friend.party.heard.blocks == []
         assert ann.env.store.changes.count(Topic.COMMITS) - before < 30
 
@@ -62,18 +65,19 @@ async def test_a_text_that_the_peer_gets_later_than_its_record_comes_soon(tmp_pa
         note = friend.note("Tide", words="high", time=ann.now(), payload=friend.text("high"))
         friend.party.blocks.clear()
         await friend.push(link, [note])
-        await until("three requests in vain", lambda: len(friend.party.heard.blocks) >= 3)
+        await settle(4 * FIRST_RETRY_S)
+        assert len(friend.party.heard.blocks) >= 3
         friend.text("high")
-        await until("the text to come", lambda: bool(complete(ann)))
+        await settle(8 * FIRST_RETRY_S)
+        assert complete(ann)
 
 
 async def test_a_text_of_another_size_than_its_record_says_is_not_kept(tmp_path: Path) -> None:
     async with with_friend(tmp_path) as (ann, friend, link):
         payload = replace(friend.text("high water"), size=4)
         await friend.push(link, [friend.note("Tide", words="high", time=ann.now(), payload=payload)])
-        await until(
-            "the text to count as withheld", lambda: bool(ann.daemon.network.fetcher.withheld.records)
-        )
+        await settle()
+        assert ann.daemon.network.fetcher.withheld.records
         assert complete(ann) == []
 
 
@@ -82,7 +86,7 @@ async def test_a_wrong_block_ends_the_connection(tmp_path: Path) -> None:
         payload = friend.text("high")
         friend.party.blocks[payload.cid] = b"neap"
         await friend.push(link, [friend.note("Tide", words="high", time=ann.now(), payload=payload)])
-        await link.wait_over()
+        await settle()
         assert link.ended is not None
         assert link.ended.code == CloseCode.BAD_RECORD
         assert complete(ann) == []
@@ -119,5 +123,6 @@ async def test_a_text_that_its_author_gives_over_http_does_not_wait_for_other_pe
         async with linked(other, ann.daemon):
             payload = friend.text("high")
             await friend.push(link, [friend.note("Tide", words="high", time=ann.now(), payload=payload)])
-            await until("the text to come", lambda: complete(ann) == [payload.cid])
+            await settle()
+            assert complete(ann) == [payload.cid]
     assert asked == []

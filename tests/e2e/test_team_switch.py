@@ -11,17 +11,15 @@ import pytest
 from pkn_protocol.control.circles import CircleRequest
 from pknd.base.errors import DomainError
 from pknd.storage.repair import repair
-from tests.support.inside import Inside, until
-from tests.support.machines import befriend, key, meet, until_read, write
+from tests.support.inside import Inside
+from tests.support.machines import befriend, key, meet, readable, write
+from tests.support.settling import settle
 from tests.support.titles import titles
 
 
-async def until_admin(person: Inside) -> None:
-    people = person.daemon.social.people
-    await until(
-        f"{person.name} to be an admin",
-        lambda: any(people.view.me in one.admins for one in people.view.circles.values()),
-    )
+def is_admin(person: Inside) -> bool:
+    view = person.daemon.social.people.view
+    return any(view.me in one.admins for one in view.circles.values())
 
 
 async def test_members_who_get_no_changes_follow_the_founders_rosters(
@@ -36,20 +34,24 @@ async def test_members_who_get_no_changes_follow_the_founders_rosters(
             await a.social.circles.new("aero", CircleRequest(("Bruno", "Dario")))
             await write(anna, "Early", "aero")
             await a.social.circles.add("aero", CircleRequest(("Chiara",)))
-            await until_read(dario, "Early")
+            await settle()
+            assert "Early" in readable(dario)
             with pytest.raises(DomainError, match="too old"):
                 await a.social.circles.admin("aero", CircleRequest(("Dario",)))
             shown = await a.social.circles.admin("aero", CircleRequest(("Bruno",)))
             assert {one.name for one in shown.outdated} == {"Chiara", "Dario"}
-            await until_admin(bruno)
+            await settle()
+            assert is_admin(bruno)
             await b.social.people.block(key(dario))
             assert [one.code for one in await b.network.mirror.alerts()] == ["circle-blocked"]
             await b.social.circles.remove("aero", CircleRequest((key(dario),)))
             await write(bruno, "Question", "aero")
-            await until_read(chiara, "Question")
+            await settle()
+            assert "Question" in readable(chiara)
             await write(chiara, "Answer", "aero")
-            await until_read(bruno, "Answer")
-            await until("the farewell", lambda: not d.social.people.view.circles)
+            await settle()
+            assert "Answer" in readable(bruno)
+            assert not d.social.people.view.circles
             assert (titles(dario), titles(chiara)) == ({"Early"}, {"Question", "Answer"})
             assert not c.social.people.view.teams
             with pytest.raises(DomainError, match="Chiara would get nothing new"):
@@ -66,7 +68,8 @@ async def test_changes_and_keys_survive_a_repair_or_come_back(tmp_path: Path, ta
             await befriend(anna, bruno)
             await a.social.circles.new("aero", CircleRequest(("Bruno",)))
             await a.social.circles.admin("aero", CircleRequest(("Bruno",)))
-            await until_admin(bruno)
+            await settle()
+            assert is_admin(bruno)
         with closing(sqlite3.connect(anna.folder / "pkn.db")) as db:
             [at] = db.execute(
                 "SELECT (rootpage - 1) * page_size FROM sqlite_master, pragma_page_size WHERE name = ?",
@@ -85,6 +88,7 @@ async def test_changes_and_keys_survive_a_repair_or_come_back(tmp_path: Path, ta
             assert (await a.social.circles.circle("aero")).members[0].admin
         async with bruno.running():
             await meet(anna, bruno)
-            await until_read(anna, "Meanwhile")
-            await until_admin(anna)
+            await settle()
+            assert "Meanwhile" in readable(anna)
+            assert is_admin(anna)
             assert (await a.social.circles.circle("aero")).admin

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from tests.support.folders import write
-from tests.support.harness import Node, running
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode
 
 
 def test_a_tree_is_planned_listed_and_rearranged(tmp_path):
     book = str(write(tmp_path / "book", {"README.md": "# Welcome", "hr/leave.md": "# Leave"}))
-    with running(anna := Node("Anna", tmp_path)):
+    with running(anna := InsideNode("Anna", tmp_path)):
         assert "folders below the imported one: hr" in anna.run("import", book, "--dry-run").stderr
         anna.pkn("import", book)
         anna.pkn("edit", anna.publish("# Tax", "--folder", "drafts"), "--folder", "hr/us")

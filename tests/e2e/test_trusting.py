@@ -4,18 +4,20 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tests.support.harness import Node, running, wait_for
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
 
 
 def test_each_side_learns_of_trust_and_of_earlier_items(tmp_path: Path) -> None:
-    ann, ben, cat = (Node(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
+    ann, ben, cat = (InsideNode(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
     with running(ann, ben, cat):
         ann.publish("# Early\n\nmedlar jelly")
         assert ann.pkn("news")["lines"] == []
         ben.connect(ann)
         cat.connect(ann)
         ann.pkn("trust", ben.id, "--yes")
-        wait_for("Ben to hold it", lambda: ben.titles("medlar", "--local") == ["Early"])
+        settle()
+        assert ben.titles("medlar", "--local") == ["Early"]
 
         # Ben is told once who trusts him, and then what she published before he trusted her.
         [truster] = ben.pkn("news", "--peek")["trusting"]
@@ -30,4 +32,5 @@ def test_each_side_learns_of_trust_and_of_earlier_items(tmp_path: Path) -> None:
         # After an untrust the next person gets the earlier items without a new one.
         ann.pkn("untrust", "Ben")
         ann.pkn("trust", cat.id, "--yes")
-        wait_for("Cat to hold it", lambda: cat.titles("medlar", "--local") == ["Early"])
+        settle()
+        assert cat.titles("medlar", "--local") == ["Early"]

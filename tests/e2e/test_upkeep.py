@@ -15,10 +15,12 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.trust.quotas import STRANGER_RECORDS
-from tests.support.inside import Inside, until
-from tests.support.machines import befriend, key, meet, until_read
+from tests.support.inside import Inside
+from tests.support.machines import befriend, key, meet, readable
 from tests.support.people import Person
-from tests.support.sharing import DAY, keep_up, note, rows, until_titles
+from tests.support.settling import settle
+from tests.support.sharing import DAY, keep_up, note, rows
+from tests.support.sizes import sizes
 from tests.support.titles import titles
 
 
@@ -48,19 +50,24 @@ async def test_the_work_of_a_circle_stays_with_all_who_were_in_it(parting: str, 
         await befriend(anna, bruno)
         await befriend(anna, xenia)
         await a.social.circles.new("team", CircleRequest(("Bruno", "Xenia")))
-        await until("the circle", lambda: bool(b.social.people.view.circles and x.social.people.view.circles))
+        await settle()
+        assert b.social.people.view.circles and x.social.people.view.circles
         page = await b.library.items.publish(PublishRequest(text="# Plan", kind=Kind.PAGE, audience="team"))
-        await until_read(xenia, "Plan")
+        await settle()
+        assert "Plan" in readable(xenia)
         await x.library.remarks.comment(page.id, CommentRequest("Beans too."))
         await x.library.items.edit(page.id, EditRequest(text="Beans.", title="Our plan"))
         await note(xenia, "Minutes", "team")
-        await until_read(bruno, "Our plan", "Minutes")
+        await settle()
+        assert readable(bruno) >= {"Our plan", "Minutes"}
         if parting == "remove":
             await a.social.circles.remove("team", CircleRequest(("Xenia",)))
-            await until("Bruno to learn it", lambda: not b.social.people.view.companions)
+            await settle()
+            assert not b.social.people.view.companions
         else:
             await (x.social.circles.leave if parting == "leave" else a.social.circles.delete)("team")
-        await until("Xenia to be out", lambda: not x.social.people.view.circles)
+        await settle()
+        assert not x.social.people.view.circles
         await a.social.people.untrust("Xenia")
         await x.social.people.untrust("Anna")
     await expect_nothing_lost(anna, bruno, xenia)
@@ -74,21 +81,28 @@ async def test_a_letter_a_bundle_and_a_commented_item_stay_and_a_passer_by_goes(
             async with stranger.running():
                 await meet(stranger, anna)
                 item = await note(stranger, title, audience)
-                await until(title, lambda title=title: title in titles(anna))  # type: ignore[misc]
+                await settle()
+                assert title in titles(anna)
             if title == "Commented":
                 await a.library.remarks.comment(item, CommentRequest("Good."))
         await a.network.sync.take_packed(
             [packer.device_record().block, packer.note("Packed").block], packer.author
         )
-        await until("all to leave", lambda: not a.network.channel.authors())
+        await settle()
+        assert not a.network.channel.authors()
         for days in (31, 366):
             await keep_up(anna, days)
-            await until_titles({"Letter", "Commented", "Packed"}, anna)
+            await settle()
+            assert titles(anna) == {"Letter", "Commented", "Packed"}
 
 
-async def test_a_former_friend_is_not_cut_down_to_a_strangers_quota(tmp_path: Path) -> None:
+@sizes("quota", 100, STRANGER_RECORDS)
+async def test_a_former_friend_is_not_cut_down_to_a_strangers_quota(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, quota: int
+) -> None:
+    monkeypatch.setattr("pkn_protocol.trust.quotas.STRANGER_RECORDS", quota)
     anna, bruno = Inside("Anna", tmp_path), Person("Bruno")
-    notes = [bruno.note(f"Note {number}").block for number in range(STRANGER_RECORDS + 10)]
+    notes = [bruno.note(f"Note {number}").block for number in range(quota + 10)]
     async with anna.running() as a:
         await a.social.people.trust(did_key(bruno.author), petname=None)
         await a.network.sync.take_packed([bruno.device_record().block, *notes[1:]], bruno.author)
@@ -124,7 +138,8 @@ async def test_a_full_disk_first_loses_contents_that_can_be_fetched_again(tmp_pa
                 item = await other.library.items.publish(
                     PublishRequest(path=f"{path}.bin", title=friend.name)
                 )
-                await until("the file", lambda name=friend.name: name in titles(anna))  # type: ignore[misc]
+                await settle()
+                assert friend.name in titles(anna)
                 _ = [step async for step in a.library.items.fetch(item.id, timeout_s=30)]
         await a.social.people.untrust("Xenia")
         await anna.config.set("max_disk", "16MiB")

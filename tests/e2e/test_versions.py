@@ -7,17 +7,18 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.harness import Node, running
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode
 
 
 @pytest.fixture
-def ann(tmp_path: Path) -> Iterator[Node]:
-    node = Node("Ann", tmp_path / "home")
+def ann(tmp_path: Path) -> Iterator[InsideNode]:
+    node = InsideNode("Ann", tmp_path / "home")
     with running(node):
         yield node
 
 
-def test_each_version_can_be_read_by_the_reference_that_history_shows(ann: Node) -> None:
+def test_each_version_can_be_read_by_the_reference_that_history_shows(ann: InsideNode) -> None:
     item = ann.publish("# Recipe\n\nten eggs")
     ann.pkn("edit", item, "-", text="# Recipe\n\ntwelve eggs")
     ann.pkn("edit", item, "-", text="# Recipe\n\nno eggs")
@@ -39,7 +40,7 @@ def test_each_version_can_be_read_by_the_reference_that_history_shows(ann: Node)
         assert refused.returncode and "pkn history" in refused.stderr
 
 
-def test_a_file_that_is_published_again_is_no_second_item(ann: Node, tmp_path: Path) -> None:
+def test_a_file_that_is_published_again_is_no_second_item(ann: InsideNode, tmp_path: Path) -> None:
     note = tmp_path / "note.md"
     note.write_text("# Medlars\n\nRipe when bletted.\n")
     first = ann.pkn("publish", str(note), "--tag", "fruit", "--to", "public")

@@ -10,8 +10,9 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pknd.daemon import Daemon
 from pknd.network.peers.conduct import FIRST_REFUSAL_MS
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside
 from tests.support.liar import Liar
+from tests.support.settling import settle
 
 
 async def refusal(liar: Liar, daemon: Daemon) -> str:
@@ -30,9 +31,10 @@ async def test_a_violation_is_remembered_across_a_restart_and_forgotten_in_time(
             link = await liar.party.network.dial("127.0.0.1", daemon.network.channel.port)
             await liar.push(link, [])
             await link.send(m.Push(liar.hash_for(link), (b"no record",)))
-            await until("the end of the connection", lambda: link.ended is not None)
+            await settle()
             assert link.ended is not None and link.ended.code is CloseCode.BAD_RECORD
-            await until("its end at Ann's", lambda: not daemon.network.channel.links)
+            await settle()
+            assert not daemon.network.channel.links
             assert "broke the protocol" in await refusal(liar, daemon)
             await honest.party.network.dial("127.0.0.1", daemon.network.channel.port)
         async with ann.running() as daemon:

@@ -10,14 +10,15 @@ from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.term_vector import TermVector
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import name_of
-from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import running, trust_each_other
+from tests.support.inside_node import InsideNode, settle
 
 WORDS = " ".join(f"word{number} word{number}" for number in range(1200))
 """More different words, each twice, than a summary holds: one that stands once is not among them."""
 PAGE = "<title>Bread</title><script>let secretscript = 1</script><p>Sourdough rises slowly.</p>"
 
 
-def has_word(node: Node, word: str) -> bool:
+def has_word(node: InsideNode, word: str) -> bool:
     """Whether a term vector or a posting has the word."""
     [stem] = analyse(word, "en")
     with closing(sqlite3.connect(f"file:{node.home / 'pkn.db'}?mode=ro", uri=True)) as db:
@@ -31,7 +32,7 @@ def has_word(node: Node, word: str) -> bool:
 
 
 def test_friends_find_each_others_notes_by_every_word_until_they_are_taken_back(tmp_path: Path) -> None:
-    anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
     page = tmp_path / "bread.html"
     page.write_text(PAGE)
     with running(anna, bruno):
@@ -43,21 +44,24 @@ def test_friends_find_each_others_notes_by_every_word_until_they_are_taken_back(
         assert anna.titles("quincebush", "--local") == ["Diary"]
         assert anna.titles("diary", "--local") == ["Diary", "Walks"]
         assert anna.titles("secretscript") == []
-        wait_for("the text to be read", lambda: bruno.titles("quincebush", "--local") == ["Diary"])
-        wait_for("the second note", lambda: bruno.titles("diary", "--local") == ["Diary", "Walks"])
-        wait_for("the page", lambda: bruno.titles("sourdough", "--local") == ["Bread"])
-        wait_for("the page's source to go", lambda: bruno.titles("secretscript") == [])
+        settle()
+        assert bruno.titles("quincebush", "--local") == ["Diary"]
+        assert bruno.titles("diary", "--local") == ["Diary", "Walks"]
+        assert bruno.titles("sourdough", "--local") == ["Bread"]
+        assert bruno.titles("secretscript") == []
 
         text = tmp_path / "diary.md"
         text.write_text(f"# Logbook\n\n{WORDS} medlarbush {WORDS}")
         anna.pkn("edit", diary, str(text))
         assert anna.titles("quincebush") == []
         assert anna.titles("medlarbush") == ["Logbook"]
-        wait_for("the new text to be read", lambda: bruno.titles("medlarbush", "--local") == ["Logbook"])
+        settle()
+        assert bruno.titles("medlarbush", "--local") == ["Logbook"]
         assert bruno.titles("quincebush") == []
 
         anna.pkn("retract", diary, "--yes")
+        settle()
         for node in (anna, bruno):
             for word in ("quincebush", "medlarbush", "logbook", "word7"):
-                wait_for(f"{word} to go from {node.name}'s index", lambda n=node, w=word: not has_word(n, w))  # type: ignore[misc]
+                assert not has_word(node, word), (node.name, word)
             assert has_word(node, "sourdough") and not has_word(node, "secretscript")

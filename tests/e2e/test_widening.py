@@ -7,12 +7,13 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.harness import Node, running, wait_for
+from tests.support.harness import running, wait_for
+from tests.support.inside_node import InsideNode
 
 
 @pytest.fixture(scope="module")
-def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    node = Node("Anna", tmp_path_factory.mktemp("widening"))
+def anna(tmp_path_factory: pytest.TempPathFactory) -> Iterator[InsideNode]:
+    node = InsideNode("Anna", tmp_path_factory.mktemp("widening"))
     with running(node):
         node.pkn("circle", "new", "choir")
         node.pkn("circle", "new", "club")
@@ -31,12 +32,12 @@ def picture(folder: Path, name: str) -> str:
     return f"![]({name})"
 
 
-def readers(node: Node, title: str) -> list[str]:
+def readers(node: InsideNode, title: str) -> list[str]:
     items = node.pkn("list", "--mine", "--limit", "200")["items"]
     return sorted(one["audience"] for one in items if one["title"] == title)
 
 
-def test_publishing_again_needs_a_yes(anna: Node, tmp_path: Path) -> None:
+def test_publishing_again_needs_a_yes(anna: InsideNode, tmp_path: Path) -> None:
     path = note(tmp_path, "alder")
     anna.pkn("publish", path, "--to", "choir")
     for audience in ("public", "club"):
@@ -48,7 +49,9 @@ def test_publishing_again_needs_a_yes(anna: Node, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("command", ["import", "follow"])
-def test_without_a_yes_only_new_files_get_the_new_readers(anna: Node, tmp_path: Path, command: str) -> None:
+def test_without_a_yes_only_new_files_get_the_new_readers(
+    anna: InsideNode, tmp_path: Path, command: str
+) -> None:
     old = note(tmp_path, f"old{command}", picture(tmp_path, f"{command}.gif"))
     anna.pkn(command, str(tmp_path), "--to", "private")
     note(tmp_path, f"new{command}")
@@ -57,7 +60,7 @@ def test_without_a_yes_only_new_files_get_the_new_readers(anna: Node, tmp_path: 
     assert anna.pkn(command, str(tmp_path), "--to", "public", "--yes")["by_audience"] == {"public": 2}
 
 
-def test_front_matter_in_a_followed_folder_adds_no_readers(anna: Node, tmp_path: Path) -> None:
+def test_front_matter_in_a_followed_folder_adds_no_readers(anna: InsideNode, tmp_path: Path) -> None:
     note(tmp_path, "birch", audience="private")
     anna.pkn("follow", str(tmp_path), "--rest", "0.1")
     note(tmp_path, "birch", audience="trusted")
@@ -65,14 +68,14 @@ def test_front_matter_in_a_followed_folder_adds_no_readers(anna: Node, tmp_path:
     assert readers(anna, "birch") == ["private"]
 
 
-def test_a_wider_cutting_needs_a_yes_and_lacks_title_and_tags(anna: Node) -> None:
+def test_a_wider_cutting_needs_a_yes_and_lacks_title_and_tags(anna: InsideNode) -> None:
     item = anna.publish("Bad news.\n\nLeek soup", "--to", "private", "--title", "Ill", "--tag", "doctor")
     assert anna.run("cut", item, "-", "--to", "public", text="Leek soup").returncode == 1
     shown = anna.pkn("show", anna.pkn("cut", item, "-", "--to", "public", "--yes", text="Leek soup")["id"])
     assert (shown["title"], shown["tags"]) == ("Leek soup", [])
 
 
-def test_attachments_follow_a_retracted_note(anna: Node, tmp_path: Path) -> None:
+def test_attachments_follow_a_retracted_note(anna: InsideNode, tmp_path: Path) -> None:
     only, both, alone, diary = (
         picture(tmp_path, f"{name}.gif") for name in ("only", "both", "alone", "diary")
     )
@@ -90,7 +93,7 @@ def test_attachments_follow_a_retracted_note(anna: Node, tmp_path: Path) -> None
 
 
 def test_a_narrowed_note_keeps_its_pictures_and_the_former_readers_lose_them(
-    anna: Node, tmp_path: Path
+    anna: InsideNode, tmp_path: Path
 ) -> None:
     path = note(tmp_path, "hazel", picture(tmp_path, "nut.gif") + picture(tmp_path, "leaf.gif"))
     anna.pkn("import", str(tmp_path), "--to", "public")
@@ -102,7 +105,7 @@ def test_a_narrowed_note_keeps_its_pictures_and_the_former_readers_lose_them(
     assert len(anna.pkn("show", anna.query("hazel")[0]["id"])["linked"]) == 2
 
 
-def test_retracted_files_are_known_under_other_names(anna: Node, tmp_path: Path) -> None:
+def test_retracted_files_are_known_under_other_names(anna: InsideNode, tmp_path: Path) -> None:
     path = Path(note(tmp_path, "larch", picture(tmp_path, "cone.gif")))
     anna.pkn("import", str(tmp_path))
     anna.pkn("retract", str(path), "--yes")
@@ -115,7 +118,7 @@ def test_retracted_files_are_known_under_other_names(anna: Node, tmp_path: Path)
     assert anna.pkn("import", str(tmp_path), "--again")["imported"] == 2
 
 
-def test_a_picture_of_an_ignored_note_is_private(anna: Node, tmp_path: Path) -> None:
+def test_a_picture_of_an_ignored_note_is_private(anna: InsideNode, tmp_path: Path) -> None:
     (tmp_path / ".pknignore").write_text("journal/\nmaple.md\n")
     (tmp_path / "journal").mkdir()
     note(tmp_path, "maple", picture(tmp_path, "sap.gif"))
@@ -123,7 +126,7 @@ def test_a_picture_of_an_ignored_note_is_private(anna: Node, tmp_path: Path) -> 
     assert anna.pkn("import", str(tmp_path), "--to", "public", "--yes")["by_audience"] == {"private": 2}
 
 
-def test_files_that_pkn_wrote_from_private_items_stay_private(anna: Node, tmp_path: Path) -> None:
+def test_files_that_pkn_wrote_from_private_items_stay_private(anna: InsideNode, tmp_path: Path) -> None:
     (out := tmp_path / "out").mkdir()
     picture(tmp_path, "scan.gif")
     for path in (str(tmp_path / "scan.gif"), note(tmp_path, "pine", "![](scan.gif)")):
@@ -140,7 +143,7 @@ def test_files_that_pkn_wrote_from_private_items_stay_private(anna: Node, tmp_pa
     assert anna.pkn("import", str(out), "--to", "public", "--yes")["imported"] == 0
 
 
-def test_a_site_and_a_feed_do_not_name_a_private_link_target(anna: Node, tmp_path: Path) -> None:
+def test_a_site_and_a_feed_do_not_name_a_private_link_target(anna: InsideNode, tmp_path: Path) -> None:
     item = anna.publish("# Quince\n\nMine.", "--to", "private")
     shared = anna.publish(
         f"# Rowan\n\npkn:{item} [](pkn:{item}) ![](pkn:{item})", "--to", "public", "--tag", "r"
@@ -155,5 +158,5 @@ def test_a_site_and_a_feed_do_not_name_a_private_link_target(anna: Node, tmp_pat
 
 
 @pytest.mark.parametrize("words", ["publish -", "share abcd", "export bundle x", "export feed x"])
-def test_two_audiences_are_refused(anna: Node, words: str) -> None:
+def test_two_audiences_are_refused(anna: InsideNode, words: str) -> None:
     assert "one audience" in anna.run(*words.split(), "--to", "trusted", "--to", "public").stderr

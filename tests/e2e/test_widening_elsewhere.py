@@ -13,9 +13,9 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary
 from pknd.base.errors import DomainError
 from tests.support.homes import back_up, go_back
 from tests.support.inside import Inside, until
-from tests.support.machines import another_machine, befriend, join, meet, until_read
+from tests.support.machines import another_machine, befriend, join, meet, readable
 from tests.support.photos import photo
-from tests.support.sharing import until_titles
+from tests.support.settling import settle
 from tests.support.titles import titles
 
 
@@ -72,12 +72,14 @@ async def test_only_files_that_came_for_a_note_go_with_it(
         await imported(anna, notes, "trusted")
         async with laptop.running():
             await meet(laptop, anna)
-            await until_titles(titles(anna), laptop)
+            await settle()
+            assert titles(laptop) == titles(anna)
             done = await (laptop if elsewhere else anna).daemon.library.items.retract(
                 await published(anna, path)
             )
             assert len(done.attachments) == 3
-            await until_titles({"album.jpg", "named.jpg"}, anna, laptop)
+            await settle()
+            assert titles(anna) == titles(laptop) == {"album.jpg", "named.jpg"}
 
 
 async def test_a_picture_that_rested_before_its_note_goes_with_it(tmp_path: Path, notes: Path) -> None:
@@ -86,7 +88,8 @@ async def test_a_picture_that_rested_before_its_note_goes_with_it(tmp_path: Path
         picture(notes, "pasted.jpg")
         _ = [step async for step in a.transfer.folders.follow(FollowRequest(str(notes), "public", 0))]
         path = note(notes, "Kale", "pasted.jpg")
-        await until_read(anna, "Kale")
+        await until("the saved file", lambda: "Kale" in titles(anna))
+        await settle()
         done = await a.library.items.retract(await published(anna, path))
         assert [one.outcome for one in done.attachments] == ["retracted"]
         assert titles(anna) == set()
@@ -100,7 +103,8 @@ async def test_a_second_machine_asks_before_it_widens_a_file(tmp_path: Path, not
         await published(anna, path := note(notes, "Diary"), "private")
         async with laptop.running():
             await meet(laptop, anna)
-            await until_read(laptop, "Diary")
+            await settle()
+            assert "Diary" in readable(laptop)
             with pytest.raises(DomainError, match="you alone"):
                 await published(laptop, path, "public")
             assert (await imported(laptop, notes, "public")).withheld == (path,)
@@ -125,7 +129,8 @@ async def test_a_removed_member_counts_as_one_more_reader(tmp_path: Path, notes:
     async with anna.running() as a, bruno.running() as b:
         await befriend(anna, bruno)
         await a.social.circles.new("team", CircleRequest(("Bruno",)))
-        await until("the circle", lambda: bool(b.social.people.view.circles))
+        await settle()
+        assert b.social.people.view.circles
         for title in ("Kale", "Leek"):
             await published(anna, note(notes, title), "team")
         await published(bruno, minutes := note(tmp_path, "Minutes"), "team")
@@ -133,6 +138,7 @@ async def test_a_removed_member_counts_as_one_more_reader(tmp_path: Path, notes:
         await a.social.circles.remove("team", CircleRequest(("Bruno",)))
         with pytest.raises(DomainError, match="would go to Bruno"):
             await published(anna, note(notes, "Leek"), "Bruno")
-        await until("Bruno to be out", lambda: not b.social.people.view.circles)
+        await settle()
+        assert not b.social.people.view.circles
         with pytest.raises(DomainError, match="would go to trusted people"):
             await published(bruno, minutes, "trusted")

@@ -20,12 +20,14 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import ImportRequest
 from pknd.base.errors import DomainError
 from pknd.library.links.embeds import MOST_EMBEDS
-from tests.support.inside import Inside, until
-from tests.support.machines import befriend, key, meet, until_read
+from tests.support.inside import Inside
+from tests.support.machines import befriend, key, meet, readable
 from tests.support.page import Browser
 from tests.support.page import anna as anna
 from tests.support.page import browser as browser
-from tests.support.sharing import rows, until_titles
+from tests.support.settling import settle
+from tests.support.sharing import rows
+from tests.support.titles import titles
 
 CLICK = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Mode": "navigate", "Sec-Fetch-Dest": "document"}
 
@@ -37,7 +39,8 @@ async def bruno(anna: Inside, tmp_path: Path) -> AsyncIterator[Inside]:
     async with person.running():
         await befriend(anna, person)
         await anna.daemon.social.circles.new("aero", CircleRequest((key(person),)))
-        await until("the circle", lambda: bool(person.daemon.social.people.view.circles))
+        await settle()
+        assert person.daemon.social.people.view.circles
         yield person
 
 
@@ -65,14 +68,16 @@ async def test_links_reach_a_colleagues_pages_and_survive_changes(
     wings = (await write(anna, "Rules", folder="wings")).item
     tails = (await write(anna, "Rules", folder="tails")).item
     sharp = (await write(anna, "C# and CI/CD: notes", to="trusted")).item
-    await until("all three pages", lambda: rows(bruno, "SELECT count(*) FROM document") == {(3,)})
-    await until_read(bruno, "Rules", "C# and CI/CD: notes")
+    await settle()
+    assert rows(bruno, "SELECT count(*) FROM document") == {(3,)}
+    assert readable(bruno) >= {"Rules", "C# and CI/CD: notes"}
     copied = f"http://127.0.0.1:41234/items/{wings}#text-spars"
     text = "[[rules|near]] [[wings/Rules#Main spar|far]] [path](../wings/rules.md)"
     text += f" [[C# and CI/CD: notes|odd]] {copied}"
     note = await write(bruno, "Plan", text, folder="tails")
     assert note.warnings == ()
-    await until_read(anna, "Plan")
+    await settle()
+    assert "Plan" in readable(anna)
     shown = links(await prose(browser, note.item))
     assert shown.pop("odd").startswith(f"/items/{sharp}")
     assert shown.pop("Rules") == f"/items/{wings}#text-spars"
@@ -89,7 +94,8 @@ async def test_links_reach_a_colleagues_pages_and_survive_changes(
     )
     await anna.daemon.library.items.edit(wings, EditRequest(title="Laws", folder="old"))
     await bruno.daemon.library.items.edit(note.item, EditRequest(title="Moved", folder="a/b"))
-    await until_read(anna, "Moved")
+    await settle()
+    assert "Moved" in readable(anna)
     assert shown.items() <= links(await prose(browser, note.item)).items()
     said = (await browser.get(f"/items/{note.item}"))[1].partition('class="said"')[2].partition("</p>")[0]
     assert links(said) == {"&lt;b&gt;these": f"/items/{wings}", "Laws": f"/items/{wings}#text-spars"}
@@ -99,13 +105,15 @@ async def test_a_click_makes_a_missing_page(
     anna: Inside, bruno: Inside, browser: Browser, tmp_path: Path
 ) -> None:
     await write(anna, "Tunnel")
-    await until_read(bruno, "Tunnel")
+    await settle()
+    assert "Tunnel" in readable(bruno)
     (folder := tmp_path / "notes").mkdir()
     (folder / "Plan.md").write_text("[[Tunnel]] [[tests/Flutter#Speed|later]]", encoding="utf-8")
     request = ImportRequest((str(folder),), audience="aero")
     *_, done = [one async for one in bruno.daemon.transfer.work.import_paths(request)]
     assert "Flutter" in str(done) and "Tunnel" not in str(done)
-    await until_read(anna, "Plan")
+    await settle()
+    assert "Plan" in readable(anna)
     shown = links(await prose(browser, "Plan"))
     assert shown["Tunnel"].startswith("/items/")
     form = dict(parse_qsl(urlsplit(shown["later"]).query))
@@ -118,7 +126,8 @@ async def test_a_click_makes_a_missing_page(
     assert links(await prose(browser, "Plan"))["later"] == f"/items/{made.item}#text-speed"
 
     await write(bruno, "His own", "[[Gusts]]", "trusted")
-    await until_read(anna, "His own")
+    await settle()
+    assert "His own" in readable(anna)
     page = await prose(browser, "His own")
     assert "does not exist yet" in page and not links(page)
 
@@ -133,7 +142,8 @@ async def test_strangers_and_other_circles_stay_out(
     async with stranger.running():
         await write(stranger, "Budget", to="public")
         await meet(stranger, anna)
-        await until_titles({"Budget"}, anna)
+        await settle()
+        assert titles(anna) == {"Budget"}
     assert 'no page is called "Budget"' in (await write(anna, "Mine", "[[Budget]]", "public")).warnings[0]
     assert (await browser.get("/items/Budget"))[0] == 404
 
@@ -145,7 +155,8 @@ async def test_strangers_and_other_circles_stay_out(
     note = await write(bruno, "Plan", "[[Layoffs]] ![[Diary]] [[Budget]]")
     assert '"Layoffs": it is for board' in note.warnings[0] and "for you alone" in note.warnings[1]
     assert len((await bruno.daemon.library.items.show("Plan", fetch=False, timeout_s=0)).targets) == 2
-    await until_titles({"Budget", "Mine", "Diary", "Plan"}, anna)
+    await settle()
+    assert titles(anna) == {"Budget", "Mine", "Diary", "Plan"}
     seen = await anna.daemon.library.items.show("Plan", fetch=True, timeout_s=30)
     assert (seen.links, seen.targets, len(seen.missing_links)) == ((), {}, 3)
 

@@ -9,26 +9,27 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.harness import PKN, WAIT_SECONDS, CommandFailed, Node, running, trust_each_other, wait_for
+from tests.support.harness import PKN, WAIT_SECONDS, CommandFailed, Node, running, trust_each_other
+from tests.support.inside_node import InsideNode, settle
 
 
 @pytest.fixture(scope="module")
-def ann(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    node = Node("Ann", tmp_path_factory.mktemp("ann"))
+def ann(tmp_path_factory: pytest.TempPathFactory) -> Iterator[InsideNode]:
+    node = InsideNode("Ann", tmp_path_factory.mktemp("ann"))
     with running(node):
         yield node
 
 
 @pytest.fixture(scope="module")
-def ben(ann: Node, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
-    node = Node("Ben", tmp_path_factory.mktemp("ben"))
+def ben(ann: InsideNode, tmp_path_factory: pytest.TempPathFactory) -> Iterator[InsideNode]:
+    node = InsideNode("Ben", tmp_path_factory.mktemp("ben"))
     with running(node):
         node.connect(ann)
         yield node
 
 
 def test_a_new_name_is_seen_at_once_here_and_by_others(tmp_path: Path) -> None:
-    cat, dan = Node("Cat", tmp_path), Node("Dan", tmp_path)
+    cat, dan = InsideNode("Cat", tmp_path), InsideNode("Dan", tmp_path)
     with running(cat, dan):
         dan.connect(cat)
         dan.trust(cat)
@@ -36,14 +37,15 @@ def test_a_new_name_is_seen_at_once_here_and_by_others(tmp_path: Path) -> None:
         cat.pkn("config", "set", "name", "Catherine")
         assert cat.pkn("id")["name"] == "Catherine"
         assert cat.pkn("status")["name"] == "Catherine"
-        wait_for("Dan to see it", lambda: dan.pkn("people", cat.id)["name"] == "Catherine")
+        settle()
+        assert dan.pkn("people", cat.id)["name"] == "Catherine"
         cat.pkn("config", "unset", "name")
         assert cat.run("config", "get", "name").stdout == "Catherine\n"
 
 
 @pytest.mark.parametrize("lang", ["klingon", "e", "english please", "en-"])
 def test_what_is_no_language_is_refused_where_it_is_typed_and_told_of_a_file(
-    lang: str, ann: Node, tmp_path: Path
+    lang: str, ann: InsideNode, tmp_path: Path
 ) -> None:
     note = tmp_path / "note.md"
     note.write_text(f"---\nlang: {lang}\n---\ntext\n")
@@ -56,14 +58,14 @@ def test_what_is_no_language_is_refused_where_it_is_typed_and_told_of_a_file(
     assert ann.run("publish", "-", "--lang", lang, text="text").returncode == 2
 
 
-def test_a_language_without_a_stemmer_is_said_to_be_one(ann: Node) -> None:
+def test_a_language_without_a_stemmer_is_said_to_be_one(ann: InsideNode) -> None:
     done = ann.run("publish", "-", "--lang", "pl", text="Tekst po polsku")
     assert done.returncode == 0
     assert "words in pl are found only as written" in done.stderr
     assert ann.run("publish", "-", "--lang", "de-CH", text="Text").stderr.count("words in") == 0
 
 
-def test_a_tag_is_the_same_with_its_hash(ann: Node) -> None:
+def test_a_tag_is_the_same_with_its_hash(ann: InsideNode) -> None:
     item = ann.publish("Tagged", "--tag", "#hash", "--tag", "  two words ")
     assert ann.pkn("show", item)["tags"] == ["hash", "two-words"]
     assert [one["id"] for one in ann.pkn("list", "--tag", "#hash")["items"]] == [item]
@@ -82,7 +84,7 @@ def test_a_tag_is_the_same_with_its_hash(ann: Node) -> None:
     ],
 )
 def test_what_is_no_tag_is_refused_where_it_is_typed_and_left_out_of_a_file(
-    tag: str, told: str, ann: Node, tmp_path: Path
+    tag: str, told: str, ann: InsideNode, tmp_path: Path
 ) -> None:
     note = tmp_path / "note.md"
     note.write_text(f"---\ntitle: {tmp_path.name}\ntags: [good, {json.dumps(tag)}]\n---\n\nbody\n")
@@ -105,7 +107,7 @@ def test_what_is_no_tag_is_refused_where_it_is_typed_and_left_out_of_a_file(
 
 
 @pytest.mark.parametrize("typed", ["Lift", "Stall"])
-def test_a_word_that_could_begin_an_id_is_looked_for_and_then_told(typed: str, ann: Node) -> None:
+def test_a_word_that_could_begin_an_id_is_looked_for_and_then_told(typed: str, ann: InsideNode) -> None:
     refused = ann.run("show", typed)
     assert refused.returncode == 1
     assert f"no item matches '{typed}'" in refused.stderr
@@ -113,7 +115,7 @@ def test_a_word_that_could_begin_an_id_is_looked_for_and_then_told(typed: str, a
 
 
 @pytest.mark.parametrize("typed", ["boundary layer", "boundary-layer", "Reynolds0189"])
-def test_a_title_is_no_reference_and_the_message_says_how_to_find_it(typed: str, ann: Node) -> None:
+def test_a_title_is_no_reference_and_the_message_says_how_to_find_it(typed: str, ann: InsideNode) -> None:
     refused = ann.run("show", typed)
     assert refused.returncode == 2
     assert "not an item's reference" in refused.stderr
@@ -121,13 +123,13 @@ def test_a_title_is_no_reference_and_the_message_says_how_to_find_it(typed: str,
 
 
 @pytest.mark.parametrize("command", ["show", "get", "history", "people", "peers"])
-def test_an_empty_reference_is_wrong_usage(command: str, ann: Node) -> None:
+def test_an_empty_reference_is_wrong_usage(command: str, ann: InsideNode) -> None:
     refused = ann.run(command, "")
     assert refused.returncode == 2
     assert "the reference is empty" in refused.stderr
 
 
-def test_words_that_no_text_keeps_are_named(ann: Node) -> None:
+def test_words_that_no_text_keeps_are_named(ann: InsideNode) -> None:
     assert "too common to search for: the" in ann.run("query", "the").stderr
     assert "too common" in ann.run("query", "don't").stderr
     assert "two characters or more" in ann.run("query", "日").stderr
@@ -136,7 +138,9 @@ def test_words_that_no_text_keeps_are_named(ann: Node) -> None:
 
 
 @pytest.mark.parametrize("petname", ["you", "Me", "hwhR68YQSa", "z6MkFriend"])
-def test_a_petname_that_means_something_else_is_refused(petname: str, ann: Node, ben: Node) -> None:
+def test_a_petname_that_means_something_else_is_refused(
+    petname: str, ann: InsideNode, ben: InsideNode
+) -> None:
     with pytest.raises(CommandFailed):
         ann.pkn("trust", ben.id, petname, "--yes")
     with pytest.raises(CommandFailed, match="key"):
@@ -145,7 +149,7 @@ def test_a_petname_that_means_something_else_is_refused(petname: str, ann: Node,
         assert ann.pkn("trust", ben.id, usual, "--yes")["petname"] == usual
 
 
-def test_trust_says_what_it_gives_and_what_it_ends(ann: Node, ben: Node) -> None:
+def test_trust_says_what_it_gives_and_what_it_ends(ann: InsideNode, ben: InsideNode) -> None:
     ann.pkn("block", ben.id)
     shown = ann.run("trust", ben.id, "ben", "--yes")
     assert "blocked, and no longer are" in shown.stderr
@@ -153,7 +157,7 @@ def test_trust_says_what_it_gives_and_what_it_ends(ann: Node, ben: Node) -> None
     assert "earlier" not in ann.run("trust", ben.id, "ben", "--yes").stderr
 
 
-def test_what_says_undo_does_so(ann: Node, ben: Node) -> None:
+def test_what_says_undo_does_so(ann: InsideNode, ben: InsideNode) -> None:
     ann.pkn("trust", ben.id, "benny")
     for act, undone in (("untrust", "none"), ("block", "blocked"), ("unblock", "none")):
         if act == "block":
@@ -169,11 +173,12 @@ def test_what_says_undo_does_so(ann: Node, ben: Node) -> None:
     ann.pkn("untrust", "benny")
 
 
-def test_retracting_what_somebody_else_wrote_says_what_can_be_done(ann: Node, ben: Node) -> None:
+def test_retracting_what_somebody_else_wrote_says_what_can_be_done(ann: InsideNode, ben: InsideNode) -> None:
     trust_each_other(ann, ben)
     ben.connect(ann)
     item = ann.publish("# Hers\n\nwhortleberry", "--to", "public")
-    wait_for("Ben to have it", lambda: ben.titles("whortleberry", "--local") == ["Hers"])
+    settle()
+    assert ben.titles("whortleberry", "--local") == ["Hers"]
     refused = ben.run("retract", item, "--yes")
     assert "only its author can retract" in refused.stderr
     assert "pkn block" in refused.stderr
@@ -181,7 +186,7 @@ def test_retracting_what_somebody_else_wrote_says_what_can_be_done(ann: Node, be
     assert "Ann" not in ann.run("history", item).stdout
 
 
-def test_a_note_does_not_become_a_picture_unasked(ann: Node, tmp_path: Path) -> None:
+def test_a_note_does_not_become_a_picture_unasked(ann: InsideNode, tmp_path: Path) -> None:
     picture = tmp_path / "pic.png"
     picture.write_bytes(b"\x89PNG\r\n\x1a\n" + bytes(64))
     item = ann.publish("# A note\n\nwords")
@@ -192,7 +197,7 @@ def test_a_note_does_not_become_a_picture_unasked(ann: Node, tmp_path: Path) -> 
     assert ann.pkn("edit", item, str(picture), "--kind", "file")["kind"] == "file"
 
 
-def test_one_bad_file_does_not_keep_others_from_being_published(ann: Node, tmp_path: Path) -> None:
+def test_one_bad_file_does_not_keep_others_from_being_published(ann: InsideNode, tmp_path: Path) -> None:
     (tmp_path / "a.md").write_text("# First good one\n")
     (tmp_path / "b.md").mkdir()
     (tmp_path / "c.md").write_text("# Second good one\n")
@@ -205,7 +210,7 @@ def test_one_bad_file_does_not_keep_others_from_being_published(ann: Node, tmp_p
 
 
 @pytest.mark.parametrize("address", ["foo:bar:baz", "::zz", "1:2:3"])
-def test_what_is_no_address_is_not_dialled(address: str, ann: Node) -> None:
+def test_what_is_no_address_is_not_dialled(address: str, ann: InsideNode) -> None:
     refused = ann.run("connect", address)
     assert refused.returncode == 2
     assert "is not an address" in refused.stderr
