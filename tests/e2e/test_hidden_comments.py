@@ -9,18 +9,21 @@ from pkn_protocol.control.feeds import FeedChoice
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.pages import CutRequest
+from tests.support import settling
 from tests.support.disk import files_with
-from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import running, trust_each_other
 from tests.support.homes import anna_and_bruno
-from tests.support.inside import Inside
-from tests.support.machines import befriend, until_read
+from tests.support.inside import Inside, until
+from tests.support.inside_node import InsideNode, settle
+from tests.support.machines import befriend, readable
+from tests.support.titles import titles
 
 OFFER = (
     "# Offer %%qqtitle%%\n\nWe ask for ten euros. %% qqless #qqtag ![[qqplan.png]] %%\n\n<!-- qqhtml -->\n"
 )
 FILES = {
     "offer.md": OFFER,
-    "large.md": "# Large\n\n" + "Many words.\n" * 100_000 + "%%\n" + "qqlong\n" * 5000 + "%%\nThe end.\n",
+    "large.md": "# Large\n\n" + ("many" * 300 + "\n") * 1000 + "%%\n" + "qqlong\n" * 5000 + "%%\nThe end.\n",
     "page.html": "<title>Saved</title><p>Seen<!-- qqpage --></p>",
     "empty.md": "%%qqall%%\n",
 }
@@ -32,7 +35,7 @@ def words_in(folder: Path) -> list[bytes]:
 
 
 def test_an_imported_vault_keeps_its_comments_at_home(tmp_path: Path) -> None:
-    anna, bruno, vault = Node("Anna", tmp_path), Node("Bruno", tmp_path), tmp_path / "vault"
+    anna, bruno, vault = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path), tmp_path / "vault"
     vault.mkdir()
     for name, text in FILES.items():
         (vault / name).write_text(text)
@@ -41,7 +44,8 @@ def test_an_imported_vault_keeps_its_comments_at_home(tmp_path: Path) -> None:
         bruno.connect(anna)
         trust_each_other(anna, bruno)
         assert "3 hidden comments" in str(anna.pkn("import", str(vault), "--to", "public", "--yes"))
-        wait_for("the notes", lambda: len(bruno.pkn("list")["items"]) == len(FILES))
+        settle()
+        assert len(bruno.pkn("list")["items"]) == len(FILES)
         items = {bruno.pkn("show", one["id"])["name"]: one["id"] for one in bruno.pkn("list")["items"]}
         offer = items["offer.md"]
         assert {name: anna.run("get", item).stdout for name, item in items.items()} == FILES
@@ -50,7 +54,8 @@ def test_an_imported_vault_keeps_its_comments_at_home(tmp_path: Path) -> None:
 
         assert "old versions stay readable" in anna.run("edit", offer, "--tag", "money").stderr
         said = anna.pkn("comment", offer, "Agreed. %%qqsaid%%")
-        wait_for("the comment", lambda: bool(bruno.pkn("show", offer)["comments"]))
+        settle()
+        assert bruno.pkn("show", offer)["comments"]
         assert anna.pkn("show", offer)["text"] == OFFER
         assert bruno.query("qqless") == [] and words_in(bruno.home) == []
         anna.pkn("export", "site", str(tmp_path / "site"))
@@ -64,14 +69,15 @@ def test_an_imported_vault_keeps_its_comments_at_home(tmp_path: Path) -> None:
 
 
 def test_doctor_names_comments_that_an_earlier_program_shared(tmp_path: Path) -> None:
-    anna, bruno = anna_and_bruno(tmp_path, 20)
+    anna, bruno = (InsideNode(one.name, tmp_path) for one in anna_and_bruno(tmp_path, 20))
     with running(anna, bruno):
         bruno.connect(anna)
         [item] = re.findall(r"history\s+(\w+)\s+--drop-old", anna.run("doctor").stdout)
         before = anna.pkn("show", item)
         assert bruno.pkn("show", item)["hidden_comments"] == before["hidden_comments"] != []
         assert anna.pkn("history", item, "--drop-old")["versions"] == before["versions"]
-        wait_for("the erasure", lambda: not bruno.files_with(before["hidden_comments"][0].encode()))
+        settle()
+        assert not bruno.files_with(before["hidden_comments"][0].encode())
         assert anna.pkn("show", item)["text"] == before["text"]
         assert "--drop-old" not in anna.run("doctor").stdout
 
@@ -87,7 +93,9 @@ async def test_followed_folders_cuttings_and_served_feeds_leave_comments_out(tmp
         own = await a.library.items.publish(PublishRequest(text=OFFER, audience="private"))
         for text in (OFFER.replace("Offer", "Part"), "%%qqall%% Untold <!-- qqhtml -->"):
             await a.library.editing.cut(own.id, CutRequest(text=text, audience="public", widen=True))
-        await until_read(bruno, "Better", "Part", "Untold")
+        await until("the saved file", lambda: "Better" in titles(bruno))
+        await settling.settle()
+        assert readable(bruno) >= {"Better", "Part", "Untold"}
         assert words_in(bruno.folder) == []
         secret = (await a.transfer.own_feeds.serve(FeedChoice())).address.split("/")[-2]
         feed = str((await a.transfer.own_feeds.read(secret, None))[1])

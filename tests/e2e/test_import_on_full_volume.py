@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.support.harness import Node, running
+from tests.support.sizes import sizes
 
 pytestmark = pytest.mark.needs("root")
 
@@ -26,11 +27,13 @@ def volume(tmp_path: Path) -> Iterator[Path]:
         subprocess.run(["umount", "--lazy", str(folder)], check=True)
 
 
-def test_an_import_on_a_full_volume_tells_what_is_in(volume: Path, tmp_path: Path) -> None:
+# Different words fill the index too, but take long to analyse.
+@sizes("words", 10, 12_000)
+def test_an_import_on_a_full_volume_tells_what_is_in(volume: Path, tmp_path: Path, words: int) -> None:
     notes = tmp_path / "notes"
     notes.mkdir()
     for number in range(400):
-        text = " ".join(f"w{number * word % 9973}" for word in range(12_000))
+        text = " ".join(f"w{number * word % 9973}" for word in range(words)).ljust(70_000)
         (notes / f"{number}.md").write_text(f"# Note {number}\n\n{text}\n")
     ann = Node("Ann", volume)
     with running(ann):

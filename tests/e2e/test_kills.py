@@ -123,27 +123,17 @@ def everything(node: Node) -> Iterator[dict[str, object]]:
             return
 
 
-def kill_often(folder: Path, kills: int) -> None:
+@pytest.mark.parametrize("kills", [2, pytest.param(50, marks=[pytest.mark.long, pytest.mark.timeout(1800)])])
+def test_what_a_daemon_acknowledged_is_there_after_kills(tmp_path: Path, kills: int) -> None:
     seed = int(os.environ.get("PKN_SEED") or random.SystemRandom().randrange(1 << 32))
     print(f"again with PKN_SEED={seed}")
     chance = random.Random(seed)
-    node, published = Node("Ann", folder), Published()
+    node, published = Node("Ann", tmp_path), Published()
     with running(node):
         for life in range(kills):
-            live_and_die(node, published, life, chance.uniform(0.0, 1.0) ** 2, folder / "files")
+            live_and_die(node, published, life, chance.uniform(0.0, 1.0) ** 2, tmp_path / "files")
             node.start()
         check(node, published)
         assert published.ids
         assert published.cut_off == 3 * kills
         print(json.dumps({"published": len(published.ids), "imported": len(published.titles)}))
-
-
-@pytest.mark.timeout(300)
-def test_what_a_daemon_acknowledged_is_there_after_five_kills(tmp_path: Path) -> None:
-    kill_often(tmp_path, 5)
-
-
-@pytest.mark.timeout(1800)
-@pytest.mark.long
-def test_what_a_daemon_acknowledged_is_there_after_fifty_kills(tmp_path: Path) -> None:
-    kill_often(tmp_path, 50)

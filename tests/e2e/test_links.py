@@ -16,13 +16,17 @@ from pkn_cli.output.markdown import rendered
 from pkn_cli.output.references import item_ref
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import ImportRequest
+from pkn_protocol.records.limits import INNER_BYTES
 from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.restore import restore
 from pknd.storage.home import Home
 from pknd.storage.repair import repair
-from tests.support.harness import Node, running, trust_each_other, wait_for
-from tests.support.inside import Inside, until_so
-from tests.support.machines import another_machine, befriend, join, meet, until_read
+from tests.support.harness import AnyNode, Node, running, trust_each_other, wait_for
+from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode
+from tests.support.machines import another_machine, befriend, join, meet, readable
+from tests.support.settling import settle
+from tests.support.sizes import sizes
 
 MANY = 70
 SVG = '<svg xmlns="http://www.w3.org/2000/svg"><script>alert(1)</script><circle r="{}"/></svg>'
@@ -73,7 +77,7 @@ def write(folder: Path, files: dict[str, str]) -> Path:
     return folder
 
 
-def ids(node: Node) -> dict[str, str]:
+def ids(node: AnyNode) -> dict[str, str]:
     return {one["title"]: one["item"] for one in node.pkn("list", "--limit", "200")["items"]}
 
 
@@ -139,12 +143,18 @@ def test_the_exports_of_a_friend_keep_links_and_run_no_script(harbour: Harbour, 
     assert "# Net rules" in (note.parent / other).read_text()
 
 
-def test_a_note_may_have_more_links_than_a_record_holds(tmp_path: Path) -> None:
-    files = {f"days/day{n}.md": f"Day {n}" for n in range(1100)}
+@sizes("links", 200, 1100)
+def test_a_note_may_have_more_links_than_a_record_holds(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, links: int
+) -> None:
+    if links == 200:
+        # Leave room for about half of them.
+        monkeypatch.setattr("pknd.library.links.tables._ENVELOPE_BYTES", INNER_BYTES - 5000)
+    files = {f"days/day{n}.md": f"Day {n}" for n in range(links)}
     folder = write(
         tmp_path / "notes", {**files, "all.md": "# All\n" + " ".join(f"[x]({one})" for one in files)}
     )
-    with running(anna := Node("Anna", tmp_path)):
+    with running(anna := InsideNode("Anna", tmp_path)):
         for _ in range(2):
             anna.pkn("import", str(folder), "--to", "trusted", "--yes")
         item = anna.pkn("show", ids(anna)["All"])
@@ -163,7 +173,8 @@ async def test_links_tell_nothing_private_and_outlast_the_machine(tmp_path: Path
     laptop, home = another_machine(anna), Home(anna.folder)
 
     async def links(person: Inside) -> set[tuple[str, str]]:
-        await until_read(person, "Nets", "Boats", "Tides", *(() if person is bruno else ("Diary",)))
+        await settle()
+        assert readable(person) == {"Nets", "Boats", "Tides", *(() if person is bruno else ("Diary",))}
         items, found = person.daemon.library.items, set()
         for one in (await items.listed(ListFilter())).items:
             item = await items.show(one.id, fetch=True, timeout_s=9)
@@ -181,7 +192,7 @@ async def test_links_tell_nothing_private_and_outlast_the_machine(tmp_path: Path
         await join(laptop, anna)
         async with laptop.running():
             await meet(laptop, anna)
-            await until_so("the private links", lambda: links(laptop), own)
+            assert await links(laptop) == own
     backup, now = tmp_path / "backup", anna.now()
     make_backup(home, backup, with_files=True, now=now, random_bytes=os.urandom, progress=lambda *_: None)
     restore(home, backup, secret="", replace=True, now=now, progress=lambda *_: None)

@@ -27,12 +27,13 @@ from pknd.library.search.meaning.indexer import sentences_in
 from pknd.library.search.second_try import final_result
 from tests.support.harness import Node, running, wait_for
 from tests.support.homes import damage
-from tests.support.inside import Inside, until, until_so
-from tests.support.machines import befriend, until_read
+from tests.support.inside import Inside
+from tests.support.machines import befriend, readable
 from tests.support.models import english_model
 from tests.support.page import Browser, published
 from tests.support.page import anna as anna
 from tests.support.page import browser as browser
+from tests.support.settling import settle
 from tests.support.sharing import rows
 
 needs_model = pytest.mark.needs("model")
@@ -67,19 +68,17 @@ async def found(person: Inside, words: str, **more: Any) -> list[str]:
     return [hit.title for hit in (await ask(person, words, **more)).hits]
 
 
-async def until_embedded(person: Inside, count: int) -> None:
-    async def progress() -> tuple[bool, int, int]:
-        state = await person.daemon.library.meaning.state()
-        return state.ready, state.done, state.total
+async def embedded(person: Inside) -> int:
+    """Let the model embed all items, and count them."""
+    await settle()
+    state = await person.daemon.library.meaning.state()
+    assert state.ready and state.done == state.total, state
+    return state.done
 
-    await until_so("the vectors", progress, (True, count, count))
 
-
-async def until_alert(person: Inside, words: str) -> None:
-    async def is_told() -> bool:
-        return any(words in one.text for one in await person.daemon.faces.report.alerts())
-
-    await until_so(f"an alert with {words!r}", is_told, True)
+async def alerts(person: Inside) -> str:
+    await settle()
+    return "\n".join(one.text for one in await person.daemon.faces.report.alerts())
 
 
 def workers() -> list[psutil.Process]:
@@ -101,14 +100,14 @@ async def test_a_friends_notes_are_found_in_other_words(
         await befriend(anna, bruno)
         vacation = await published(bruno, VACATION)
         bread = await published(anna, BREAD)
-        await until_read(anna, "Vacation")
+        await settle()
+        assert "Vacation" in readable(anna)
         assert await found(anna, DAYS_OFF) == []
         assert "download of 91" in (await browser.get(f"/search?q={DAYS_OFF}"))[1]
         await browser.send("/meaning", model="english")
-        await until_embedded(anna, 2)
+        assert await embedded(anna) == 2
         await published(bruno, OFFICE)
-        await until_read(anna, "Office")
-        await until_embedded(anna, 3)
+        assert await embedded(anna) == 3
 
         [hit] = (await ask(anna, DAYS_OFF, explain=True)).hits
         assert (hit.title, hit.by_meaning) == ("Vacation", True)
@@ -130,7 +129,7 @@ async def test_a_friends_notes_are_found_in_other_words(
         assert await found(bruno, "making bread") == []
 
         await anna.daemon.library.items.edit(bread, EditRequest(text="# Holidays\n\nStaff get 25 days off."))
-        await until_embedded(anna, 3)
+        assert await embedded(anna) == 3
         assert await found(anna, "making bread") == []
         related = await anna.daemon.library.discovering.related(bread, limit=5)
         assert "Vacation" in [one.title for one in related.items]
@@ -138,12 +137,13 @@ async def test_a_friends_notes_are_found_in_other_words(
         workers()[0].kill()
         assert await found(anna, DAYS_OFF) == ["Holidays", "Vacation"]
         await bruno.daemon.library.items.retract(vacation)
-        await until_embedded(anna, 2)
+        assert await embedded(anna) == 2
         assert await found(anna, DAYS_OFF) == ["Holidays"]
         assert len(rows(anna, "SELECT doc FROM embedding")) == 2
 
     await browser.send("/meaning", model="off")
-    await until("no vectors", lambda: not rows(anna, "SELECT doc FROM embedding"))
+    await settle()
+    assert not rows(anna, "SELECT doc FROM embedding")
     assert workers() == []
 
 
@@ -154,30 +154,30 @@ async def test_words_go_on_when_the_model_is_damaged_or_changed(
     folder = shutil.copytree(english_model(), tmp_path / "model")
     await published(anna, VACATION)
     await anna.config.set("meaning", str(folder))
-    await until_embedded(anna, 1)
+    assert await embedded(anna) == 1
     vectors = rows(anna, "SELECT vectors FROM embedding")
 
     (folder / WEIGHTS).write_bytes(b"cut")
     result = await ask(anna, "paid leave")
     assert result.hits and result.meaning_problem == "searched by words only: the model's files have changed"
-    await until_alert(anna, "have changed")
+    assert "have changed" in await alerts(anna)
     assert "by words only" in (await browser.get("/who?q=leave"))[1]
     await anna.config.set("meaning", str(folder))
-    await until_alert(anna, "is damaged")
+    assert "is damaged" in await alerts(anna)
     await anna.config.set("meaning", str(tmp_path))
-    await until_alert(anna, f"has no {CONFIG}")
+    assert f"has no {CONFIG}" in await alerts(anna)
     assert rows(anna, "SELECT vectors FROM embedding") == vectors
 
     shutil.copy(english_model() / WEIGHTS, folder)
     (folder / LENGTH).write_text('{"max_seq_length": 12}', encoding="utf-8")
     await anna.config.set("meaning", str(folder))
-    await until_embedded(anna, 1)
+    assert await embedded(anna) == 1
     assert rows(anna, "SELECT vectors FROM embedding").isdisjoint(vectors)
     assert await found(anna, DAYS_OFF) == ["Vacation"]
 
     for thing in ("coffee", "keys", "stamps", "paper", "lunch"):
         await published(anna, f"# {thing}\n\nGet {thing}.")
-    await until_embedded(anna, 6)
+    assert await embedded(anna) == 6
     assert "Vacation" in await found(anna, DAYS_OFF, limit=3, each=True)
 
 
@@ -185,7 +185,7 @@ async def test_words_go_on_when_the_model_is_damaged_or_changed(
 async def test_a_stalled_model_holds_up_nothing_else(anna: Inside, monkeypatch: pytest.MonkeyPatch) -> None:
     await published(anna, VACATION)
     await anna.config.set("meaning", "english")
-    await until_embedded(anna, 1)
+    assert await embedded(anna) == 1
     monkeypatch.setattr(PATIENCE, 0.02)
     [worker] = workers()
     worker.suspend()
@@ -200,7 +200,7 @@ async def test_a_stalled_model_holds_up_nothing_else(anna: Inside, monkeypatch: 
             await published(anna, BREAD)
     finally:
         worker.resume()
-    await until_embedded(anna, 2)
+    assert await embedded(anna) == 2
     assert await found(anna, DAYS_OFF) == ["Vacation"]
 
 
@@ -246,14 +246,14 @@ def test_vectors_outlast_the_daemon_and_are_erased_with_their_item(tmp_path: Pat
 async def test_a_full_disk_pauses_embedding_and_not_search(anna: Inside) -> None:
     await published(anna, VACATION)
     await anna.config.set("meaning", "english")
-    await until_embedded(anna, 1)
+    assert await embedded(anna) == 1
     await anna.env.store.write(lambda db: db.execute("CREATE TABLE ballast AS SELECT zeroblob(?)", (2**26,)))
     await anna.config.set("max_disk", str(2**26))
     await published(anna, "# Holidays\n\nStaff get 25 days off.")
-    await until_alert(anna, "max_disk")
+    assert "max_disk" in await alerts(anna)
     assert await found(anna, DAYS_OFF) == ["Holidays", "Vacation"]
     await anna.config.unset("max_disk")
-    await until_embedded(anna, 2)
+    assert await embedded(anna) == 2
 
 
 @needs_model
@@ -332,6 +332,6 @@ async def test_a_failed_download_is_one_line_and_words_go_on(anna: Inside, hub: 
     await published(anna, VACATION)
     await anna.config.set("proxy", "off")
     await anna.config.set("meaning", "english")
-    await until_alert(anna, told)
+    assert told in await alerts(anna)
     result = await ask(anna, "paid leave")
     assert result.hits and told in result.meaning_problem

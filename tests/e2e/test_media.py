@@ -7,22 +7,23 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import running, trust_each_other
+from tests.support.inside_node import InsideNode, settle
 from tests.support.media_files import film, pdf
 from tests.support.photos import photo
 
 
 @pytest.fixture(scope="module")
-def friends(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[Node, Node]]:
+def friends(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[InsideNode, InsideNode]]:
     folder = tmp_path_factory.mktemp("media")
-    anna, bruno = Node("Anna", folder), Node("Bruno", folder)
+    anna, bruno = InsideNode("Anna", folder), InsideNode("Bruno", folder)
     with running(anna, bruno):
         anna.connect(bruno)
         trust_each_other(anna, bruno)
         yield anna, bruno
 
 
-def test_a_pdf_is_found_by_its_text(friends: tuple[Node, Node], tmp_path: Path) -> None:
+def test_a_pdf_is_found_by_its_text(friends: tuple[InsideNode, InsideNode], tmp_path: Path) -> None:
     anna, bruno = friends
     path = tmp_path / "scan0017.pdf"
     path.write_bytes(
@@ -31,7 +32,8 @@ def test_a_pdf_is_found_by_its_text(friends: tuple[Node, Node], tmp_path: Path) 
     published = anna.pkn("publish", str(path))
     assert published["title"] == "Drag"
     assert anna.titles("golfers dimples") == ["Drag"]
-    wait_for("the PDF to be found by a friend", lambda: bruno.titles("golfers dimples") == ["Drag"])
+    settle()
+    assert bruno.titles("golfers dimples") == ["Drag"]
     bruno.pkn("get", published["id"], "-o", str(tmp_path / "got.pdf"))
     shown = bruno.pkn("show", published["id"])
     assert shown["excerpt"].startswith("Dimples delay the separation of the boundary layer.")
@@ -43,7 +45,7 @@ def test_a_pdf_is_found_by_its_text(friends: tuple[Node, Node], tmp_path: Path) 
 
 
 def test_an_import_counts_the_pictures_that_may_say_where_they_were_taken(
-    friends: tuple[Node, Node], tmp_path: Path
+    friends: tuple[InsideNode, InsideNode], tmp_path: Path
 ) -> None:
     anna, _ = friends
     for name in ("one.raf", "two.raf"):
@@ -55,7 +57,9 @@ def test_an_import_counts_the_pictures_that_may_say_where_they_were_taken(
     assert told not in anna.run("import", str(tmp_path)).stderr
 
 
-def test_a_pdf_that_nobody_can_read_is_published_as_it_is(friends: tuple[Node, Node], tmp_path: Path) -> None:
+def test_a_pdf_that_nobody_can_read_is_published_as_it_is(
+    friends: tuple[InsideNode, InsideNode], tmp_path: Path
+) -> None:
     anna, _ = friends
     path = tmp_path / "broken.pdf"
     path.write_bytes(b"%PDF-1.7\n" + bytes(range(256)) * 20)
@@ -66,11 +70,11 @@ def test_a_pdf_that_nobody_can_read_is_published_as_it_is(friends: tuple[Node, N
 
 
 @pytest.mark.needs("ffmpeg")
-def test_size_and_duration_are_shown(friends: tuple[Node, Node], tmp_path: Path) -> None:
+def test_size_and_duration_are_shown(friends: tuple[InsideNode, InsideNode], tmp_path: Path) -> None:
     anna, _ = friends
     (tmp_path / "pond.jpg").write_bytes(photo("JPEG"))
     picture = anna.pkn("publish", str(tmp_path / "pond.jpg"))
     assert "64 × 40 pixels" in anna.run("show", picture["id"]).stdout
-    path = film(tmp_path / "film.mp4", seconds=65)
+    path = film(tmp_path / "film.mp4", "-ar", "8000", "-preset", "ultrafast", seconds=65)
     shown = anna.run("show", anna.pkn("publish", str(path))["id"]).stdout
     assert shown.startswith("Harbour") and "160 × 120 pixels · 1:05 min" in shown

@@ -14,6 +14,7 @@ import sys
 from collections.abc import Callable, Iterator
 from hashlib import sha256
 from pathlib import Path
+from tempfile import TemporaryFile
 
 import pytest
 
@@ -25,8 +26,11 @@ from pknd.library.contents.verifier import Verifier
 from pknd.main import HOME_IN_USE
 from pknd.storage.store.engine.database import DATABASE_NAME
 from pknd.storage.store.store import Store
-from tests.support.harness import PKN, Node, running
-from tests.support.inside import Inside, until_so
+from tests.support import settling
+from tests.support.harness import Node, running
+from tests.support.homes import occupy
+from tests.support.inside import Inside
+from tests.support.settling import settle
 from tests.support.titles import listed_titles
 
 KEPT = "The quince hedge was planted in March."
@@ -46,7 +50,7 @@ def written(tmp_path_factory: pytest.TempPathFactory) -> Path:
             await daemon.library.items.publish(PublishRequest(text="# Gates\n\nThe quince gate squeaks."))
         return ada.folder
 
-    return asyncio.run(write())
+    return settling.run(write())
 
 
 @pytest.fixture
@@ -67,37 +71,38 @@ def state(home: Path) -> dict[str, str]:
     }
 
 
-def refused(ada: Node, *options: str, unchanged: bool = True) -> str:
+def run_daemon(ada: Node, *options: str) -> tuple[int, str]:
+    """Run `pknd` to its end. Return its status and all that it printed."""
+    arguments = ["--home", str(ada.home), *options]
+    with TemporaryFile() as printed:
+        if ada.forks is None:
+            command = [sys.executable, "-m", "pknd", *arguments]
+            status = subprocess.call(command, env=ada.environment, stderr=printed, timeout=60)
+        else:
+            process = ada.forks.daemon(arguments, ada.environment, printed, None)
+            try:
+                status = process.wait(60)
+            finally:
+                process.kill()
+        printed.seek(0)
+        return status, printed.read().decode()
+
+
+def refused(ada: Node, listen: str = "127.0.0.1:0", *, unchanged: bool = True) -> str:
     """Both ways to start it end with status 1 and one and the same line; that line, without who says it."""
-    before = state(ada.home)
-    listen = options if "--listen" in options else ("--listen", "127.0.0.1:0", *options)
-    told = []
-    for command, prefix in (
-        ([sys.executable, "-m", "pknd", "--home", str(ada.home)], "pknd: "),
-        ([str(PKN), "up"], "pkn: pknd did not start: "),
-    ):
-        done = subprocess.run(
-            [*command, "--no-mdns", *listen],
-            env=ada.environment,
-            stdin=subprocess.DEVNULL,
-            capture_output=True,
-            text=True,
-            timeout=60,
-            check=False,
-        )
-        assert (done.returncode, done.stdout) == (1, ""), done
-        assert done.stderr.startswith(prefix), done.stderr
-        assert done.stderr.endswith("\n") and done.stderr.count("\n") == 1, done.stderr
-        assert done.stderr[:-1].isprintable()
-        told.append(done.stderr[:-1].removeprefix(prefix))
+    before, options = state(ada.home), ("--no-mdns", "--listen", listen)
+    status, printed = run_daemon(ada, *options)
+    line = printed.removeprefix("pknd: ").removesuffix("\n")
+    assert (status, printed) == (1, f"pknd: {line}\n") and line.isprintable()
+    up = ada.run("up", *options)
+    assert (up.returncode, up.stdout, up.stderr) == (1, "", f"pkn: pknd did not start: {line}\n")
     log = ada.home / "pknd.log"
     if log.exists() and log.stat().st_size:
         assert "Traceback" not in log.read_text()
         assert "event=daemon.failed" in log.read_text()
     if unchanged:
         assert state(ada.home) == before
-    assert told[0] == told[1]
-    return told[0]
+    return line
 
 
 def is_whole(ada: Node, *, titles: tuple[str, ...] = ("Gates", "Hedges")) -> None:
@@ -114,7 +119,7 @@ def is_whole(ada: Node, *, titles: tuple[str, ...] = ("Gates", "Hedges")) -> Non
             assert isinstance(summary, VerifySummary)
             assert summary.bad == () and summary.payloads == len(titles)
 
-    asyncio.run(look())
+    settling.run(look())
 
 
 def as_the_hint_says(ada: Node, line: str) -> None:
@@ -138,7 +143,7 @@ def test_a_damaged_database_names_the_backup_that_takes_its_place(ada: Node) -> 
         await store.back_up()
         await store.close()
 
-    asyncio.run(back_up())
+    settling.run(back_up())
     spoil(ada.home / DATABASE_NAME)
     line = refused(ada)
     assert "is damaged" in line and "repair --yes" in line
@@ -157,7 +162,8 @@ async def test_a_damaged_database_without_a_backup_is_put_aside_and_peers_give_b
         async with inside.running() as a:
             await b.social.people.trust(did_key(a.social.people.view.me), petname="Ada")
             await b.network.channel.dial("127.0.0.1", a.network.channel.port)
-            await until_so("Ben to have it", lambda: listed_titles(b), {"Hedges"})
+            await settle()
+            assert await listed_titles(b) == {"Hedges"}
             [item] = (await b.library.items.listed(ListFilter())).items
             assert (await b.library.items.show(item.id, fetch=True, timeout_s=20)).text is not None
         spoil(ada.home / DATABASE_NAME)
@@ -166,11 +172,8 @@ async def test_a_damaged_database_without_a_backup_is_put_aside_and_peers_give_b
         await asyncio.to_thread(as_the_hint_says, ada, line)
         async with inside.running() as a:
             await a.network.channel.dial("127.0.0.1", b.network.channel.port)
-
-            async def is_back() -> bool:
-                return "Hedges" in await listed_titles(a)
-
-            await until_so("it to come back", is_back, True)
+            await settle()
+            assert "Hedges" in await listed_titles(a)
             shown = await a.library.items.show(item.id, fetch=True, timeout_s=20)
             assert shown.text is not None and KEPT in shown.text
 
@@ -237,7 +240,7 @@ def test_a_port_in_use_is_named(ada: Node) -> None:
         other.bind(("127.0.0.1", 0))
         other.listen()
         port = other.getsockname()[1]
-        line = refused(ada, "--listen", f"127.0.0.1:{port}", unchanged=False)
+        line = refused(ada, f"127.0.0.1:{port}", unchanged=False)
     assert f"{port}" in line and "--listen" in line
     is_whole(ada)
 
@@ -270,22 +273,13 @@ def volume(tmp_path: Path) -> Iterator[Path]:
         subprocess.run(["umount", str(folder)], check=True)
 
 
-def occupied(volume: Path) -> Path:
-    """A file that takes all the room that is left."""
-    path = volume / "ballast"
-    with path.open("wb", buffering=0) as file, contextlib.suppress(OSError):
-        while True:
-            file.write(bytes(4096))
-    return path
-
-
 @pytest.mark.needs("root")
 def test_a_full_disk_refuses_what_does_not_fit_and_loses_nothing(written: Path, volume: Path) -> None:
     ada = Node("Ada", volume)
     shutil.copytree(written, ada.home)
     ada.home.chmod(0o700)
     with running(ada):
-        ballast = occupied(volume)
+        ballast = occupy(volume)
         text = "# Bread\n\n" + "The quince bread needs an oven. " * 5000
         done = ada.run("publish", "-", "--to", "public", text=text)
         assert (done.returncode, done.stdout) == (1, ""), done
@@ -294,7 +288,7 @@ def test_a_full_disk_refuses_what_does_not_fit_and_loses_nothing(written: Path, 
         ballast.unlink()
         ada.publish(text, "--to", "public")
         ada.stop()
-    ballast = occupied(volume)
+    ballast = occupy(volume)
     line = refused(ada, unchanged=False)
     assert "no room" in line and "ree some space" in line, line
     ballast.unlink()

@@ -14,8 +14,9 @@ from pkn_protocol.control.remarks import CommentRequest, TagRequest
 from pkn_protocol.records.ids import Cid, did_key, short_id
 from pknd.daemon import Daemon
 from pknd.storage.store.social.circles import epochs
-from tests.support.inside import Inside, until, until_so
+from tests.support.inside import Inside
 from tests.support.links import Tap, dial, in_step, on_disk
+from tests.support.settling import settle
 from tests.support.titles import titles
 
 WORDS = "A quiet kestrel hovers there"
@@ -35,21 +36,14 @@ async def detail(daemon: Daemon, item: str) -> ItemDetail:
 
 async def comments(person: Inside, item: str) -> set[tuple[str, str]]:
     """What is said of an item, each with the name of its author as it is shown."""
-    if "Birds" not in titles(person):
-        return set()
     return {(one.author_name, one.text) for one in (await detail(person.daemon, item)).comments}
-
-
-async def until_said(item: str, said: set[tuple[str, str]], *people: Inside) -> None:
-    for person in people:
-        await until_so(f"the conversation at {person.name}'s", lambda p=person: comments(p, item), said)  # type: ignore[misc]
 
 
 async def shared_note(a: Daemon, *readers: Inside) -> str:
     """Anna's note for trusted people, once its readers have it."""
     note = await a.library.items.publish(PublishRequest(text="# Birds\n\nSeen by the river."))
-    for reader in readers:
-        await until("the note", lambda reader=reader: "Birds" in titles(reader))  # type: ignore[misc]
+    await settle()
+    assert all("Birds" in titles(reader) for reader in readers)
     return note.id
 
 
@@ -90,29 +84,33 @@ async def test_all_readers_see_a_readers_words_and_nobody_else_learns_of_them(tm
         assert "Anna gets it, and passes it on with your name" in written.warnings[0]
         await b.library.remarks.rate(note, 2)
         await b.library.remarks.tag(note, TagRequest((TAG,)))
-        await until_said(note, {("Bruno", WORDS)}, anna)
+        await settle()
+        assert await comments(anna, note) == {("Bruno", WORDS)}
         async with chiara.running() as c, dora.running() as d:
             await dial(c, a)
-            await until_said(note, {("Bruno", WORDS)}, chiara)
+            await settle()
+            assert await comments(chiara, note) == {("Bruno", WORDS)}
             [shown] = (await detail(c, note)).comments
             assert (shown.id, shown.author) == (written.id, did_key(b.social.people.view.me))
             assert shown.author_claimed
             await c.library.remarks.comment(shown.id, CommentRequest(REPLY))
             both = {("Bruno", WORDS), ("Chiara", REPLY)}
-            await until_said(note, both, anna, bruno)
+            await settle()
+            assert await comments(anna, note) == await comments(bruno, note) == both
             # They are strangers to each other, and yet Bruno is told of the answer.
-            await until_so("the news", lambda: told(bruno), [("reply", "Chiara", REPLY)])
+            assert await told(bruno) == [("reply", "Chiara", REPLY)]
             # Somebody who is trusted only now sees the whole conversation.
             await trust(d, a)
             await dial(d, a)
             await in_step(d, peers=1)
             await trust(a, d)
-            await until_said(note, both, dora)
+            await settle()
+            assert await comments(dora, note) == both
             reply = next(one for one in (await detail(d, note)).comments if one.text == REPLY)
             assert reply.reply_to == written.id
 
             remarks = "kind IN ('comment', 'rating', 'tagging')"
-            await until("all remarks", lambda: all(len(names(one, remarks)) == 4 for one in (anna, dora)))
+            assert len(names(anna, remarks)) == len(names(dora, remarks)) == 4
             assert names(anna, remarks) == names(bruno, remarks)
             for words in (WORDS, REPLY, TAG):
                 assert on_disk(dora, words.encode())
@@ -127,14 +125,28 @@ async def test_all_readers_see_a_readers_words_and_nobody_else_learns_of_them(tm
                 assert not on_disk(otto, part)
 
             await b.library.items.edit(written.id, EditRequest(text=CHANGED))
-            await until_said(note, {("Bruno", CHANGED), ("Chiara", REPLY)}, anna, bruno, chiara, dora)
+            await settle()
+            assert (
+                await comments(anna, note)
+                == await comments(bruno, note)
+                == await comments(chiara, note)
+                == await comments(dora, note)
+                == {("Bruno", CHANGED), ("Chiara", REPLY)}
+            )
             for reader in (chiara, dora):
-                await until("the first words to go", lambda r=reader: not on_disk(r, WORDS.encode()))  # type: ignore[misc]
+                assert not on_disk(reader, WORDS.encode())
             await b.library.items.retract(written.id)
-            await until_said(note, {("Chiara", REPLY)}, anna, bruno, chiara, dora)
+            await settle()
+            assert (
+                await comments(anna, note)
+                == await comments(bruno, note)
+                == await comments(chiara, note)
+                == await comments(dora, note)
+                == {("Chiara", REPLY)}
+            )
             for reader in (anna, bruno, chiara, dora):
                 for text in (WORDS, CHANGED):
-                    await until("all words to go", lambda r=reader, t=text: not on_disk(r, t.encode()))  # type: ignore[misc]
+                    assert not on_disk(reader, text.encode())
         assert not tap.came(CHANGED.encode())
         assert not on_disk(otto, CHANGED.encode())
 
@@ -144,7 +156,7 @@ async def test_what_came_before_a_restart_is_passed_on_after_it(tmp_path: Path) 
     async with bruno.running() as b, chiara.running() as c:
         async with anna.running() as a:
             # As if the daemon ended between the two.
-            a.library.remark_relay._woken.set = lambda: None  # type: ignore[method-assign]
+            a.library.remark_relay._is_due = lambda db: False  # type: ignore[method-assign]
             await trust(a, b, c)
             await trust(b, a)
             await trust(c, a)
@@ -152,7 +164,9 @@ async def test_what_came_before_a_restart_is_passed_on_after_it(tmp_path: Path) 
             await dial(c, a)
             note = await shared_note(a, bruno, chiara)
             await b.library.remarks.comment(note, CommentRequest(WORDS))
-            await until_said(note, {("Bruno", WORDS)}, anna)
+            await settle()
+            assert await comments(anna, note) == {("Bruno", WORDS)}
         async with anna.running() as a:
             await dial(c, a)
-            await until_said(note, {("Bruno", WORDS)}, chiara)
+            await settle()
+            assert await comments(chiara, note) == {("Bruno", WORDS)}

@@ -19,8 +19,9 @@ from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, file_path
 from pknd.transfer.exporting.site.web_pages import ENTRIES_PER_LIST
 from tests.support.chromium import chromium as chromium
 from tests.support.feeds import BASE, read
-from tests.support.harness import Node, running, trust_each_other, wait_for
+from tests.support.harness import running, trust_each_other
 from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode, settle
 from tests.support.photos import photo
 
 NOTES = {
@@ -33,13 +34,13 @@ NOTES = {
 
 
 @pytest.fixture(scope="module")
-def ann(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Node]:
+def ann(tmp_path_factory: pytest.TempPathFactory) -> Iterator[InsideNode]:
     folder = tmp_path_factory.mktemp("site")
     (folder / "notes/therapy").mkdir(parents=True)
     (folder / "notes/red.jpg").write_bytes(photo("JPEG"))
     for name, text in NOTES.items():
         (folder / "notes" / name).write_text(text)
-    ann = Node("Ann", folder)
+    ann = InsideNode("Ann", folder)
     with running(ann):
         ann.pkn("import", str(folder / "notes"), "--to", "public", "--yes")
         yield ann
@@ -50,7 +51,7 @@ def everything(site: Path) -> bytes:
     return b"".join(bytes(path.relative_to(site)) + path.read_bytes() for path in found).lower()
 
 
-def test_links_reach_all_public_items_and_nothing_else(ann: Node, tmp_path: Path) -> None:
+def test_links_reach_all_public_items_and_nothing_else(ann: InsideNode, tmp_path: Path) -> None:
     assert ann.pkn("export", "site", str(tmp_path), "--base", BASE)["items"] == ENTRIES_PER_LIST + 3
     reached = [tmp_path / "index.html"]
     for page in reached:
@@ -73,7 +74,7 @@ def test_links_reach_all_public_items_and_nothing_else(ann: Node, tmp_path: Path
     assert ann.pkn("export", "site", str(tmp_path), "--base", BASE)["written"] == 0
 
 
-def test_a_page_keeps_its_address_until_it_is_retracted(ann: Node, tmp_path: Path) -> None:
+def test_a_page_keeps_its_address_until_it_is_retracted(ann: InsideNode, tmp_path: Path) -> None:
     item = ann.publish("# Kelp\n\nIt grows fast.", "--to", "public", "--tag", "kelp")
     ann.pkn("export", "site", str(tmp_path))
     ann.pkn("edit", item, "--title", "Seaweed")
@@ -98,7 +99,7 @@ async def test_pages_of_an_interrupted_export_are_removed_later(tmp_path: Path) 
     assert b"kelp" not in everything(site)
 
 
-def test_a_folder_with_private_exports_is_refused(ann: Node, tmp_path: Path) -> None:
+def test_a_folder_with_private_exports_is_refused(ann: InsideNode, tmp_path: Path) -> None:
     ann.pkn("export", "markdown", str(tmp_path), "--tag", "ocelot")
     before = everything(tmp_path)
     assert "choose another folder" in ann.run("export", "site", str(tmp_path)).stderr
@@ -106,15 +107,16 @@ def test_a_folder_with_private_exports_is_refused(ann: Node, tmp_path: Path) -> 
     assert everything(tmp_path) == before
 
 
-def test_nothing_of_other_people_runs_on_the_site(ann: Node, tmp_path: Path) -> None:
-    ben, site = Node("Ben", tmp_path), tmp_path / "site"
+def test_nothing_of_other_people_runs_on_the_site(ann: InsideNode, tmp_path: Path) -> None:
+    ben, site = InsideNode("Ben", tmp_path), tmp_path / "site"
     (tmp_path / "x.svg").write_text('<svg xmlns="http://www.w3.org/2000/svg"><script>f()</script></svg>')
     with running(ben):
         ben.connect(ann)
         trust_each_other(ann, ben)
         ben.pkn("publish", str(tmp_path / "x.svg"), "--to", "public")
         ben.publish("<script>f()</script> <b onclick=f()>x</b>", "--title", "<script>f()", "--to", "public")
-        wait_for("both items", lambda: len(ann.pkn("list", "--author", ben.id)["items"]) == 2)
+        settle()
+        assert len(ann.pkn("list", "--author", ben.id)["items"]) == 2
         assert ann.pkn("export", "site", str(site), "--author", ben.id)["items"] == 2
     assert not list(site.rglob("*.svg"))
     for page in site.rglob("*.html"):
@@ -122,7 +124,7 @@ def test_nothing_of_other_people_runs_on_the_site(ann: Node, tmp_path: Path) -> 
 
 
 @pytest.mark.needs("chromium")
-def test_the_search_works_without_a_server(ann: Node, chromium: Browser, tmp_path: Path) -> None:
+def test_the_search_works_without_a_server(ann: InsideNode, chromium: Browser, tmp_path: Path) -> None:
     ann.pkn("export", "site", str(tmp_path))
     page = chromium.new_page()
     page.goto((tmp_path / "search.html").as_uri())
@@ -136,7 +138,7 @@ def test_the_search_works_without_a_server(ann: Node, chromium: Browser, tmp_pat
     page.wait_for_selector("text=barchans")
 
 
-def test_private_notes_are_not_exported_into_a_site(ann: Node, tmp_path: Path) -> None:
+def test_private_notes_are_not_exported_into_a_site(ann: InsideNode, tmp_path: Path) -> None:
     ann.pkn("export", "site", str(tmp_path), "--tag", "sand")
     assert "choose another folder" in ann.run("export", "markdown", str(tmp_path)).stderr
     assert b"quokka" not in everything(tmp_path)

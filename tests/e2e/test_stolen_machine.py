@@ -17,11 +17,12 @@ from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
 from pknd.storage.store.records.lookup import of_kind
 from pknd.storage.store.records.removed_devices import is_complete
-from tests.support.inside import Inside, until
+from tests.support.inside import Inside
 from tests.support.links import dial
 from tests.support.machines import another_machine, befriend, join
 from tests.support.people import Person
-from tests.support.sharing import comments, key, keys_at, note, type_words, until_state_is_kept, until_titles
+from tests.support.settling import settle
+from tests.support.sharing import comments, key, keys_at, note, state_is_kept, type_words
 from tests.support.titles import titles
 
 MALLORY = Person("Mallory").author
@@ -34,10 +35,10 @@ async def remove(
     return await at.daemon.network.device_removal.remove_device(lost.env.keys.device.hex(), request)
 
 
-async def until_removed(lost: Inside, friend: Inside) -> None:
+def knows_of_removal(friend: Inside, lost: Inside) -> bool:
     gone = (lost.env.keys.author, lost.env.keys.device)
-    await until("the removal", lambda: friend.env.store.read_now(lambda db: is_complete(db, *gone)))
-    await until("its effect", lambda: gone in friend.daemon.social.people.view.removed)
+    is_held = friend.env.store.read_now(lambda db: is_complete(db, *gone))
+    return is_held and gone in friend.daemon.social.people.view.removed
 
 
 async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(tmp_path: Path) -> None:
@@ -53,17 +54,18 @@ async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(
             await note(laptop, "Open", "public")
             await note(laptop, "Sealed")
             erased = await note(laptop, "Erased")
-            await until_titles(honest, bruno, chiara)
-        await until_state_is_kept(laptop, bruno)
+            await settle()
+            assert titles(bruno) == titles(chiara) == honest
+        await settle()
+        assert state_is_kept(laptop, bruno)
         type_words(desk, laptop)
         async with desk.running() as a:
             await dial(a, b)
-            await until_titles(honest, desk)
-            await until(
-                "the circle", lambda: bool(a.social.people.view.circles and thief.social.people.view.circles)
-            )
+            await settle()
+            assert titles(desk) == honest
+            assert a.social.people.view.circles and thief.social.people.view.circles
             lost = desk.now()
-            await until("the theft", lambda: desk.now() > lost)
+            await settle()  # time passes before the theft
 
             await note(laptop, "Forged", "public")
             await thief.library.items.retract(erased)
@@ -71,38 +73,45 @@ async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(
             laptop.offset = -60_000
             await note(laptop, "Dated back")
             laptop.offset = 0
-            await until_titles({"Open", "Sealed", "Forged", "Dated back"}, bruno, desk)
-            await until("the vouch", lambda: chiara.env.keys.author in b.social.people.view.near)
+            await settle()
+            assert titles(bruno) == titles(desk) == {"Open", "Sealed", "Forged", "Dated back"}
+            assert chiara.env.keys.author in b.social.people.view.near
+
+            # A new friend meets the thief first. Later the thief's daemon may itself tell of the removal.
+            async with dario.running() as d:
+                await d.social.people.trust(key(a), petname="Anna")
+                await dial(d, thief)
+                await settle()
+                assert "Forged" in titles(dario)
 
             by_date = await remove(desk, laptop, since=lost, by_date=True, dry_run=True)
             assert "Dated back" in {one.title for one in by_date.last_kept}
             done = await remove(desk, laptop, since=lost)
             assert {"Forged", "Dated back"} <= {one.title for one in done.last_deleted}
             assert done.trusted == ("Bruno", "Chiara")
-            await until_titles({"Open", "Sealed"}, bruno, desk)
-            await until("the vouch to go", lambda: chiara.env.keys.author not in b.social.people.view.near)
-            await until("the thief to be cut off", lambda: not thief.network.sync.peers())
+            await settle()
+            assert titles(bruno) == titles(desk) == {"Open", "Sealed"}
+            assert chiara.env.keys.author not in b.social.people.view.near
+            assert not thief.network.sync.peers()
             with pytest.raises(ChannelError, match="removed by its owner"):
                 await dial(b, thief)
             [choir] = b.social.people.view.circles
             for writer, audience in ((a, "trusted"), (a, "private"), (b, "trusted"), (b, choir)):
                 assert (await writer.library.publisher.epoch(audience)).tag not in keys_at(laptop)
 
-            # A new friend meets the thief first.
             async with dario.running() as d:
-                await d.social.people.trust(key(a), petname="Anna")
-                await dial(d, thief)
-                await until("the forgery", lambda: "Forged" in titles(dario))
                 await dial(d, a)
-                await until_titles({"Open"}, dario)
+                await settle()
+                assert titles(dario) == {"Open"}
 
     # The friend who was offline has the only copy of what the thief retracted.
     async with desk.running() as a, chiara.running() as c, bruno.running() as b:
         await dial(c, a)
         await dial(b, a)
         await note(desk, "Afterwards")
-        await until_titles(honest | {"Afterwards"}, chiara, desk, bruno)
-        await until_removed(laptop, chiara)
+        await settle()
+        assert titles(chiara) == titles(desk) == titles(bruno) == honest | {"Afterwards"}
+        assert knows_of_removal(chiara, laptop)
 
 
 async def test_the_only_machine_is_stolen_and_a_backup_brings_back_what_no_friend_had(tmp_path: Path) -> None:
@@ -113,30 +122,36 @@ async def test_the_only_machine_is_stolen_and_a_backup_brings_back_what_no_frien
             await note(laptop, "Shared")
             await note(laptop, "Diary", "private")
             erased = await note(laptop, "Erased", "public")
-            await until_titles({"Shared", "Erased"}, bruno)
-            await until_state_is_kept(laptop, bruno)
+            await settle()
+            assert titles(bruno) == {"Shared", "Erased"}
+            assert state_is_kept(laptop, bruno)
         shutil.copytree(laptop.folder, restored.folder)
         lost = laptop.now()
         async with laptop.running() as thief:
             await thief.social.people.trust(did_key(MALLORY), petname="Mallory")
             await thief.library.items.retract(erased)
-            await until_titles({"Shared"}, bruno)
-            await until_state_is_kept(laptop, bruno)
+            await settle()
+            assert titles(bruno) == {"Shared"}
+            assert state_is_kept(laptop, bruno)
 
         type_words(new, laptop)
         async with new.running() as a:
             await dial(a, b)
-            await until_titles({"Shared"}, new)
-            await until("the thief's state", lambda: MALLORY in a.social.people.view.trusted)
+            await settle()
+            assert titles(new) == {"Shared"}
+            assert MALLORY in a.social.people.view.trusted
             assert (await remove(new, laptop, since=lost)).trusted == ("Bruno",)
-            await until_removed(laptop, bruno)
+            await settle()
+            assert knows_of_removal(bruno, laptop)
 
         type_words(restored, laptop, new_key=True)
         async with restored.running():
-            await until_removed(laptop, restored)
+            await settle()
+            assert knows_of_removal(restored, laptop)
             assert titles(restored) == {"Shared", "Diary", "Erased"}
             await remove(restored, laptop)
-            await until_titles({"Shared", "Erased"}, bruno)
+            await settle()
+            assert titles(bruno) == {"Shared", "Erased"}
 
             # A friend who gets the second removal first must not delete what the first one kept.
             held = restored.env.store.read_now(lambda db: of_kind(db, "retraction", laptop.env.keys.author))
@@ -169,17 +184,20 @@ async def test_an_edit_spreads_a_note_that_was_written_under_a_thiefs_key(tmp_pa
         await a.social.circles.new("garden", CircleRequest(("Bruno",)))
         await join(laptop, desk)
         async with laptop.running() as thief:
-            await until("the circle", lambda: bool(thief.social.people.view.circles))
+            await settle()
+            assert thief.social.people.view.circles
             [garden], lost = a.social.people.view.circles, desk.now()
-            await until("the theft", lambda: desk.now() > lost)
+            await settle()  # time passes before the theft
             await thief.social.circles.add("garden", CircleRequest((did_key(MALLORY),)))
-            await until("the intruder", lambda: MALLORY in a.social.people.view.readers(garden))
+            await settle()
+            assert MALLORY in a.social.people.view.readers(garden)
         honest = await note(desk, "Meanwhile", "garden")
         await remove(desk, laptop, since=lost)
         await a.library.items.edit(honest, EditRequest(text="# Again"))
         async with bruno.running() as b:
             await dial(b, a)
-            await until_titles({"Again"}, bruno)
+            await settle()
+            assert titles(bruno) == {"Again"}
 
 
 async def test_the_thief_of_a_joined_machine_keeps_no_hold_on_a_circle(tmp_path: Path) -> None:
@@ -192,30 +210,30 @@ async def test_the_thief_of_a_joined_machine_keeps_no_hold_on_a_circle(tmp_path:
         [garden], his = a.social.people.view.circles, await note(bruno, "His")
         await join(laptop, desk)
         async with laptop.running() as thief:
-            await until("the circle", lambda: bool(thief.social.people.view.circles))
+            await settle()
+            assert thief.social.people.view.circles
             await note(laptop, "Beds", "garden")
-            await until_titles({"His", "Beds"}, desk, laptop, bruno)
+            await settle()
+            assert titles(desk) == titles(laptop) == titles(bruno) == {"His", "Beds"}
             await thief.library.remarks.comment(his, CommentRequest("kind"))
-            await until("the comment", lambda: comments(desk) == comments(chiara) == {"kind"})
+            await settle()
+            assert comments(desk) == comments(chiara) == {"kind"}
             lost = desk.now()
-            await until("the theft", lambda: desk.now() > lost)
+            await settle()  # time passes before the theft
             await thief.library.remarks.comment(his, CommentRequest("rude"))
             await thief.social.circles.add("garden", CircleRequest((did_key(MALLORY),)))
-            await until(
-                "the intruder",
-                lambda: all(MALLORY in one.social.people.view.readers(garden) for one in (a, b)),
-            )
-            await until("the thief's comment", lambda: "rude" in comments(chiara))
+            await settle()
+            assert all(MALLORY in one.social.people.view.readers(garden) for one in (a, b))
+            assert "rude" in comments(chiara)
 
             await remove(desk, laptop, since=lost)
             await note(desk, "Afterwards", "garden")
-            await until_titles({"His", "Beds", "Afterwards"}, bruno)
-            await until("the intruder to go", lambda: MALLORY not in b.social.people.view.readers(garden))
+            await settle()
+            assert titles(bruno) == {"His", "Beds", "Afterwards"}
+            assert MALLORY not in b.social.people.view.readers(garden)
             # Chiara does not know Anna, and never gets the removal.
-            await until("the comment to go", lambda: comments(chiara) == {"kind"})
-            await until(
-                "the thief to be cut off", lambda: bruno.env.keys.device not in thief.network.sync.peers()
-            )
+            assert comments(chiara) == {"kind"}
+            assert bruno.env.keys.device not in thief.network.sync.peers()
             for writer in (a, b):
                 assert (await writer.library.publisher.epoch(garden)).tag not in keys_at(laptop)
             assert titles(laptop) == {"His", "Beds"}
@@ -227,12 +245,14 @@ async def test_a_removal_waits_for_the_circles_that_are_not_back(tmp_path: Path)
         async with laptop.running() as a:
             await befriend(laptop, bruno)
             await a.social.circles.new("garden", CircleRequest((did_key(Person("Chiara").author),)))
-            await until_state_is_kept(laptop, bruno)
+            await settle()
+            assert state_is_kept(laptop, bruno)
             keys = keys_at(laptop)
         type_words(new, laptop)
         async with new.running() as a:
             await dial(a, b)
-            await until("the keys", lambda: keys <= keys_at(new))
+            await settle()
+            assert keys <= keys_at(new)
             with pytest.raises(DomainError, match=r"garden.* is not here yet"):
                 await a.network.device_removal.remove_device(
                     laptop.env.keys.device.hex(), RemoveDeviceRequest()
@@ -246,14 +266,16 @@ async def test_a_machine_reports_its_own_removal(tmp_path: Path) -> None:
         await join(laptop, desk)
         async with laptop.running():
             await note(laptop, "Here", "public")
-            await until_titles({"Here"}, desk)
+            await settle()
+            assert titles(desk) == {"Here"}
         await remove(desk, laptop)
         assert not (await a.faces.report.status()).removed
         me = desk.env.keys.author
         removal = desk.env.store.read_now(lambda db: list(of_kind(db, "retraction", me)))
     async with laptop.running() as removed:
         await removed.network.sync.take_packed([one.record.block for one in removal], me)
-        await until_removed(laptop, laptop)
+        await settle()
+        assert knows_of_removal(laptop, laptop)
         assert (await removed.faces.report.status()).removed
 
 
@@ -263,10 +285,10 @@ async def test_bad_input_changes_nothing(tmp_path: Path) -> None:
         type_words(desk, laptop)
         async with desk.running() as other:
             await dial(other, a)
-            await until(
-                "the other device", lambda: a.social.people.view.names[a.social.people.view.me] == "Desk"
-            )
-        await until("its end", lambda: not a.network.sync.peers())
+            await settle()
+            assert a.social.people.view.names[a.social.people.view.me] == "Desk"
+        await settle()
+        assert not a.network.sync.peers()
         words, device = await a.library.identity.recovery_words(), desk.env.keys.device.hex()
         await a.library.identity.remove_author_secret()
         for ref, request, said in (

@@ -13,7 +13,8 @@ from PIL import Image
 from playwright.sync_api import Browser, Page, expect
 
 from tests.support.chromium import PASTE, Visit, chromium, go
-from tests.support.harness import Node, running, wait_for
+from tests.support.harness import running, wait_for
+from tests.support.inside_node import InsideNode, settle
 
 __all__ = ["chromium"]
 
@@ -24,7 +25,7 @@ TEXT = "textarea#text"
 
 
 def test_a_team_keeps_its_handbook(chromium: Browser, tmp_path: Path) -> None:
-    nodes = [Node(name, tmp_path) for name in ("Anna", "Bruno", "Chiara", "Dario")]
+    nodes = [InsideNode(name, tmp_path) for name in ("Anna", "Bruno", "Chiara", "Dario")]
     anna, bruno = nodes[:2]
     with running(*nodes):
         anna.pkn("circle", "new", "aero")
@@ -38,9 +39,7 @@ def test_a_team_keeps_its_handbook(chromium: Browser, tmp_path: Path) -> None:
             page.get_by_label("Were you invited?").fill(link)
             press(page, "Join")
             visit(page, AERO, "up to 50 euros")
-        # A link to a page that is still on its way would lead to the editor.
-        pages = len(list(HANDBOOK.rglob("*.md")))
-        wait_for("all pages", lambda: all(len(one.pkn("list")["items"]) == pages for one in nodes[2:]))
+        assert {len(one.pkn("list")["items"]) for one in nodes} == {len(list(HANDBOOK.rglob("*.md")))}
 
         edit_at_once(chiara, dario, anna)
         write_and_mention(chiara, dario)
@@ -64,7 +63,7 @@ def test_a_team_keeps_its_handbook(chromium: Browser, tmp_path: Path) -> None:
         narrow.close()
 
 
-def edit_at_once(chiara: Page, dario: Page, anna: Node) -> None:
+def edit_at_once(chiara: Page, dario: Page, anna: InsideNode) -> None:
     for page, old, new in ((chiara, "9:30", "10:00"), (dario, "Sweep", "Vacuum")):
         follow(page, "Wind tunnel")
         expect(page.get_by_role("link", name="Edit", exact=True)).to_be_in_viewport()
@@ -111,14 +110,14 @@ def write_and_mention(chiara: Page, dario: Page) -> None:
     read(dario, "within a month")
 
 
-def suggest_and_ask(dario: Page, bruno: Node) -> None:
+def suggest_and_ask(dario: Page, bruno: InsideNode) -> None:
     note = bruno.publish("# Wifi\n\nThe pasword is on the fridge.", "--to", "aero")
     visit(dario, AERO, "Wifi")
     follow(dario, "Wifi")
     follow(dario, "Suggest a change")
     dario.fill(TEXT, dario.input_value(TEXT).replace("pasword", "password"))
     press(dario, "Send the suggestion")
-    wait_for("the suggestion", lambda: bool(bruno.pkn("show", note)["comments"]))
+    settle()
     bruno.pkn("merge", bruno.pkn("show", note)["comments"][0]["id"])
     visit(dario, dario.url, "The password is")
 
@@ -127,7 +126,8 @@ def suggest_and_ask(dario: Page, bruno: Node) -> None:
     dario.fill("#title", "Who takes receipts?")
     read(dario, "Submit your receipts")
     press(dario, "Publish for aero")
-    wait_for("the question", lambda: "Who takes receipts?" in bruno.titles("receipts", "--local"))
+    settle()
+    assert "Who takes receipts?" in bruno.titles("receipts", "--local")
     bruno.pkn("answer", "Who takes receipts?", "I do.")
     press(dario, "This solved it")
     read(dario, "Solved by Bruno")
@@ -155,7 +155,8 @@ def share_and_delete(chiara: Page, dario: Page) -> None:
         chiara.locator(f"summary:text-is('{summary}')").click()
     chiara.get_by_label("Delete it here and for everybody").check()
     press(chiara, "Delete")
-    wait_for("the picture to go", lambda: not dario.request.get(picture).ok)
+    settle()
+    assert not dario.request.get(picture).ok
     visit(chiara, "/write")
     chiara.fill(TEXT, f"Costs: ![last year](pkn:{picture.split('/')[-2]})")
     read(chiara, "Picture not available: last year")
@@ -173,17 +174,14 @@ def follow(page: Page, link: str) -> None:
 
 
 def read(page: Page, words: str) -> None:
-    expect(page.locator("main")).to_contain_text(words)
+    expect(page.locator("main")).to_contain_text(words, use_inner_text=True)
 
 
 def visit(page: Page, address: str, *phrases: str) -> None:
-    """Load an address until all phrases have arrived."""
-
-    def is_there() -> bool:
-        go(page, urljoin(page.url, address).partition("#")[0])
-        return all(one in page.inner_text("main") for one in phrases)
-
-    wait_for(" and ".join(phrases), is_there)
+    settle()
+    go(page, urljoin(page.url, address).partition("#")[0])
+    for one in phrases:
+        read(page, one)
 
 
 def paste_picture(page: Page) -> None:
