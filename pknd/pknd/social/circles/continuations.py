@@ -1,6 +1,6 @@
-"""Continuations: a member restarts a circle whose admins are gone, and the others choose whether to follow.
+"""Continuations: takeovers of a circle whose admins are gone. Each member accepts or declines one.
 
-Each continuation is a separate change log, identified by its first change, the root (SPEC, Several admins).
+A takeover starts a new log of member changes. Its first change, the root, is its id (SPEC, Several admins).
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _C = TypeVar("_C", bound=AnyCircle)
 
 
 def continue_circle(db: sqlite3.Connection, env: Environment, old: AnyCircle) -> list[Record]:
-    """Restart a circle with the user as its admin, and return the records to send. Raises DomainError."""
+    """Take over a circle with the user as its only admin, and return the records to send."""
     me, now, names = env.keys.author, env.now(), {**claimed_names(db), **old.names}
     seat = Add(me, names.get(me, ""), admin=True, continues=True)
     first = sign_change(seat, circle=old.id, author=me, key=env.keys.device_key, time=now)
@@ -51,7 +51,7 @@ def continue_circle(db: sqlite3.Connection, env: Environment, old: AnyCircle) ->
 
 
 def follow(db: sqlite3.Connection, circle: str, root: bytes) -> None:
-    """Switch a circle to the change log that starts at `root`, and dismiss the other proposals."""
+    """Switch a circle to the member log whose first change is `root`. Decline all other takeovers."""
     choose_root(db, circle, root)
     choose_circle(db, circle, is_in=True)
     for other in continuations(db):
@@ -64,7 +64,7 @@ def note_answered(db: sqlite3.Connection, offer: Team) -> None:
 
 
 def offers(db: sqlite3.Connection, me: AuthorId, blocked: Collection[AuthorId]) -> list[Team]:
-    """List the proposed restarts of circles that the user has not yet accepted or declined."""
+    """List other people's offers to take over a circle that the user has not yet answered."""
     return [
         one
         for one in continuations(db)
@@ -75,7 +75,7 @@ def offers(db: sqlite3.Connection, me: AuthorId, blocked: Collection[AuthorId]) 
 
 
 def _alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
-    """List the other versions of circles that the user could switch to, the newest last."""
+    """List the member lists, original or from a takeover, that the user could switch to; newest last."""
     continued, listed = continuations(db), named_circles(rosters(db))
     originals = [team_from(db, one, ORIGINAL) or listed.get(one) for one in {one.id for one in continued}]
     return [
@@ -90,7 +90,7 @@ def _alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
 def follow_invitation(
     db: sqlite3.Connection, me: AuthorId, circle: str, invitation: Invitation, key: bytes
 ) -> None:
-    """Switch to the restarted circle that an invitation is for, if the inviter's signature shows that."""
+    """Accept the takeover of a circle whose log contains this invitation, signed by the inviter."""
     for one in continuations(db):
         is_invited = any(act.key == key and invitation.is_by(made.author) for made, act in one.log.acts(Link))
         if one.id == circle and is_invited and may_offer(one, known_circle(db, circle), me):
@@ -100,7 +100,7 @@ def follow_invitation(
 def doubts(
     db: sqlite3.Connection, env: Environment, view: PeopleView, old: AnyCircle, online: frozenset[AuthorId]
 ) -> Iterator[str]:
-    """List the warnings that the user must confirm before restarting a circle."""
+    """Yield the warnings that the user must confirm before taking over the circle `old`."""
     if others := {one.owner for one in offers(db, view.me, view.blocked) if one.id == old.id}:
         yield f"{view.listed(others)} already continued {old.name}, and you could join that"
     if view.me in old.people and old.admins & online:
@@ -114,13 +114,13 @@ def doubts(
 
 
 def offer_called(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | None:
-    """Find a proposed restart of a circle by its name; None if no match or several people proposed one."""
+    """Find the offer to take over the circle named `ref`; None unless exactly one person made one."""
     found = _called(view, ref, offers(db, view.me, view.blocked))
     return found[-1] if len({one.owner for one in found}) == 1 else None
 
 
 def continuation_to_join(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle | None:
-    """Find the other version of a circle that `pkn circle join` should switch to, if any."""
+    """Find the takeover, or original circle, that `pkn circle join REF` switches to; None for no switch."""
     offer, meant = (
         offer_called(db, view, ref),
         circles_called({**view.offered, **view.circles}, view, ref, members=True),

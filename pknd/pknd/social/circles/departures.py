@@ -1,6 +1,6 @@
 """Departure records, in which an admin lists the records of a former member that remain valid.
 
-Members hide ("withhold") all other records that this person wrote in the circle.
+Members hide ("withhold") the former member's other records in the circle.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ def write_departure(
     *,
     withheld: bool = True,
 ) -> list[Record]:
-    """Declare a former member's stored records valid. `withheld` includes those hidden so far."""
+    """Sign a list of a former member's records that stay visible. `withheld` adds the hidden ones."""
     rows = db.execute(
         "SELECT outside.id FROM record CROSS JOIN record AS outside ON outside.inner = record.rowid"
         " WHERE record.author = ? AND record.audience = ? AND outside.wire AND (? OR record.understood)",
@@ -77,7 +77,7 @@ def write_departure(
 def departures_due(
     db: sqlite3.Connection, view: PeopleView
 ) -> dict[tuple[AuthorId, str], list[Record] | None]:
-    """Find the departure records not yet applied, by person and circle. None means the person rejoined."""
+    """Find admins' unapplied lists of former members' valid records. A value is None if they rejoined."""
     said: dict[tuple[bytes, str], list[Record]] = defaultdict(list)
     rows = db.execute("SELECT author, audience, block FROM record WHERE kind = ? AND understood", (KIND,))
     for author, circle, block in rows:
@@ -94,7 +94,7 @@ def departures_due(
 
 
 def apply_departures(db: sqlite3.Connection, view: PeopleView) -> bool:
-    """Hide or restore the records of former members. Return whether to fetch refused records again."""
+    """Hide or unhide former members' records. Return whether rejected records must be fetched again."""
     again = False
     for (person, circle), records in departures_due(db, view).items():
         if records is None:

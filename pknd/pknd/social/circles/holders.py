@@ -12,7 +12,7 @@ from pknd.storage.store.contents.circle_contents import Content, Copies, files_i
 
 
 class KeptFile(NamedTuple):
-    """A file, the members of its circle, and the copies on their current devices."""
+    """A file shared in a circle, the circle's members, and the devices that have a copy."""
 
     content: Content
     members: frozenset[AuthorId]

@@ -23,10 +23,10 @@ REMOVALS_MS = 30 * 24 * 3_600_000
 
 
 def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorId, DeviceId]]:
-    """List the removed devices that may still know a current key.
+    """List the removed devices that may still know a circle's current key.
 
-    The user's own device is listed only once its whole removal has arrived. Until then a thief's records may
-    decide who the readers are. People over `MOST_REMOVALS` wait too, because their devices may be invented.
+    An own device waits until all records of its removal have arrived, or a thief could choose the readers.
+    People over `MOST_REMOVALS` wait too, because their devices may be fake.
     """
     me = env.keys.author
     if removed_at(db, me, env.keys.device) is not None:
@@ -46,9 +46,9 @@ def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorI
 def renew_circles(
     db: sqlite3.Connection, env: Environment, intruders: Mapping[str, Collection[AuthorId]] | None = None
 ) -> list[Record]:
-    """Replace the key of each own circle that a removed device could read, and return the grants.
+    """Replace the key of each own circle that a removed device could read. Return the records to send.
 
-    `intruders` maps a circle to people who are removed from it in the same step.
+    `intruders` maps a circle's id to people to remove in the same step.
     """
     due = renewals_due(db, env)
     db.executemany(

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import json
-import sqlite3
-from collections.abc import Sequence
 from hashlib import blake2b
+from sqlite3 import Connection
 from typing import ClassVar
 
 from pkn_protocol.channel.messages import JoinState
@@ -19,7 +18,7 @@ from pkn_protocol.teams.changes import Add, Link
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.social.circles.rosters import next_number, without, write_roster
-from pknd.social.circles.team_membership import Decision, TeamMembership, invitation_act, refuse
+from pknd.social.circles.team_membership import Decision, TeamMembership, conflict, invitation_act, refuse
 from pknd.social.circles.team_rosters import outdated
 from pknd.social.circles.team_upkeep import note_compared
 from pknd.social.circles.team_writer import TeamWriter, stored_key
@@ -31,12 +30,12 @@ from pknd.storage.store.social.circles import choose_circle, rosters
 from pknd.storage.store.social.invitations import SavedInvitation, saved_invitations
 
 MOST_RETURNS = 5
-"""Limit on how often a person can leave and rejoin unasked, because each exit forces a new key."""
+"""Limit on how often a person can rejoin without the owner's consent. Each exit forces a new key."""
 
 
 @value_class
 class RosterMembership:
-    """The `Membership` of a circle with one owner. Its invitations exist only on the owner's machine."""
+    """Member operations for a circle with one owner. Only the owner stores its invitations."""
 
     circle: NamedCircle
     removes_blocked: ClassVar[bool] = True
@@ -44,11 +43,7 @@ class RosterMembership:
     def check_admin(self, view: PeopleView) -> None:
         name, owner = self.circle.name, self.circle.owner
         if self.circle.has_changes:
-            raise DomainError(
-                ErrorCode.CONFLICT,
-                f"this machine lacks the latest changes of {name}",
-                "connect to a member first",
-            )
+            raise conflict(f"this machine lacks the latest changes of {name}", "connect to a member first")
         if owner != view.me:
             raise DomainError(
                 ErrorCode.NOT_YOURS,
@@ -57,12 +52,7 @@ class RosterMembership:
             )
 
     def add(
-        self,
-        db: sqlite3.Connection,
-        env: Environment,
-        view: PeopleView,
-        people: Sequence[AuthorId],
-        how: CircleRequest,
+        self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], how: CircleRequest
     ) -> list[Record]:
         circle, members = self.circle, self.circle.last.members
         if len(circle.members.union(people)) > MOST_MEMBERS:
@@ -76,33 +66,23 @@ class RosterMembership:
         return write_roster(db, env, self._name(), {**members, **added}, begin=not how.past, names=names)
 
     def remove(
-        self,
-        db: sqlite3.Connection,
-        env: Environment,
-        view: PeopleView,
-        people: Sequence[AuthorId],
-        *,
-        yes: bool,
+        self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], *, yes: bool
     ) -> list[Record]:
         known = self.circle.members.union(self.circle.leavers)
         refuse(view, [one for one in people if one not in known][:1], f"not in {self.circle.name}")
         return write_roster(db, env, self._name(), without(self.circle, people), begin=True, barred=people)
 
-    def clear(self, db: sqlite3.Connection, env: Environment, view: PeopleView) -> list[Record]:
+    def clear(self, db: Connection, env: Environment, view: PeopleView) -> list[Record]:
         choose_circle(db, self.circle.id, is_in=False)
         return write_roster(db, env, self._name(), {}, begin=True)
 
-    def as_team(self, db: sqlite3.Connection, env: Environment) -> TeamMembership:
+    def as_team(self, db: Connection, env: Environment) -> TeamMembership:
+        """Convert the circle into a team, which can have several admins and more members."""
         needs = f"a second admin, or more than {MOST_MEMBERS} members,"
         if env.store.pause.is_on:
-            raise DomainError(
-                ErrorCode.CONFLICT,
-                f"{needs} must wait while sharing is paused",
-                "review this machine's state first",
-            )
+            raise conflict(f"{needs} must wait while sharing is paused", "review this machine's state first")
         if outdated(db, [env.keys.author]):
-            raise DomainError(
-                ErrorCode.CONFLICT,
+            raise conflict(
                 f"{needs} needs a newer pkn on another machine of yours",
                 "update and connect it, or remove that device",
             )
@@ -111,18 +91,18 @@ class RosterMembership:
         note_compared(db, self.circle.id, env.now())
         return TeamMembership(writer.team)
 
-    def key(self, db: sqlite3.Connection) -> EpochKey | None:
+    def key(self, db: Connection) -> EpochKey | None:
         return stored_key(db, self.circle.last.tag)
 
     last_key = key
 
-    def ensure_key(self, db: sqlite3.Connection, env: Environment) -> EpochKey | None:
+    def ensure_key(self, db: Connection, env: Environment) -> EpochKey | None:
         return self.key(db)
 
     def granted_tags(self, person: AuthorId, agent: str | None) -> list[bytes]:
         return self.circle.readable_by(person)
 
-    def invitations(self, db: sqlite3.Connection, me: AuthorId, now: int) -> list[Link]:
+    def invitations(self, db: Connection, me: AuthorId, now: int) -> list[Link]:
         return [
             invitation_act(one)
             for one in saved_invitations(db, own=True)
@@ -131,26 +111,25 @@ class RosterMembership:
             and not self.is_suspended(db, me, one)
         ]
 
-    def add_invitation(
-        self, db: sqlite3.Connection, env: Environment, saved: SavedInvitation
-    ) -> bytes | None:
+    def add_invitation(self, db: Connection, env: Environment, saved: SavedInvitation) -> bytes | None:
+        """Return a hash of the removals so far. The invitation is suspended once the hash changes."""
         return self._basis(db, env.keys.author)
 
-    def end_invitation(self, db: sqlite3.Connection, env: Environment, saved: SavedInvitation) -> None:
+    def end_invitation(self, db: Connection, env: Environment, saved: SavedInvitation) -> None:
         return None
 
-    def end_invitations(self, db: sqlite3.Connection, env: Environment, view: PeopleView) -> None:
+    def end_invitations(self, db: Connection, env: Environment, view: PeopleView) -> None:
         return None
 
-    def is_suspended(self, db: sqlite3.Connection, me: AuthorId, saved: SavedInvitation) -> bool:
+    def is_suspended(self, db: Connection, me: AuthorId, saved: SavedInvitation) -> bool:
         return saved.basis != self._basis(db, me)
 
     def shared_invitation(
-        self, db: sqlite3.Connection, env: Environment, key: bytes, saved: SavedInvitation | None
+        self, db: Connection, env: Environment, key: bytes, saved: SavedInvitation | None
     ) -> None:
         return None
 
-    def admit(self, db: sqlite3.Connection, env: Environment, add: Add) -> Decision:
+    def admit(self, db: Connection, env: Environment, add: Add) -> Decision:
         circle = self.circle
         if len(circle.members | {add.person}) <= MOST_MEMBERS:
             members = {**circle.last.members, add.person: add.first or circle.last.start}
@@ -163,9 +142,7 @@ class RosterMembership:
             return JoinState.NOT_NOW, None
         return self.as_team(db, env).admit(db, env, add)
 
-    def change_seat(
-        self, db: sqlite3.Connection, env: Environment, person: AuthorId, *, back: bool
-    ) -> Decision:
+    def change_seat(self, db: Connection, env: Environment, person: AuthorId, *, back: bool) -> Decision:
         circle = self.circle
         if not back:
             staying = without(circle, [person])
@@ -176,23 +153,17 @@ class RosterMembership:
         first = circle.leavers[person]
         return self.admit(db, env, Add(person, past=first <= circle.last.start, first=first))
 
-    def check_leaving(
-        self, db: sqlite3.Connection, view: PeopleView, reached: set[AuthorId], *, yes: bool
-    ) -> None:
+    def check_leaving(self, db: Connection, view: PeopleView, connected: set[AuthorId], *, yes: bool) -> None:
         if self.circle.owner == view.me:
-            raise DomainError(
-                ErrorCode.CONFLICT,
-                f"{self.circle.name} is your own circle",
-                "delete it, or name another admin first",
-            )
+            raise conflict(f"{self.circle.name} is your own circle", "delete it, or name another admin first")
 
-    def note_choice(self, db: sqlite3.Connection, me: AuthorId, *, is_in: bool) -> None:
+    def note_choice(self, db: Connection, me: AuthorId, *, is_in: bool) -> None:
         choose_circle(db, self.circle.id, is_in=is_in)
 
-    def is_request_due(self, db: sqlite3.Connection, me: AuthorId, *, back: bool) -> bool:
+    def is_request_due(self, db: Connection, me: AuthorId, *, back: bool) -> bool:
         return me not in self.circle.people if back else me in self.circle.members
 
-    def is_offered(self, db: sqlite3.Connection, me: AuthorId) -> bool:
+    def is_offered(self, db: Connection, me: AuthorId) -> bool:
         return self.circle.owner != me
 
     def approvers(self) -> frozenset[AuthorId]:
@@ -205,13 +176,13 @@ class RosterMembership:
         return self.circle.last.id
 
     def _name(self) -> str:
-        """Return the circle's name. Raise DomainError if another device has just made it a team."""
+        """Return the circle's name. Raise DomainError if the circle has just switched to several admins."""
         if self.circle.has_changes:
-            raise DomainError(ErrorCode.CONFLICT, f"{self.circle.name} has just changed", "try again")
+            raise conflict(f"{self.circle.name} has just changed", "try again")
         return self.circle.name
 
-    def _basis(self, db: sqlite3.Connection, me: AuthorId) -> bytes | None:
-        """Hash the events that suspend invitations: removals of people and own devices, and restores."""
+    def _basis(self, db: Connection, me: AuthorId) -> bytes | None:
+        """Hash the events that suspend invitations: removed people, removed devices, restored backups."""
         circle, rollback = self.circle, last_rollback(db)
         if me not in circle.admins or not is_in(db, me, circle):
             return None

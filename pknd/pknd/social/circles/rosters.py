@@ -57,9 +57,9 @@ def write_roster(
 ) -> list[Record]:
     """Sign a new member list for a circle that the user owns, and return the records to send.
 
-    `members` maps each person to the number of the first key that they get. No one gets keys before `start`.
+    Keys are numbered. `members` maps each person to their first key; no one gets keys below `start`.
     `begin` starts a new key. Set it when a person leaves, or joins without access to earlier items.
-    `names` renames people. `quits` says that the member asked to leave. `barred` people may not rejoin.
+    `names` renames people. `quits` marks a removal as voluntary. `barred` people may not rejoin.
     """
     me = env.keys.author
     circle = named_circle(me, name)
@@ -121,7 +121,7 @@ def farewell_roster(
     membership: Membership,
     changes: Cid | None = None,
 ) -> list[Record]:
-    """Tell removed members of their removal, in a roster under the old key. They cannot read the new one."""
+    """Sign a member list under the old key, so that removed members can read that they are out."""
     last, epoch = circle.last, epoch_of(db, circle.last.tag)
     if epoch is None or circle.members <= members.keys():
         return []
@@ -157,9 +157,9 @@ def farewells_for(db: sqlite3.Connection, person: AuthorId) -> list[bytes]:
 
 
 def admit_devices(db: sqlite3.Connection, env: Environment, audience: str) -> list[Record]:
-    """Sign a circle's last roster again, with the key for members' new devices. Older pkn versions need this.
+    """Sign a circle's member list again, so that members' new devices with an older pkn get the key.
 
-    Only the device that wrote the roster does so. Another device might make an outdated roster the newest.
+    Only the device that signed the list does this. Another device might have an outdated list.
     """
     circle = roster_circles(db, env.keys.author).get(audience)
     held = None if circle is None else get(db, circle.last.id)
@@ -180,7 +180,7 @@ def remove_from_circles(db: sqlite3.Connection, env: Environment, person: Author
 
 
 def forked_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[AuthorId, int]]:
-    """Find own circles with conflicting rosters or blocked members. Map each name to its correct members."""
+    """Find own circles with conflicting member lists or blocked members. Map names to correct members."""
     blocked = {author for author, one in opinions(db).items() if one.trust == BLOCKED}
     return {
         circle.name: without(circle, blocked)
@@ -190,7 +190,7 @@ def forked_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[Autho
 
 
 def merge_circles(db: sqlite3.Connection, env: Environment) -> list[Record]:
-    """Write a corrected roster and a new key for each of the `forked_circles`, and return the records."""
+    """Repair own circles with conflicting member lists or blocked members. Return the records to send."""
     forked = forked_circles(db, env.keys.author)
     return [
         grant
@@ -212,9 +212,9 @@ def next_number(circle: NamedCircle | None) -> int:
 def take_rosters(
     db: sqlite3.Connection, env: Environment, given: Sequence[tuple[Record, Sequence[EpochKey]]]
 ) -> bool:
-    """Store the rosters and keys that a peer sent, and return whether anything was new.
+    """Store the member lists and keys that a peer sent, and return whether anything was new.
 
-    `given` pairs each verified record with the keys that this device decrypted from it.
+    `given` pairs each verified record with the keys decrypted from that record.
     """
     me, now = env.keys.author, env.now()
     keys = {opened[0].tag: opened[0] for _, opened in given if opened}
@@ -255,9 +255,9 @@ def take_rosters(
 def keys_for(
     db: sqlite3.Connection, env: Environment, circle: AnyCircle, tags: Sequence[bytes], device: DeviceId
 ) -> Iterator[bytes]:
-    """Yield the records that give a member's device the keys with these tags. Any member may send them.
+    """Yield the records that give a member's device the circle keys with the ids `tags`.
 
-    Each key is encrypted for that device. The owner's signed grant comes with it as proof.
+    Each key is encrypted for the device, and comes with the owner's signed record as proof.
     """
     for tag in tags:
         epoch, grants = epoch_of(db, tag), list(_owners_grants(db, circle.owner, tag))

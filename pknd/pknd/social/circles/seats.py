@@ -19,11 +19,15 @@ from pknd.storage.store.social.teams import known_circle
 def managed_circle(db: sqlite3.Connection, me: AuthorId, audience: str) -> AnyCircle | None:
     """Find a circle whose members the user may change."""
     circle = known_circle(db, audience)
-    return circle if circle is not None and me in circle.admins and is_in(db, me, circle) else None
+    return circle if circle is not None and _is_admin(db, me, circle) else None
+
+
+def _is_admin(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
+    return me in circle.admins and is_in(db, me, circle)
 
 
 def is_suspended(db: sqlite3.Connection, me: AuthorId, saved: SavedInvitation) -> bool:
-    """Tell whether an invitation to a circle was revoked, or a removed person may have it."""
+    """Tell whether an invitation is blocked, by revocation or by the removal of a member."""
     members = stored_membership(db, saved.circle)
     return saved.basis is not None if members is None else members.is_suspended(db, me, saved)
 
@@ -31,27 +35,29 @@ def is_suspended(db: sqlite3.Connection, me: AuthorId, saved: SavedInvitation) -
 def admit_guest(
     db: sqlite3.Connection, env: Environment, audience: str, key: bytes, guest: AuthorId, name: str
 ) -> Decision:
-    """Add a guest who holds the invitation with this public key. They can read earlier items too."""
-    me = env.keys.author
+    """Add a guest to a circle, with access to earlier items, if `key` identifies a valid invitation."""
+    me, circle = env.keys.author, known_circle(db, audience)
+    if circle is None:
+        return JoinState.UNKNOWN, None
     made_here = (one for one in saved_invitations(db, own=True) if one.circle == audience)
     saved = next((one for one in made_here if invitation_act(one).key == key), None)
-    circle, members = managed_circle(db, me, audience), stored_membership(db, audience)
-    state = None if members is None else members.shared_invitation(db, env, key, saved)
+    members, is_admin = membership(circle), _is_admin(db, me, circle)
+    state = members.shared_invitation(db, env, key, saved)
     if state is None:
-        if circle is None or saved is None:
+        if not is_admin or saved is None:
             return JoinState.UNKNOWN, None
         if saved.content.expires <= env.now():
             state = JoinState.EXPIRED
         else:
-            state = JoinState.SUSPENDED if is_suspended(db, me, saved) else JoinState.ADMITTED
-    if circle is None:
+            state = JoinState.SUSPENDED if members.is_suspended(db, me, saved) else JoinState.ADMITTED
+    if not is_admin:
         return JoinState.NOT_NOW if state is JoinState.ADMITTED else state, None
     if circle.has_past(guest):
         # The first answer may have been lost.
         return JoinState.ADMITTED, None
     if state is not JoinState.ADMITTED:
         return state, None
-    return membership(circle).admit(db, env, Add(guest, circle.names.get(guest) or name))
+    return members.admit(db, env, Add(guest, circle.names.get(guest) or name))
 
 
 def change_seat(

@@ -31,7 +31,7 @@ from pknd.social.circles.continuations import offer_called, offers
 from pknd.social.circles.departures import write_departure
 from pknd.social.circles.membership import Membership, find_own_circle, membership
 from pknd.social.circles.rosters import next_number, write_roster
-from pknd.social.circles.team_membership import check_size, question, refuse
+from pknd.social.circles.team_membership import check_size, conflict, question, refuse
 from pknd.social.circles.team_rosters import has_rosters, outdated
 from pknd.social.circles.work_report import circle_work
 from pknd.social.trust.audiences import circle_label, circles_called, find_circle, full_circle_name
@@ -54,19 +54,18 @@ _UNCONFIRMED = CircleRequest()
 
 
 class People(CurrentView, Protocol):
-    """The parts of the people service that circles use. That service is in a higher layer."""
+    """The methods of the people service that circles call, declared here to avoid an import cycle."""
 
     online: Callable[[], frozenset[AuthorId]]
 
     async def circles_changed(self, grants: Sequence[Record]) -> None: ...
     async def release_circles(self, circles: Iterable[str]) -> None: ...
-    async def release_keys(self, records: Sequence[Record]) -> None: ...
 
 
 class NamedCircles:
-    """The commands for circles. The network supplies three functions.
+    """The `pkn circle` commands.
 
-    `compare` exchanges a team's changes with its connected members, and returns those members.
+    `compare` syncs a circle's member list with the connected members, and returns the members reached.
     `tell_admins` sends a request to leave or return. `ask_for_copies` asks members to copy the user's items.
     """
 
@@ -113,41 +112,25 @@ class NamedCircles:
     async def new(self, name: str, request: CircleRequest) -> Circle:
         """Create a circle with the user as its owner."""
         view, name = self._people.view, _checked_name(name)
-        if any(
-            one.owner == view.me and one.name.casefold() == name.casefold() for one in view.circles.values()
-        ):
-            raise DomainError(
-                ErrorCode.CONFLICT,
-                f"you already have a circle {name!r}",
-                "choose another name, or add people to it",
-            )
-
+        audience = named_circle(view.me, name)
+        if name.casefold() in {one.name.casefold() for one in view.circles.values() if one.owner == view.me}:
+            raise conflict(f"you already have a circle {name!r}", "choose another name, or add people to it")
         people = await self._env.store.read(lambda db: _found(db, view, request.people))
         check_size(len(people) + 1)
 
         def work(db: sqlite3.Connection) -> list[Record]:
             if holder_of_petname(db, name) is not None:
-                raise DomainError(ErrorCode.CONFLICT, f"you call a person {name!r}", "choose another name")
-            earlier = known_circle(db, named_circle(view.me, name))
+                raise conflict(f"you call a person {name!r}", "choose another name")
+            earlier = known_circle(db, audience)
             if earlier is not None and earlier.has_changes:
-                raise DomainError(
-                    ErrorCode.CONFLICT,
-                    f"{name!r} is the name of a team that you founded",
-                    "choose another name",
-                )
+                raise conflict(f"{name!r} is the name of a team that you founded", "choose another name")
             # One of this name may have been deleted: its earlier epochs are not for the new members.
-            number = next_number(named_circles(rosters(db)).get(named_circle(view.me, name)))
-            choose_circle(db, named_circle(view.me, name), is_in=True)
-            return write_roster(
-                db,
-                self._env,
-                name,
-                dict.fromkeys(people if len(people) <= MOST_MEMBERS else (), number),
-                begin=True,
-                start=number,
-            )
+            number = next_number(named_circles(rosters(db)).get(audience))
+            choose_circle(db, audience, is_in=True)
+            members = dict.fromkeys(people if len(people) <= MOST_MEMBERS else (), number)
+            return write_roster(db, self._env, name, members, begin=True, start=number)
 
-        await self._change(work)
+        await self._announce(audience, await self._env.store.write(work))
         if len(people) > MOST_MEMBERS:
             await self.add(name, replace(request, past=True, name=None, yes=True))
         return await self.circle(name)
@@ -169,18 +152,16 @@ class NamedCircles:
         return _with_warnings(shown, *said)
 
     async def continue_(self, ref: str, request: CircleRequest) -> Circle:
-        """Take over a circle whose admins are gone, even if the user was removed from it."""
+        """Make the user the admin of a circle whose admins are gone. A former member may do this too."""
         env, view, online = self._env, self._people.view, self._people.online()
         is_member = circles_called(view.circles, view, ref)
         found = find_circle(view, ref, view.circles if is_member else await env.store.read(known_circles))
         await self._compare(found.id)
 
         def work(db: sqlite3.Connection) -> tuple[AnyCircle, list[Record]]:
-            old = known_circle(db, found.id) or found
+            old = _stored(db, found)
             if view.me in old.admins:
-                raise DomainError(
-                    ErrorCode.CONFLICT, f"you are an admin of {old.name}", "it needs no other beginning"
-                )
+                raise conflict(f"you are an admin of {old.name}", "it needs no other beginning")
             if not request.yes and (
                 doubts := "; ".join(continuations.doubts(db, env, self._people.view, old, online))
             ):
@@ -188,29 +169,29 @@ class NamedCircles:
             return old, continuations.continue_circle(db, env, old)
 
         old, records = await env.store.write(work)
-        await self._announce(old, records)
+        await self._announce(old.id, records)
         said = ["you are its admin; each member is asked to come along, and gets your new items only then"]
         if old.admins:
-            said.append(f"earlier admins are out until you add them: {self._names(old.admins)}")
+            said.append(f"earlier admins are out until you add them: {self._people.view.listed(old.admins)}")
         return _with_warnings(await self._present(old), *said)
 
     async def unlink(self, ref: str) -> Circle:
         """Revoke all invitations to a circle, including those of other admins."""
         view = self._people.view
         circle = find_own_circle(view, ref)
-        await self._change_members(circle, lambda db, members: members.end_invitations(db, self._env, view))
 
-        def work(db: sqlite3.Connection) -> list[Record]:
+        def work(db: sqlite3.Connection, members: Membership) -> list[Record] | None:
             for saved in saved_invitations(db, own=True):
                 if saved.circle == circle.id:
                     remove_invitation(db, saved.number)
-            return []
+            return members.end_invitations(db, self._env, view)
 
-        await self._change(work)
+        await self._change_members(circle, work)
+        await self._people.circles_changed(())
         return _with_warnings(await self.circle(ref), "its links no longer work")
 
     async def add(self, ref: str, request: CircleRequest) -> Circle:
-        """Add people to a circle. They can read new items, and with `past` the earlier ones too."""
+        """Add people to a circle, or rename a member. `request.past` gives access to earlier items."""
         if request.name is not None:
             if len(request.people) != 1:
                 raise DomainError(ErrorCode.BAD_REQUEST, "a name is for one person", "add one at a time")
@@ -221,12 +202,8 @@ class NamedCircles:
 
         def work(db: sqlite3.Connection, members: Membership) -> list[Record]:
             # The member may have left, or been removed, since the view was read.
-            if is_rename:
-                refuse(
-                    view,
-                    set(people) - (known_circle(db, circle.id) or circle).people,
-                    f"not in {circle.name}",
-                )
+            if is_rename and people[0] not in _stored(db, circle).people:
+                refuse(view, people, f"not in {circle.name}")
             return members.add(db, env, view, people, request)
 
         await self._change_members(circle, work)
@@ -236,12 +213,12 @@ class NamedCircles:
             said = []
         else:
             said = ["they read what comes from now on; --past gives them what is there already, too"]
-        if former := self._names(circle.removers.intersection(people) - circle.people):
+        if former := self._people.view.listed(circle.removers.intersection(people) - circle.people):
             said.append(f"as a former admin, {former} could still remove people with an altered pkn")
         return _with_warnings(await self.circle(ref), *said)
 
     async def remove(self, ref: str, request: CircleRequest) -> Circle:
-        """Remove people from a circle, so that they get nothing new."""
+        """Remove people from a circle, so that they cannot read new items."""
         env, view = self._env, self._people.view
         circle = find_own_circle(view, ref)
         people = await self._named(request, blocked=not membership(circle).removes_blocked)
@@ -260,25 +237,26 @@ class NamedCircles:
         old = await env.store.read(lambda db: outdated(db, circle.people.difference(people)))
         if old and not (view.me == circle.owner and has_rosters(circle)):
             said.append(
-                f"the older pkn of {self._names(old)} learns of removals from the founder alone,"
+                f"the older pkn of {self._people.view.listed(old)} learns of removals from the founder alone,"
                 " and writes for them until then"
             )
         return _with_warnings(await self.circle(ref), *said)
 
     async def accept(self, ref: str, request: CircleRequest) -> Circle:
-        """Accept the records of former members that arrived after their removal."""
+        """Unhide the records of former members that arrived after their removal."""
         env, view = self._env, self._people.view
         circle = find_own_circle(view, ref)
 
         def work(db: sqlite3.Connection) -> list[Record]:
-            people, key = _found(db, view, request.people), _current(db, circle).ensure_key(db, env)
+            people = _found(db, view, request.people)
+            key = membership(_stored(db, circle)).ensure_key(db, env)
             if not people or key is None:
                 raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
             others = [one for one in people if one not in circle.former]
             refuse(view, others[:1], f"no former member of {circle.name}")
             return [one for person in people for one in write_departure(db, env, circle.id, key, person)]
 
-        await self._change(work)
+        await self._announce(circle.id, await env.store.write(work))
         return _with_warnings(await self.circle(ref), "their changes up to now count for all members")
 
     async def delete(self, ref: str) -> Circle:
@@ -291,11 +269,11 @@ class NamedCircles:
         return _with_warnings(before, "its members get nothing new, and keep what they have")
 
     async def leave(self, ref: str, request: CircleRequest = _UNCONFIRMED) -> Circle:
-        """Leave a circle. Given `OWNER/NAME` of a proposed successor circle, decline it instead."""
+        """Leave a circle. If `ref` names a member's offer to take a circle over, decline the offer."""
         store, view = self._env.store, self._people.view
         if "/" in ref and (offer := await store.read(lambda db: offer_called(db, view, ref))):
             await store.write(lambda db: continuations.note_answered(db, offer))
-            said = f"you are no longer asked to follow {self._names([offer.owner])}"
+            said = f"you are no longer asked to follow {self._people.view.listed([offer.owner])}"
             return _with_warnings(await self._present(offer), said)
         circle = find_circle(view, ref)
         await self._hand_over(circle, yes=request.yes)
@@ -306,20 +284,20 @@ class NamedCircles:
             await store.write(lambda db: choose_circle(db, circle.id, is_in=True))
         await self._people.circles_changed(())
         if is_refused:
-            raise DomainError(
-                ErrorCode.CONFLICT,
+            raise conflict(
                 f"no other admin takes over {circle.name}: they have not joined it, or are leaving too",
                 "name another admin first",
             )
         return await self._present(circle)
 
     async def join(self, ref: str) -> Circle:
-        """Join a circle that the user was added to or has left, or switch to its successor."""
+        """Join a circle that the user was added to or has left, or accept a member's takeover of it."""
         store, view = self._env.store, self._people.view
         if chosen := await store.read(lambda db: continuations.continuation_to_join(db, view, ref)):
             await store.write(lambda db: continuations.follow(db, chosen.id, chosen.root))
-            await self._announce(chosen, [])
-            said = [f"the admins of {chosen.name} are now: {self._names(chosen.admins) or 'none'}"]
+            await self._announce(chosen.id, [])
+            admins = self._people.view.listed(chosen.admins) or "none"
+            said = [f"the admins of {chosen.name} are now: {admins}"]
             if (before := view.circles.get(chosen.id)) is not None:
                 said.append(f"to go back, join {full_circle_name(view, before)}")
             return _with_warnings(await self._present(chosen), *said)
@@ -340,24 +318,20 @@ class NamedCircles:
         admin = membership(circle).approver_name(view)
         if state is JoinState.NOT_NOW:
             return _with_warnings(joined, f"you are back as soon as this machine reaches {admin}")
-        raise DomainError(
-            ErrorCode.CONFLICT,
-            f"you cannot come back to {circle.name} by yourself",
-            f"ask {admin} to add you",
-        )
+        raise conflict(f"you cannot come back to {circle.name} by yourself", f"ask {admin} to add you")
 
     async def _hand_over(self, circle: AnyCircle, *, yes: bool) -> None:
         """Check that the user may leave. For an admin, wait until members have copied the admin's items."""
         store, reached, view = self._env.store, await self._compare(circle.id), self._people.view
-        circle = await store.read(lambda db: known_circle(db, circle.id)) or circle
+        circle = await store.read(lambda db: _stored(db, circle))
         await store.read(lambda db: membership(circle).check_leaving(db, view, reached, yes=yes))
-        if view.me not in circle.admins:
-            return
 
         def is_copied(db: sqlite3.Connection) -> bool:
             work = circle_work(db, self._people.view, circle.id, now=self._env.now())
             return all(one.author != did_key(view.me) for one in work.single)
 
+        if view.me not in circle.admins or await store.read(is_copied):
+            return
         # A member does not announce its copy, so it is asked again each second.
         for _ in range(_HANDOVER_SECONDS):
             self._ask_for_copies()
@@ -383,27 +357,19 @@ class NamedCircles:
     async def _change_members(
         self, circle: AnyCircle, work: Callable[[sqlite3.Connection, Membership], list[Record] | None]
     ) -> set[AuthorId]:
-        """Run `work` between two syncs with the members, and return those who received the result."""
+        """Sync with the members, commit `work`, and sync again. Return the members who got the change."""
         await self._compare(circle.id)
-        records = await self._env.store.write(lambda db: work(db, _current(db, circle)))
-        return set() if records is None else await self._announce(circle, records)
+        records = await self._env.store.write(lambda db: work(db, membership(_stored(db, circle))))
+        return set() if records is None else await self._announce(circle.id, records)
 
-    async def _announce(self, circle: AnyCircle, records: Sequence[Record]) -> set[AuthorId]:
+    async def _announce(self, circle: str, records: Sequence[Record]) -> set[AuthorId]:
         await self._people.circles_changed(records)
-        await self._people.release_circles([circle.id])
-        return await self._compare(circle.id)
-
-    async def _change(self, work: Callable[[sqlite3.Connection], list[Record]]) -> None:
-        grants = await self._env.store.write(work)
-        await self._people.circles_changed(grants)
-        await self._people.release_keys(grants)
-
-    def _names(self, people: Iterable[AuthorId]) -> str:
-        return self._people.view.listed(people)
+        await self._people.release_circles([circle])
+        return await self._compare(circle)
 
 
-def _current(db: sqlite3.Connection, circle: AnyCircle) -> Membership:
-    return membership(known_circle(db, circle.id) or circle)
+def _stored(db: sqlite3.Connection, circle: AnyCircle) -> AnyCircle:
+    return known_circle(db, circle.id) or circle
 
 
 def _checked_name(typed: str) -> str:
@@ -433,22 +399,15 @@ def _checked_member_name(typed: str) -> str:
 def _found(
     db: sqlite3.Connection, view: PeopleView, refs: Sequence[str], *, blocked: bool = False
 ) -> list[AuthorId]:
-    """Resolve typed names or keys to people, without duplicates.
-
-    Raises:
-        DomainError: a person is unknown, is the user, or is blocked and `blocked` is not set.
-    """
+    """Resolve names or keys to people. Refuse the user, and blocked people unless `blocked` is set."""
     found = list(dict.fromkeys(find_person(db, view, ref) for ref in refs))
     for person in found:
         if person == view.me:
-            raise DomainError(
-                ErrorCode.CONFLICT,
-                "you cannot add or remove yourself",
-                "name other people, or leave or delete the circle",
+            raise conflict(
+                "you cannot add or remove yourself", "name other people, or leave or delete the circle"
             )
         if view.trust(person) is Trust.BLOCKED and not blocked:
-            raise DomainError(
-                ErrorCode.CONFLICT,
+            raise conflict(
                 f"{view.name(person)[0]} is blocked",
                 NextStep(Step.UNBLOCK_PERSON, {"person": did_key(person)}),
             )
@@ -456,7 +415,7 @@ def _found(
 
 
 def _any_circle(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle:
-    """Find a circle by name among those that the user is in, or else those that they could join."""
+    """Find a circle by name, first among the user's circles, then among those open to the user."""
     try:
         return find_circle(view, ref)
     except DomainError as error:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import sqlite3
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable
+from sqlite3 import Connection
 from typing import ClassVar
 
 from pkn_protocol.channel.messages import JoinState
@@ -32,17 +32,19 @@ from pknd.storage.store.social.invitations import SavedInvitation
 _JUST_COMPARED_MS = 10 * 60_000
 
 Decision = tuple[JoinState, list[Record] | None]
-"""The answer to a peer's request, and the records written for it; None if nothing changed."""
+"""The answer to a request to join or leave, and the records to send (None if nothing changed)."""
 
 
 @value_class
 class TeamMembership:
-    """The `Membership` of a team. Its invitations are in the log, so any admin can admit a guest."""
+    """Member operations for a circle with several admins. Changes return the records to send to peers."""
 
     team: Team
     removes_blocked: ClassVar[bool] = False
+    """True if blocking a person also removes them from the circle."""
 
     def check_admin(self, view: PeopleView) -> None:
+        """Raise DomainError unless the user may change the members."""
         if view.me not in self.team.admins:
             admins = view.listed(self.team.admins, " or ")
             raise DomainError(
@@ -52,9 +54,9 @@ class TeamMembership:
             )
 
     def promote(
-        self, db: sqlite3.Connection, env: Environment, view: PeopleView, people: Sequence[AuthorId]
+        self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId]
     ) -> list[Record]:
-        """Make members admins, which also gives them the keys of all earlier items."""
+        """Make members admins. Admins also get the keys to all earlier items."""
         team = self.team
         refuse(view, set(people) - team.people, f"not in {team.name}", "add them first")
         refuse(view, team.admins.intersection(people), f"already an admin of {team.name}")
@@ -64,13 +66,9 @@ class TeamMembership:
         return self._write(db, env, view, [Add(one, admin=True) for one in people], yes=False)
 
     def add(
-        self,
-        db: sqlite3.Connection,
-        env: Environment,
-        view: PeopleView,
-        people: Sequence[AuthorId],
-        how: CircleRequest,
+        self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], how: CircleRequest
     ) -> list[Record]:
+        """Add people, give members access to earlier items, or rename one member."""
         team, names = self.team, {**view.names, **self.team.names}
         if how.name is None:
             idle = [one for one in team.people.intersection(people) if team.has_past(one) or not how.past]
@@ -83,14 +81,9 @@ class TeamMembership:
         return self._write(db, env, view, acts, yes=how.yes)
 
     def remove(
-        self,
-        db: sqlite3.Connection,
-        env: Environment,
-        view: PeopleView,
-        people: Sequence[AuthorId],
-        *,
-        yes: bool,
+        self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], *, yes: bool
     ) -> list[Record]:
+        """Remove people and replace the circle's key. `yes` skips the confirmation."""
         team = self.team
         refuse(view, set(people).difference(team.people, team.leavers, team.voided), f"not in {team.name}")
         admins, others = team.admins.intersection(people), team.people.difference(people, [view.me])
@@ -103,48 +96,57 @@ class TeamMembership:
             )
         return self._write(db, env, view, map(Remove, people), yes=yes)
 
-    def clear(self, db: sqlite3.Connection, env: Environment, view: PeopleView) -> list[Record]:
+    def clear(self, db: Connection, env: Environment, view: PeopleView) -> list[Record]:
+        """Remove all other members, as part of deleting the circle."""
         team, hint = self.team, "leave the circle, or remove them first"
         refuse(view, team.admins - {view.me}, f"in charge of {team.name} too", hint)
         acts = [*self._revocations(), *map(Remove, sorted(team.people - {view.me}))]
         return self._write(db, env, view, acts, yes=True)
 
-    def as_team(self, db: sqlite3.Connection, env: Environment) -> TeamMembership:
+    def as_team(self, db: Connection, env: Environment) -> TeamMembership:
         return self
 
-    def key(self, db: sqlite3.Connection) -> EpochKey | None:
+    def key(self, db: Connection) -> EpochKey | None:
+        """Read the key that encrypts new records; None if a new key is needed."""
         return team_key(db, self.team)
 
-    def ensure_key(self, db: sqlite3.Connection, env: Environment) -> EpochKey:
+    def ensure_key(self, db: Connection, env: Environment) -> EpochKey:
         return TeamWriter(db, env, self.team.id).key()
 
-    def last_key(self, db: sqlite3.Connection) -> EpochKey | None:
+    def last_key(self, db: Connection) -> EpochKey | None:
+        """Read the circle's newest stored key, even if the user has left."""
         return stored_key(db, next(reversed(list(self.team.epochs)), None))
 
     def granted_tags(self, person: AuthorId, agent: str | None) -> list[bytes]:
+        """List the ids of the keys to send to a peer one by one. `agent` is its pkn version."""
         # Newer programs get the keys with the log.
         return self.team.readable_by(person) if knows_only_rosters(agent) else []
 
-    def invitations(self, db: sqlite3.Connection, me: AuthorId, now: int) -> list[Link]:
+    def invitations(self, db: Connection, me: AuthorId, now: int) -> list[Link]:
+        """List the invitations that are neither expired nor revoked."""
         return [Link(key, self.team.links[key][0]) for key in self.team.open_links(now)]
 
-    def add_invitation(self, db: sqlite3.Connection, env: Environment, saved: SavedInvitation) -> None:
+    def add_invitation(self, db: Connection, env: Environment, saved: SavedInvitation) -> None:
+        """Write an invitation to the team's log, so that any admin can admit its guests."""
         TeamWriter(db, env, self.team.id).write(invitation_act(saved))
 
-    def end_invitation(self, db: sqlite3.Connection, env: Environment, saved: SavedInvitation) -> None:
+    def end_invitation(self, db: Connection, env: Environment, saved: SavedInvitation) -> None:
+        """Revoke an invitation in the team's log, so that no admin accepts it."""
         key = invitation_act(saved).key
         if key in self.team.open_links(0 if env.keys.author in self.team.admins else env.now()):
             TeamWriter(db, env, self.team.id).write(Link(key, 0))
 
-    def end_invitations(self, db: sqlite3.Connection, env: Environment, view: PeopleView) -> list[Record]:
+    def end_invitations(self, db: Connection, env: Environment, view: PeopleView) -> list[Record]:
         return self._write(db, env, view, self._revocations(), yes=False)
 
-    def is_suspended(self, db: sqlite3.Connection, me: AuthorId, saved: SavedInvitation) -> bool:
+    def is_suspended(self, db: Connection, me: AuthorId, saved: SavedInvitation) -> bool:
+        """Tell whether an invitation is blocked, by revocation or by the removal of a member."""
         return self.team.link_state(invitation_act(saved).key, 0) is not JoinState.ADMITTED
 
     def shared_invitation(
-        self, db: sqlite3.Connection, env: Environment, key: bytes, saved: SavedInvitation | None
+        self, db: Connection, env: Environment, key: bytes, saved: SavedInvitation | None
     ) -> JoinState | None:
+        """Decide the answer to a guest with the invitation `key`; None if the team's log lacks it."""
         if key not in self.team.links:
             return None
         state = self.team.link_state(key, env.now())
@@ -153,7 +155,8 @@ class TeamMembership:
             return JoinState.NOT_NOW
         return state
 
-    def admit(self, db: sqlite3.Connection, env: Environment, add: Add) -> Decision:
+    def admit(self, db: Connection, env: Environment, add: Add) -> Decision:
+        """Add an invited guest, unless the circle is full."""
         people = self.team.people | {add.person}
         ends_rosters = has_rosters(self.team) and len(people) - 1 > MOST_MEMBERS
         # Only the user decides to leave earlier programs behind.
@@ -161,35 +164,34 @@ class TeamMembership:
             return JoinState.FULL, None
         return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(add)
 
-    def change_seat(
-        self, db: sqlite3.Connection, env: Environment, person: AuthorId, *, back: bool
-    ) -> Decision:
+    def change_seat(self, db: Connection, env: Environment, person: AuthorId, *, back: bool) -> Decision:
+        """Let a member leave or, with `back`, let a member who left return."""
         if not may_act(db, env, self.team):
             return JoinState.NOT_NOW, None
         if back:
             return self.admit(db, env, Add(person, past=self.team.leavers[person]))
         return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(Remove(person, quit=True))
 
-    def check_leaving(
-        self, db: sqlite3.Connection, view: PeopleView, reached: set[AuthorId], *, yes: bool
-    ) -> None:
+    def check_leaving(self, db: Connection, view: PeopleView, connected: set[AuthorId], *, yes: bool) -> None:
+        """Raise DomainError if the user is an admin and no other admin is among the `connected` members.
+
+        A founder must also confirm (`yes`) if leaving would cut off members with an older pkn.
+        """
         team, me = self.team, view.me
         if team.admins == {me}:
-            raise DomainError(
-                ErrorCode.CONFLICT,
-                f"you are the last admin of {team.name}",
-                "name another admin first, or delete the circle",
+            raise conflict(
+                f"you are the last admin of {team.name}", "name another admin first, or delete the circle"
             )
         if me == team.owner and has_rosters(team) and not yes:
             _ask_for_outdated(db, view, team)
-        if me in team.admins and not reached & team.admins:
-            raise DomainError(
-                ErrorCode.CONFLICT,
+        if me in team.admins and not connected & team.admins:
+            raise conflict(
                 f"no other admin of {team.name} is connected to take over",
                 f"try again when one is online, or ask one to remove you: {view.listed(team.admins - {me})}",
             )
 
-    def note_choice(self, db: sqlite3.Connection, me: AuthorId, *, is_in: bool) -> None:
+    def note_choice(self, db: Connection, me: AuthorId, *, is_in: bool) -> None:
+        """Store the user's choice to join or leave."""
         team = self.team
         choose_circle(db, team.id, is_in=is_in)
         # The user gives up the seats that they know of. A later seat is an offer to come back.
@@ -197,7 +199,8 @@ class TeamMembership:
             seats = " ".join(one.id.hex() for one, _ in team.log.all_seats(me))
             put_setting(db, f"leaving:{team.id}", seats.encode())
 
-    def is_request_due(self, db: sqlite3.Connection, me: AuthorId, *, back: bool) -> bool:
+    def is_request_due(self, db: Connection, me: AuthorId, *, back: bool) -> bool:
+        """Tell whether the user's request to leave (with `back`, to return) is still unanswered."""
         log, given_up = self.team.log, (get_setting(db, f"leaving:{self.team.id}") or b"").decode().split()
         if back:
             # A choice from a backup may be older than the user's last seat.
@@ -206,18 +209,21 @@ class TeamMembership:
             )
         return any(one.id.hex() in given_up or not log.removals(me) for one, _ in log.seats(me))
 
-    def is_offered(self, db: sqlite3.Connection, me: AuthorId) -> bool:
+    def is_offered(self, db: Connection, me: AuthorId) -> bool:
+        """Tell whether to list the circle among those that the user can join."""
         team = self.team
         has_left = choices_of_circles(db).get(team.id) is False and self.is_request_due(db, me, back=False)
         return me in team.people.union(team.leavers) and not (has_left and me in team.admins)
 
     def approvers(self) -> frozenset[AuthorId]:
+        """Return the people who answer requests to leave or return."""
         return self.team.admins
 
     def approver_name(self, view: PeopleView) -> str:
         return "an admin"
 
     def version(self) -> object:
+        """Return a value that changes whenever the member list does."""
         return self.team.log.heads
 
     def _revocations(self) -> list[Act]:
@@ -225,7 +231,7 @@ class TeamMembership:
         return [Link(key, 0) for key in self.team.open_links(0)]
 
     def _write(
-        self, db: sqlite3.Connection, env: Environment, view: PeopleView, acts: Iterable[Act], *, yes: bool
+        self, db: Connection, env: Environment, view: PeopleView, acts: Iterable[Act], *, yes: bool
     ) -> list[Record]:
         writer = TeamWriter(db, env, self.team.id)
         writer.write(*acts)
@@ -246,20 +252,24 @@ def check_size(people: int) -> None:
         )
 
 
+def conflict(message: str, hint: str | NextStep) -> DomainError:
+    return DomainError(ErrorCode.CONFLICT, message, hint)
+
+
 def refuse(
     view: PeopleView, people: Collection[AuthorId], fact: str, hint: str = "nothing was changed"
 ) -> None:
-    """Raise the error "NAME is FACT" for one of `people`, unless there are none."""
+    """Raise the DomainError "<name> is <fact>" about one of `people`. Do nothing if `people` is empty."""
     if people:
-        raise DomainError(ErrorCode.CONFLICT, f"{view.name(min(people))[0]} is {fact}", hint)
+        raise conflict(f"{view.name(min(people))[0]} is {fact}", hint)
 
 
 def question(consequence: str, otherwise: str) -> DomainError:
-    """Make the error that asks the user to confirm a command."""
+    """Build the error that asks for confirmation. `otherwise` advises what to do instead."""
     return DomainError(ErrorCode.UNCONFIRMED, consequence, Notice(otherwise, NextStep(Step.CONFIRM)))
 
 
-def _ask_for_outdated(db: sqlite3.Connection, view: PeopleView, team: Team) -> None:
+def _ask_for_outdated(db: Connection, view: PeopleView, team: Team) -> None:
     if old := outdated(db, team.members):
         raise question(
             f"{view.listed(old)} would get nothing new of {team.name} until they update pkn",

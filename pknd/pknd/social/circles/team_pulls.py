@@ -31,12 +31,12 @@ from pknd.storage.store.social.teams import (
 )
 
 _MOST_ROOTS = 16
-"""Limit on the stored restarts of one circle that the user has not switched to."""
+"""Limit on the stored offers to take over one circle."""
 
 
 @value_class
 class Pulled:
-    """A peer's verified answer: changes with their signers' `device` records, and keys by change id."""
+    """A peer's verified reply to a team sync: member changes with their signers' devices, and keys."""
 
     circle: str
     changes: Mapping[Change, bytes]
@@ -47,7 +47,7 @@ class Pulled:
 def answer_pull(
     db: sqlite3.Connection, env: Environment, peer: PeerAuthenticated, pull: m.Pull, *, with_keys: bool
 ) -> m.Changes:
-    """Collect the changes and keys that a peer may have. A stranger gets an empty answer."""
+    """Collect the team's changes and keys that a peer may read. A stranger gets an empty reply."""
     team, is_own = team_of(db, pull.circle), peer.author == env.keys.author
     if team is None or _is_lost(db, team.log, peer):
         return m.Changes()
@@ -67,9 +67,9 @@ def answer_pull(
 def take_pulled(
     db: sqlite3.Connection, env: Environment, peer: PeerAuthenticated, pulled: Pulled, *, wanted: bool
 ) -> tuple[bool, bool]:
-    """Store a peer's answer. Return whether it had anything new, and whether it counts as a full sync.
+    """Store a peer's reply to a team sync. Return (anything was new, this machine is now up to date).
 
-    A circle that is not `wanted` is stored only while the total of stored changes is small.
+    Unless the user asked for the circle (`wanted`), it is stored only while few changes are stored in all.
     """
     me, now, before = env.keys.author, env.now(), team_of(db, pulled.circle)
     changes, followed = list(pulled.changes), ORIGINAL if before is None else before.log.root
@@ -100,9 +100,9 @@ def take_pulled(
 
 
 def _is_witness(db: sqlite3.Connection, env: Environment, team: Team, peer: PeerAuthenticated) -> bool:
-    """Tell whether a sync with this peer shows that this machine is up to date.
+    """Tell whether a sync with this peer proves that this machine is up to date.
 
-    A guest whom this machine has just admitted does not count, because it knows only what this machine knows.
+    A guest whom this machine has just admitted proves nothing, having no other source of changes.
     """
     seats = [seat for seat, _ in team.log.seats(peer.author)]
     if is_behind(db, env, team) and peer.author not in team.admins:
@@ -121,7 +121,7 @@ def _is_lost(db: sqlite3.Connection, log: ChangeLog, peer: PeerAuthenticated) ->
 
 
 def _has_room_beside(db: sqlite3.Connection, log: ChangeLog, followed: bytes) -> bool:
-    """Tell whether to store a log that the user does not follow. It needs a known founder and free space."""
+    """Tell whether to store the log of an unaccepted takeover. It needs a known author and free space."""
     known, founder = known_circle(db, log.circle), log.changes[0].author
     changes, roots = db.execute(
         "SELECT count(*), count(DISTINCT root) FROM circle_change WHERE circle = ? AND root NOT IN (?, ?)",

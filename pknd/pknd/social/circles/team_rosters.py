@@ -1,4 +1,4 @@
-"""Rosters (member lists) that mirror a team's change log for pkn 0.1 and 0.2 (SPEC, Several admins)."""
+"""Rosters (signed member lists) for pkn 0.1 and 0.2, which cannot read a team's log of changes."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def has_rosters(circle: AnyCircle) -> bool:
 
 
 def unlisted_epochs(db: sqlite3.Connection, team: Team) -> list[OldEpoch]:
-    """List the keys that appear in the circle's rosters but not yet in its change log."""
+    """List the keys that the circle's old-format member lists name and its change log lacks."""
     circle = _before_changes(db, team)
     if circle is None:
         return []
@@ -47,7 +47,7 @@ def unlisted_epochs(db: sqlite3.Connection, team: Team) -> list[OldEpoch]:
 
 
 def missed_in_rosters(db: sqlite3.Connection, team: Team) -> list[Act]:
-    """List the changes needed to copy late roster edits, made on another device, into the team's log."""
+    """List the member changes that the founder's other devices wrote to rosters but not to the log."""
     circle, epochs, log = _before_changes(db, team), unlisted_epochs(db, team), team.log
     if circle is None:
         return []
@@ -65,7 +65,7 @@ def missed_in_rosters(db: sqlite3.Connection, team: Team) -> list[Act]:
 
 
 def rosters_due(db: sqlite3.Connection, me: AuthorId, team: Team) -> bool:
-    """Tell whether the user must write a new roster to match the team's log, and has the data for it."""
+    """Tell whether the user must sign a new old-format member list to match the team's log."""
     if team.owner != me or not has_rosters(team) or (circle := _rostered(db, team)) is None:
         return False
     last = circle.last
@@ -84,7 +84,7 @@ def rosters_due(db: sqlite3.Connection, me: AuthorId, team: Team) -> bool:
 
 
 def repeat_in_rosters(db: sqlite3.Connection, env: Environment, team: Team) -> list[Record]:
-    """Write a roster for each team key that lacks one, ending with the current key. Needs a merged log."""
+    """Sign an old-format member list for each team key that lacks one. The log must have one head."""
     before, [head] = _rostered(db, team), team.log.heads
     if before is None or team.writing_tag is None:
         return []
@@ -124,7 +124,7 @@ def repeat_in_rosters(db: sqlite3.Connection, env: Environment, team: Team) -> l
 
 
 def _before_changes(db: sqlite3.Connection, team: Team) -> NamedCircle | None:
-    """Read the circle as it was before it became a team; None if its rosters are of a deleted circle."""
+    """Read the circle as it was with one owner; None if the team does not descend from that circle."""
     circle = named_circles(one for one in rosters(db) if one.circle == team.id and not one.changes).get(
         team.id
     )

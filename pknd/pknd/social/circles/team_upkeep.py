@@ -1,4 +1,4 @@
-"""Automatic changes to a team's log, which only an up-to-date machine writes (SPEC, Several admins)."""
+"""Automatic changes to a circle with several admins (a team), made only after a recent sync."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ ABSENCE_MS = 7 * 24 * 3_600_000
 
 
 def compared_at(db: sqlite3.Connection, circle: str) -> int:
-    """Read the time of the last full sync of a team's log with a member, in ms since 1970."""
+    """Read when a circle's member list was last fully synced with a member, in ms since 1970."""
     return int(get_setting(db, f"compared:{circle}") or 0)
 
 
@@ -32,7 +32,7 @@ def note_compared(db: sqlite3.Connection, circle: str, now: int) -> None:
 
 
 def is_recent(db: sqlite3.Connection, time: int, now: int, within: float = ABSENCE_MS) -> bool:
-    """Tell whether `time` is within `within` ms of now, and later than the last restore from a backup."""
+    """Tell whether `time` is at most `within` ms from now, and after the last restore of a backup."""
     rollback = last_rollback(db)
     return abs(now - time) <= within and (rollback is None or _is_after(time, rollback.time, now))
 
@@ -67,7 +67,7 @@ def note_loss(
 def intruders(
     db: sqlite3.Connection, team: Team, device: DeviceId, time: int | None, received: int | None, now: int
 ) -> set[AuthorId]:
-    """Find the people whom a lost device added or promoted after its loss. `now` is its removal time."""
+    """Find the people added or promoted by a lost device between its loss (`time`) and removal (`now`)."""
     arrivals = arrivals_of(db, team.id)
     # A thief can date changes back. A machine that had the circle at the named loss goes by arrival alone.
     last = float("inf") if time == received and min(arrivals.values()) <= (time or 0) else now
@@ -88,7 +88,7 @@ def upkeep_due(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
 
 
 def keep_up(db: sqlite3.Connection, env: Environment, circle: str) -> list[Record]:
-    """Write a team's pending automatic changes, and return the records to send."""
+    """Write a team's pending automatic changes, such as a new key. Return the records to send."""
     writer = TeamWriter(db, env, circle)
     return (
         writer.finish(*_due(db, env.keys.author, writer.team, env.now()))

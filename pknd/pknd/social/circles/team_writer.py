@@ -41,7 +41,7 @@ MOST_LOSSES = 32
 
 
 class TeamWriter:
-    """Writer of a team's changes in one transaction. It raises DomainError if the user lacks the right."""
+    """Writer of the user's changes to a team in one transaction. A forbidden change raises DomainError."""
 
     def __init__(self, db: sqlite3.Connection, env: Environment, circle: str) -> None:
         self._db = db
@@ -55,7 +55,7 @@ class TeamWriter:
         return team_of(self._db, self._circle) or Team(ChangeLog(self._circle), {})
 
     def write(self, *acts: Act) -> None:
-        """Sign and store changes. Removed devices that the log does not list yet are recorded first."""
+        """Sign and store changes, after first logging any newly removed devices of members."""
         db, keys, team, now = self._db, self._env.keys, self.team, self._env.now()
         log, device = team.log, device_block(db, keys.device)
         if device is None or removed_at(db, keys.author, keys.device) is not None:
@@ -106,7 +106,7 @@ class TeamWriter:
         return epoch_key(secret, log.changes[-1].id)
 
     def finish(self, *acts: Act) -> list[Record]:
-        """Write the last changes, then any new key and follow-up records. Return the records to send."""
+        """Write `acts`, replace the key if needed, and return the records to send to peers."""
         self.write(*acts)
         db, env, key, records = self._db, self._env, self.key(), []
         if rosters_due(db, env.keys.author, self.team):

@@ -26,7 +26,7 @@ _WRITTEN_KINDS = ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS)
 
 
 def circle_work(db: sqlite3.Connection, view: PeopleView, circle: str, *, now: int) -> CircleWork:
-    """Report the items of a circle that have one copy or none, are hidden, or are missing here."""
+    """Report a circle's items that have fewer than two copies, are hidden, or are not on this machine."""
     single: list[Content] = []
     lost: list[Content] = []
     for file in kept_files(db, view, [circle], now=now):
@@ -55,7 +55,7 @@ def circle_work(db: sqlite3.Connection, view: PeopleView, circle: str, *, now: i
 
 
 def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Collection[str]) -> list[Alert]:
-    """Build the status alerts for circles. `without_room` are those whose texts did not fit on disk."""
+    """Build the status alerts for circles. `without_room` names circles whose texts did not fit on disk."""
     more = Notice(
         "the rest comes when there is room",
         NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"}),

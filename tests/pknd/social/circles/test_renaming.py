@@ -16,12 +16,13 @@ from tests.support.office import circles, open_office
 @pytest.mark.parametrize("is_team", [False, True])
 async def test_a_member_who_is_removed_during_a_rename_stays_out(tmp_path: Path, is_team: bool) -> None:
     async with open_office(tmp_path, admin=is_team) as office:
-        anna, bruno, chiara, _ = office.people
+        anna, bruno, *_ = office.people
+        to_remove = ["Chiara"]
 
         async def remove_chiara(circle: str) -> set[AuthorId]:
             """Commit the removal during the sync that precedes the rename's write."""
-            if chiara in office.members(anna):
-                await circles(anna).remove("aero", CircleRequest(("Chiara",)))
+            while to_remove:
+                await circles(anna).remove("aero", CircleRequest((to_remove.pop(),)))
             return set()
 
         network = anna.daemon.network
