@@ -7,6 +7,7 @@ import html
 import json
 from concurrent.futures import ThreadPoolExecutor
 
+from pknd.base import log
 from pknd.base.worker import Worker, WorkerFailed
 from pknd.formats.html.diagrams import Diagrams
 
@@ -33,7 +34,8 @@ class Renderer:
         reply = self._thread.submit(self._render, text, title, tasks)
         try:
             return await asyncio.wrap_future(reply)
-        except WorkerFailed:
+        except WorkerFailed as error:
+            log.event("text.not_rendered", reason=str(error))
             return as_written(text)
 
     def _render(self, text: str, title: str, tasks: str) -> str:
