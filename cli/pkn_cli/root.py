@@ -35,8 +35,8 @@ class RootGroup(click.Group):
         from importlib import import_module
 
         module = import_module(f"pkn_cli.commands.{COMMANDS[name].module}")
-        loaded: click.Command = module.COMMAND
-        return loaded
+        declared = (one for one in vars(module).values() if isinstance(one, click.Command))
+        return next(one for one in declared if one.name == name)
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]

@@ -25,6 +25,3 @@ def answer(app: App, question: str, text: tuple[str, ...]) -> None:
     TEXT is the answer, or - for standard input. Without TEXT your editor opens.
     """
     write_comment(app, question, text, answer=True)
-
-
-COMMAND = answer

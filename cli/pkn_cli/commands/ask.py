@@ -82,6 +82,3 @@ def _name_experts(app: App, question: str) -> None:
         app.note(
             f"may know the answer: {', '.join(names)}{more}; they see it in their news if they trust you"
         )
-
-
-COMMAND = ask

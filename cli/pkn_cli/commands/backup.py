@@ -90,6 +90,3 @@ def _asked_passphrase() -> str:
         return sys.stdin.readline()
     passphrase: str = click.prompt("Passphrase", hide_input=True, confirmation_prompt=True, err=True)
     return passphrase
-
-
-COMMAND = backup

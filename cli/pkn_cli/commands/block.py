@@ -39,6 +39,3 @@ def block(app: App, person: str, yes: bool) -> None:
         # The full id: the user confirmed this person, and no other.
         person = found.id
     change_standing(app, BLOCK.of(person), undo=["unblock"])
-
-
-COMMAND = block

@@ -75,6 +75,3 @@ def _lines(number: int, one: Bookmark) -> Iterator[str]:
         yield from (_INDENT + dim(line) for line in wrap(" · ".join(about), width))
         if keeper.note:
             yield from (f"{_INDENT}  {line}" for line in wrap(harmless(keeper.note), width - 2))
-
-
-COMMAND = bookmarks

@@ -320,5 +320,3 @@ for _subcommand in (
     continue_,
 ):
     circle.add_command(_subcommand)
-
-COMMAND = circle

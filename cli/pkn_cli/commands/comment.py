@@ -55,6 +55,3 @@ def comment(
         write_mark(app, item, text, marks[0], reply_to=reply_to)
     else:
         write_comment(app, item, text, reply_to=reply_to)
-
-
-COMMAND = comment

@@ -33,6 +33,3 @@ def completion(app: App, shell: str) -> None:
         app.print_json({"script": script})
     else:
         app.say(script)
-
-
-COMMAND = completion

@@ -110,5 +110,3 @@ def _show_changed(app: App, reply: JsonObject, running: bool) -> None:
 
 for _subcommand in (list_settings, get_setting, set_setting, unset_setting):
     config.add_command(_subcommand)
-
-COMMAND = config

@@ -33,6 +33,3 @@ def connect(app: App, address: str, identifier: str | None) -> None:
     print_peer(peer)
     if peer.trust is Trust.NONE:
         app.note(f"to trust them: {app.typed('trust NAME')}; to see names and keys: {app.typed('people')}")
-
-
-COMMAND = connect

@@ -49,6 +49,3 @@ def cut(app: App, item: str, source: str | None, title: str | None, audience: st
 
     reply = widening(send, yes=yes)
     print_published(app, app.result(Published, reply))
-
-
-COMMAND = cut

@@ -122,5 +122,3 @@ def duplicates(app: App, retract: bool) -> None:
 
 for _subcommand in (invite, list_devices, rename, remove, duplicates):
     device.add_command(_subcommand)
-
-COMMAND = device

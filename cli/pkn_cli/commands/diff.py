@@ -63,6 +63,3 @@ def diff(app: App, item: str, before: str | None, after: str | None) -> None:
 def _called(version: Version) -> str:
     author = author_name(version.author, version.author_name, claimed=version.author_claimed, own=version.own)
     return f"{bold(f'version {version.number}')} by {author}, {moment(version.time)}"
-
-
-COMMAND = diff

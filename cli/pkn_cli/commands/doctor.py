@@ -83,6 +83,3 @@ def _alerts(app: App) -> tuple[Alert, ...]:
         if failure.code == ErrorCode.NO_SUCH_ROUTE:
             return ()
         raise
-
-
-COMMAND = doctor

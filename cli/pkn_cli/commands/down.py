@@ -18,6 +18,3 @@ def down(app: App) -> None:
         app.print_json({"stopped": pid is not None, "pid": pid})
     else:
         app.say("pknd is not running" if pid is None else "pknd has stopped")
-
-
-COMMAND = down

@@ -162,6 +162,3 @@ def _from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditReques
         raise Failure(ErrorCode.CONFLICT, "this item is your own", "edit it without --suggest")
     text = text_from_editor(detail.text or "")
     return detail.id, EditRequest(text=text, base=None if detail.shown else detail.id, shown=detail.shown)
-
-
-COMMAND = edit

@@ -22,5 +22,3 @@ for _subcommand in (
     export_feed,
 ):
     export.add_command(_subcommand)
-
-COMMAND = export

@@ -271,5 +271,3 @@ def _described(choice: FeedChoice) -> str:
 
 for _subcommand in (add, list_feeds, refresh, get, remove, export, serve):
     feed.add_command(_subcommand)
-
-COMMAND = feed

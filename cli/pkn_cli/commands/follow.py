@@ -131,6 +131,3 @@ def _followed(app: App, path: str) -> FollowedFolder | None:
 
     found = app.client.call(FOLDERS).folders
     return next((one for one in found if one.path in (path, os.path.realpath(path))), None)
-
-
-COMMAND = follow

@@ -124,6 +124,3 @@ def _to_terminal(app: App, item: str, content: Content) -> None:
     for piece in content.pieces():
         click.echo(harmless(decoder.decode(piece), lines=True), nl=False)
     click.echo(harmless(decoder.decode(b"", final=True), lines=True))
-
-
-COMMAND = get

@@ -83,6 +83,3 @@ def _drop_old(app: App, item: str, *, ask: bool) -> None:
     app.say(f"{item_ref(dropped.item)}  dropped {count(dropped.versions, 'old version')}")
     for warning in dropped.warnings:
         app.note(f"pkn: {warning}")
-
-
-COMMAND = history

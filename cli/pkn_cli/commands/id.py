@@ -34,6 +34,3 @@ def identify(app: App) -> None:
     that their pkn shows.
     """
     show_identity(app)
-
-
-COMMAND = identify

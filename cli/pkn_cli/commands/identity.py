@@ -79,5 +79,3 @@ def _remove(app: App) -> None:
 
 identity.add_command(show)
 identity.add_command(recovery_words)
-
-COMMAND = identity

@@ -425,6 +425,3 @@ def _note(app: App, text: str) -> None:
 
     for line in textwrap.wrap(text, prose_columns(), break_long_words=False, break_on_hyphens=False):
         app.note(line)
-
-
-COMMAND = import_paths

@@ -152,5 +152,3 @@ def remove(app: App, number: int) -> None:
 
 for _subcommand in (new, list_invitations, show, remove):
     invite.add_command(_subcommand)
-
-COMMAND = invite

@@ -122,6 +122,3 @@ def _state(one: Joining) -> str:
 
 def _give_up(app: App, number: int) -> None:
     app.say(f"invitation {app.answer(GIVE_UP_JOIN.of(number)).number} is given up")
-
-
-COMMAND = join

@@ -122,6 +122,3 @@ def _pages(app: App, wanted: ListFilter, limit: int) -> JsonObject:
         cursor = reply.get("cursor")
         if cursor is None or len(items) >= limit or not reply.get("items"):
             return {**reply, "items": items}
-
-
-COMMAND = list_items

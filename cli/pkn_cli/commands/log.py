@@ -46,6 +46,3 @@ def log(app: App, follow: bool, lines: int, ready: bool) -> None:
                 sys.stdout.flush()
     except NotRunning as failure:
         raise NotRunning(f"{failure.hint}; earlier events are in {app.home / 'pknd.log'}") from None
-
-
-COMMAND = log

@@ -37,6 +37,3 @@ def mcp(app: App, private: bool, ask_people: bool, write: bool) -> None:
             "install pkn together with it: pipx install '.[assistants]'",
         ) from None
     serve(app.client, Allowed(private=private, people=ask_people, write=write))
-
-
-COMMAND = mcp

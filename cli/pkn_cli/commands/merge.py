@@ -106,6 +106,3 @@ def _by_hand(app: App, item: str, merged: Merged, title: str | None) -> tuple[ob
         f"{reason}; nothing was published, and the text is in {path}",
         f"resolve them there, then: {app.typed(f'merge {short_ref(item)} {versions} --text {path}')}",
     )
-
-
-COMMAND = merge

@@ -155,6 +155,3 @@ def _print_members(app: App, changes: Sequence[MemberChange]) -> None:
 
 def _mark_seen(app: App, found: News, circle: str | None) -> None:
     app.client.json(MARK_SEEN, SeenRequest(found.upto, circle))
-
-
-COMMAND = news

@@ -138,6 +138,3 @@ def _tidy() -> None:
                 for copy in folder.iterdir():
                     copy.chmod(0o700)  # Windows deletes no read-only file
                 shutil.rmtree(folder)
-
-
-COMMAND = open_item

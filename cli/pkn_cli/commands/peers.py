@@ -113,6 +113,3 @@ def _state(peer: Peer) -> str:
 
 def _rtt(peer: Peer) -> str:
     return "" if peer.rtt_ms is None else f"{peer.rtt_ms:.1f} ms"
-
-
-COMMAND = peers

@@ -63,6 +63,3 @@ def _called(person: Person) -> str:
 
 def _standing(one: Person) -> str:
     return standing(one) + (", summaries false" if one.doubted else "")
-
-
-COMMAND = people

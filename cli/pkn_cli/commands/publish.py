@@ -185,6 +185,3 @@ def _count_files(folder: str) -> str:
         if number > _MOST_COUNTED:
             return f"more than {_MOST_COUNTED} files"
     return count(number, "file")
-
-
-COMMAND = publish

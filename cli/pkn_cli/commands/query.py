@@ -161,6 +161,3 @@ def _did_you_mean(result: QueryResult) -> str:
         f"({count(one.documents, 'item')})?"
         for one in result.did_you_mean
     )
-
-
-COMMAND = query

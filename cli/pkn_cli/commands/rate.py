@@ -30,6 +30,3 @@ def rate(app: App, item: str, value: int | None, remove: bool) -> None:
         print_remark(app, app.answer(UNRATE.of(item)), "rating removed")
     else:
         print_remark(app, app.answer(RATE.of(item), RatingRequest(value)), f"rated {value} of 5")
-
-
-COMMAND = rate

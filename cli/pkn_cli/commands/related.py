@@ -36,6 +36,3 @@ def related(app: App, item: str, limit: int) -> None:
         print_items(found.items, numbered=remember_items(app.home, ids))
     else:
         app.note("no similar items on this machine")
-
-
-COMMAND = related

@@ -168,6 +168,3 @@ def _list(about: str, names: Sequence[str]) -> None:
         click.echo(f"  {harmless(name)}")
     if len(names) > _MOST_SHOWN:
         click.echo(f"  and {len(names) - _MOST_SHOWN} more: --json lists them")
-
-
-COMMAND = repair

@@ -100,6 +100,3 @@ def _asked_secret(why: str) -> str:
         click.echo(harmless(why), err=True)
     secret: str = click.prompt("Words or passphrase", hide_input=True, err=True)
     return secret
-
-
-COMMAND = restore

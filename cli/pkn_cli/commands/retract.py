@@ -196,6 +196,3 @@ def _is_path(app: App, what: str) -> bool:
         f"'{what}' is both an item's reference and a file here",
         f"type ./{what} for the file, or more of the reference",
     )
-
-
-COMMAND = retract

@@ -74,5 +74,3 @@ def _show(app: App, manager: Manager) -> None:
 service.add_command(show)
 service.add_command(install)
 service.add_command(remove)
-
-COMMAND = service

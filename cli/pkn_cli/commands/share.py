@@ -34,6 +34,3 @@ def share(app: App, item: str, audience: str, note: str) -> None:
     """
     request = ShareRequest(audience, note)
     print_remark(app, app.answer(SHARE.of(item), request), "shared")
-
-
-COMMAND = share

@@ -100,6 +100,3 @@ def _fetch(app: App, item: str, seconds: float) -> None:
             line.close()
             if failure.code != _LOST:
                 app.note(failure.message)
-
-
-COMMAND = show

@@ -115,6 +115,3 @@ def _clock(off_s: int | None) -> str:
         return ""
     side = "ahead of" if off_s > 0 else "behind"
     return f"{span(abs(off_s))} {side} the clocks of your peers; set the date and time of this machine"
-
-
-COMMAND = status

@@ -32,6 +32,3 @@ def tag(app: App, item: str, tags: tuple[str, ...], remove: bool) -> None:
         raise click.UsageError("name a tag", click.get_current_context())
     request = TagRequest(remove=tags, clear=not tags) if remove else TagRequest(add=tags)
     print_remark(app, app.answer(TAG.of(item), request), "tags removed" if remove else "tagged")
-
-
-COMMAND = tag

@@ -28,6 +28,3 @@ def tags(app: App, author: str | None, limit: int) -> None:
         print_table(["tag", "items"], [[one.tag, one.items] for one in found], flexible=0)
     else:
         app.note("no tags yet")
-
-
-COMMAND = tags

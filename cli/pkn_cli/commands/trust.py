@@ -108,6 +108,3 @@ def _called(app: App, petname: str) -> Person | None:
     except Failure:
         return None
     return person if person.petname == " ".join(petname.split()) else None
-
-
-COMMAND = trust

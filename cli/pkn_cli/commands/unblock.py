@@ -18,6 +18,3 @@ def unblock(app: App, person: str) -> None:
     They become a stranger again, and keep the name that you gave them. Undo: pkn block.
     """
     change_standing(app, UNBLOCK.of(person), undo=["block"])
-
-
-COMMAND = unblock

@@ -27,6 +27,3 @@ def unfollow(app: App, folder: str) -> None:
     path = os.path.abspath(folder)  # noqa: PTH100 - links are the daemon's to judge
     was = app.answer(UNFOLLOW, UnfollowRequest(path))
     app.say(f"{harmless(was.path)} is no longer followed; {count(was.files, 'item')} from it stay")
-
-
-COMMAND = unfollow

@@ -21,6 +21,3 @@ def untrust(app: App, person: str) -> None:
     Undo: pkn trust; then pkn vouch, if you vouched for them.
     """
     change_standing(app, UNTRUST.of(person), undo=["trust"])
-
-
-COMMAND = untrust

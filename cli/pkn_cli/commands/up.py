@@ -223,6 +223,3 @@ def _show(app: App, status: JsonObject, *, started: bool, joined: bool = False) 
     else:
         app.say(f"Next: {app.typed('query WORDS')} searches, {app.typed('peers')} shows who is near")
     sys.stdout.flush()
-
-
-COMMAND = up

@@ -57,6 +57,3 @@ def verify(app: App, item: str | None) -> None:
 
 def _problem(bad: BadThing) -> str:
     return f"{bad.problem}; {bad.hint}" if bad.hint else bad.problem
-
-
-COMMAND = verify

@@ -19,6 +19,3 @@ def vouch(app: App, person: str, withdraw: bool) -> None:
     People who trust you then see that person at distance 2. Undo: --withdraw.
     """
     change_standing(app, VOUCH.of(person), VouchRequest(withdraw))
-
-
-COMMAND = vouch

@@ -187,5 +187,3 @@ def remove(app: App, name: str) -> None:
 
 for _subcommand in (watch_for, list_watches, remove):
     watch.add_command(_subcommand)
-
-COMMAND = watch

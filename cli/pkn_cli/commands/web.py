@@ -53,6 +53,3 @@ def _open_or_close(app: App, *, off: bool, no_browser: bool) -> None:
         click.echo(address)
     else:
         open_page(address)
-
-
-COMMAND = web

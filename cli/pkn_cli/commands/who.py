@@ -60,6 +60,3 @@ def _print(app: App, one: Expert, before: str) -> None:
     app.say(f"{before}{name}{about}, {count(one.matching, 'item')}")
     for item in one.items:
         app.say(f"    {ref_of(item)}  {title_of(item.title)}")
-
-
-COMMAND = who
