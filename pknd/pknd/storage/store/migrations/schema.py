@@ -15,17 +15,16 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import counted_sketch
 from pknd.storage.store.index.index import NewDocument, add_documents, remove_document, tidy_now
 from pknd.storage.store.migrations import sql_only
-from pknd.storage.store.migrations.m06_index import term_vectors, whole_texts
-from pknd.storage.store.migrations.m09_remarks import remarks
-from pknd.storage.store.migrations.m16_web_pages import web_pages
-from pknd.storage.store.migrations.m21_handles import handles
-from pknd.storage.store.migrations.m22_document_texts import document_texts
-from pknd.storage.store.migrations.m23_versions import dropped_and_hidden_versions
-from pknd.storage.store.migrations.m26_author_totals import author_totals
-from pknd.storage.store.migrations.m28_places import places
-from pknd.storage.store.migrations.m29_item_names import item_names
-from pknd.storage.store.migrations.m30_words import words
-from pknd.storage.store.migrations.m31_audience_changes import audience_changes
+from pknd.storage.store.migrations.author_totals import AUTHOR_TOTALS
+from pknd.storage.store.migrations.records import (
+    audience_changes,
+    dropped_and_hidden_versions,
+    handles,
+    item_names,
+    places,
+    remarks,
+)
+from pknd.storage.store.migrations.texts import document_texts, term_vectors, web_pages, whole_texts, words
 from pknd.storage.store.rows import parts, select_in
 
 MIGRATIONS = Migrations("pkn")
@@ -315,7 +314,7 @@ MIGRATIONS(name="0022_document_texts")(document_texts)
 MIGRATIONS(name="0023_versions")(dropped_and_hidden_versions)
 _add_sql("0024_circle_links", sql_only.CIRCLE_INVITATIONS)
 _add_sql("0025_circle_work", sql_only.CIRCLE_WORK)
-MIGRATIONS(name="0026_author_totals")(author_totals)
+_add_sql("0026_author_totals", AUTHOR_TOTALS)
 _add_sql("0027_teams", sql_only.TEAMS)
 MIGRATIONS(name="0028_places")(places)
 MIGRATIONS(name="0029_item_names")(item_names)

@@ -3,8 +3,6 @@
 # ruff: noqa: S608
 from __future__ import annotations
 
-from sqlite_utils import Database
-
 _USES = "block_use CROSS JOIN record ON record.rowid = block_use.record"
 
 
@@ -23,7 +21,7 @@ def _count_use(row: str, sign: str) -> str:
         );"""
 
 
-_STATEMENTS = (
+AUTHOR_TOTALS = (
     """CREATE TABLE author_total (
         author BLOB PRIMARY KEY, records INTEGER NOT NULL, items INTEGER NOT NULL, bytes INTEGER NOT NULL
     ) WITHOUT ROWID""",
@@ -57,8 +55,3 @@ _STATEMENTS = (
     f"""CREATE TRIGGER total_block_changed AFTER UPDATE OF size, place ON block
         BEGIN {_count_block("old", "-")} {_count_block("new", "+")} END""",
 )
-
-
-def author_totals(db: Database) -> None:
-    for statement in _STATEMENTS:
-        db.execute(statement)
