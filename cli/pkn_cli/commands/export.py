@@ -1,13 +1,45 @@
-"""`pkn export`: one module for each subcommand."""
+"""`pkn export`."""
 
 from __future__ import annotations
 
+import os
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any
+
 import click
 
-from pkn_cli.commands.export_bundle import export_bundle
-from pkn_cli.commands.export_feed import export_feed
-from pkn_cli.commands.export_markdown import export_markdown
-from pkn_cli.commands.export_site import export_site
+from pkn_cli import options
+from pkn_cli.client import read
+from pkn_cli.command import command
+from pkn_cli.context import App
+from pkn_cli.failures import AlreadyTold
+from pkn_cli.feed_choice import choice_of, choice_options
+from pkn_cli.output.amounts import count, size
+from pkn_cli.output.foreign import harmless
+from pkn_cli.output.paths import short_path
+from pkn_cli.work import run_work
+from pkn_protocol.control.exporting import (
+    EXPORT_BUNDLE,
+    EXPORT_MARKDOWN,
+    EXPORT_SITE,
+    BundleRequest,
+    BundleWritten,
+    ExportRequest,
+    ExportSummary,
+    SiteRequest,
+)
+from pkn_protocol.control.feeds import EXPORT_FEED, ExportedFeed, ExportFeedRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.work import FileNote, Work
+
+_MOST_SAID = 10
+
+
+def _selection(function: Callable[..., None]) -> Callable[..., None]:
+    """Add the options that choose items."""
+    everybody = click.option("--all", "everybody", is_flag=True, help="Include items by other people.")
+    return everybody(options.plain_filters()(function))
 
 
 @click.group("export")
@@ -15,10 +47,190 @@ def export() -> None:
     """Export items to files that need no pkn."""
 
 
-for _subcommand in (
-    export_markdown,
-    export_site,
-    export_bundle,
-    export_feed,
-):
+@command(
+    "markdown",
+    prints="how many items there are, and how many files were written or are unchanged.",
+    examples=["pkn export markdown ~/export", "pkn export markdown ~/export --all --tag physics"],
+)
+@click.argument("folder", metavar="DIR", type=click.Path())
+@_selection
+def export_markdown(app: App, folder: str, **chosen: Any) -> None:
+    """Export items as Markdown files with attachments.
+
+    Each text is a file with its title, tags, date and audience in front matter, and with its comments at the
+    end. Links between items lead from file to file. Notes that you imported lie in their folders.
+    Items by other people lie in a folder with the person's name.
+
+    Export to the same folder again whenever you like: only files that changed are written. Files that you
+    changed, or that no export wrote, are never overwritten.
+
+    pkn import DIR makes the same items in another home, for the same readers.
+    """
+    _export_folder(app, EXPORT_MARKDOWN, folder, **chosen)
+
+
+@command(
+    "site",
+    prints="how many items there are, and how many files were written or are unchanged.",
+    examples=["pkn export site ~/site", "pkn export site ~/site --title Garden --base https://example.org/"],
+)
+@click.argument("folder", metavar="DIR", type=click.Path())
+@_selection
+@click.option("--title", default="", help="Name of the site. Without it, your name.")
+@click.option("--base", default="", metavar="URL", help="Address where the site will lie, for its feed.")
+def export_site(app: App, folder: str, title: str, base: str, **chosen: Any) -> None:
+    """Export your public items as a static web site.
+
+    It has a page for each item, an index, tags, a feed and a search. Open DIR/index.html, or copy DIR to any
+    web server. Items that are not public are never in it.
+
+    Export to the same folder again to bring it up to date. Pages keep their addresses.
+    """
+    if not _export_folder(
+        app, EXPORT_SITE, folder, shape=partial(SiteRequest, title=title, base=base), **chosen
+    ):
+        app.note(f"a site has only public items; publish one with: {app.typed('publish FILE --to public')}")
+
+
+@command(
+    "bundle",
+    prints="how many items and records the file has, and its size.",
+    examples=["pkn export bundle notes.car", "pkn export bundle news.car --since 7d --tag physics"],
+)
+@click.argument("path", metavar="FILE", type=click.Path())
+@options.to(
+    "to", type=click.Choice(["public", "trusted"]), help="With trusted: your items for trusted people too."
+)
+@_selection
+def export_bundle(
+    app: App,
+    path: str,
+    to: str | None,
+    everybody: bool,
+    author: str | None,
+    tags: tuple[str, ...],
+    kind: str | None,
+    since: int | None,
+) -> None:
+    """Export items to one file for a machine that yours never meets.
+
+    Carry the file on a stick, or send it. pkn import FILE adds its items there as if your machines had met:
+    the signatures are checked, and your items stay yours. --since leaves out older versions and comments.
+
+    Without --to the file has public items alone. Items for trusted people stay sealed, and open only on
+    machines of theirs that yours knows of. So import a bundle of theirs first, and trust them.
+    """
+    request = BundleRequest(
+        os.path.abspath(path),  # noqa: PTH100 - links are the daemon's to judge
+        to=to,
+        everybody=everybody,
+        author=author,
+        tags=tags,
+        kind=None if kind is None else Kind(kind),
+        since=since,
+    )
+    reply = run_work(app, EXPORT_BUNDLE, request, "packing")
+    summary = read(BundleWritten, reply)
+    if app.json:
+        app.print_json(reply)
+    else:
+        app.say(
+            f"{harmless(path)}  {size(summary.size)}, {count(summary.items, 'item')}, "
+            f"{count(summary.records, 'record')}"
+        )
+        if to is None:
+            app.note("it has public items alone; --to trusted adds those for the people you trust")
+    _tell_of_earlier(app, summary.earlier)
+    _finish_export(app, summary.missing)
+
+
+@command(
+    "feed",
+    prints="how many entries the feed has, and how many pictures and recordings lie beside it.",
+    examples=[
+        "pkn export feed feed.xml",
+        "pkn export feed physics.xml --tag physics --base https://example.org/",
+    ],
+)
+@click.argument("file", type=click.Path())
+@choice_options
+@click.option("--base", default="", metavar="URL", help="Address of the folder where the feed will lie.")
+def export_feed(app: App, file: str, base: str, **chosen: Any) -> None:
+    """Export items as an Atom feed, for a site of your own.
+
+    Without options it has your newest public items, with their whole texts. Pictures, recordings and films
+    lie in a folder beside FILE: put both on your site. Podcast players need --base.
+
+    pkn feed serve gives a program on this machine a feed that is always up to date.
+    """
+    path = os.path.abspath(file)  # noqa: PTH100 - links are the daemon's to judge
+    base = f"{base.rstrip('/')}/" if base else ""
+    request = ExportFeedRequest(path, choice_of(**chosen), base)
+    reply = run_work(app, EXPORT_FEED, request, "exporting")
+    done = app.result(ExportedFeed, reply)
+    media = f", and {count(done.media, 'file')} in {harmless(short_path(done.folder))}" if done.folder else ""
+    app.say(f"{count(done.entries, 'entry', 'entries')} in {harmless(file)}{media}")
+    _tell_of_earlier(app, done.earlier)
+    for title in done.missing:
+        app.note(f"the content of '{title}' is missing: no connected machine has it")
+
+
+def _export_folder(
+    app: App,
+    route: Work[Any, ExportSummary],
+    folder: str,
+    *,
+    everybody: bool,
+    author: str | None,
+    tags: tuple[str, ...],
+    kind: str | None,
+    since: int | None,
+    shape: Callable[..., ExportRequest] = ExportRequest,
+) -> int:
+    """Export to a folder, print the summary, and return the number of items.
+
+    Raises:
+        AlreadyTold: some files were not written.
+    """
+    path = os.path.abspath(folder)  # noqa: PTH100 - links are the daemon's to judge
+    request = shape(path, everybody, author, tags, None if kind is None else Kind(kind), since)
+    reply = run_work(app, route, request, "exporting")
+    summary = read(ExportSummary, reply)
+    if app.json:
+        app.print_json(reply)
+    else:
+        removed = f", {summary.removed} removed" if summary.removed else ""
+        app.say(
+            f"{count(summary.items, 'item')} in {harmless(folder)}: {summary.written} written, "
+            f"{summary.unchanged} unchanged{removed}"
+        )
+    _name(app, summary.last_copies)
+    _finish_export(app, [*summary.kept, *summary.missing])
+    return summary.items
+
+
+def _finish_export(app: App, left_out: Sequence[FileNote]) -> None:
+    """Name what is not in an export.
+
+    Raises:
+        AlreadyTold: there is something.
+    """
+    _name(app, left_out)
+    if left_out:
+        raise AlreadyTold(f"{count(len(left_out), 'item')} could not be exported", "export again after that")
+
+
+def _tell_of_earlier(app: App, path: str | None) -> None:
+    if path is not None:
+        app.note(f"the earlier file may have what this machine lacks, so it is kept as {path}")
+
+
+def _name(app: App, files: Sequence[FileNote]) -> None:
+    for one in files[:_MOST_SAID]:
+        app.note(f"pkn: {one.path}: {one.note}")
+    if len(files) > _MOST_SAID:
+        app.note(f"pkn: and {len(files) - _MOST_SAID} more like this")
+
+
+for _subcommand in (export_markdown, export_site, export_bundle, export_feed):
     export.add_command(_subcommand)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 
 import click
@@ -9,12 +10,24 @@ import click
 from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.commands.import_ import absolute_path, ask, finish, run_import, run_widening, show_plan
+from pkn_cli.commands.import_ import (
+    absolute_path,
+    ask,
+    finish,
+    run_import,
+    run_widening,
+    say_left_out,
+    say_more,
+    show_failed,
+    show_plan,
+)
 from pkn_cli.context import App
 from pkn_cli.folder_names import ask_about_names, into_option, names_option
-from pkn_cli.output.amounts import count
-from pkn_cli.output.folders import readers, show_folder, show_folders
+from pkn_cli.output.amounts import count, span
+from pkn_cli.output.foreign import harmless
+from pkn_cli.output.tables import print_fields, print_table
 from pkn_cli.output.terminal import can_ask
+from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.folders import (
     DEFAULT_REST_S,
     FOLDERS,
@@ -78,7 +91,7 @@ def follow(
     if folder is None:
         if is_placed or kind or audience is not None or rest is not None or dry_run:
             raise click.UsageError("name the folder to follow", click.get_current_context())
-        show_folders(app)
+        _show_folders(app)
         return
     path = absolute_path(folder)
     if (
@@ -87,7 +100,7 @@ def follow(
         and not (dry_run or is_placed or kind)
         and (known := _followed(app, path)) is not None
     ):
-        show_folder(app, known)
+        _show_folder(app, known)
         return
     pages = None if kind is None else kind == "page"
     as_pages = pages if pages is not None else (known := _followed(app, path)) is not None and known.pages
@@ -119,7 +132,7 @@ def follow(
     known = _followed(app, path)
     if known is not None:
         app.note(
-            f"following {known.path}: changes go to {readers(known.audience)} after "
+            f"following {known.path}: changes go to {_readers(known.audience)} after "
             f"{count(round(known.rest_s), 'second')} of rest"
         )
     finish(app, reply, "imported", named=asking, asking=asking)
@@ -131,3 +144,65 @@ def _followed(app: App, path: str) -> FollowedFolder | None:
 
     found = app.client.call(FOLDERS).folders
     return next((one for one in found if one.path in (path, os.path.realpath(path))), None)
+
+
+def _show_folders(app: App) -> None:
+    """Print all followed folders."""
+    found = app.answer(FOLDERS).folders
+    if not found:
+        app.note(f"no folder is followed; to follow one: {app.typed('follow FOLDER')}")
+        return
+    print_table(
+        ["folder", "to", "rest", "files", "waiting", "state"],
+        [[one.path, one.audience, span(one.rest_s), one.files, one.waiting, _state(one)] for one in found],
+        flexible=5,
+    )
+    _say_files(app, found)
+
+
+def _show_folder(app: App, folder: FollowedFolder) -> None:
+    """Print one followed folder."""
+    if app.json:
+        app.print_json(to_json(folder))
+        return
+    print_fields(
+        [
+            ("folder", harmless(folder.path)),
+            ("state", harmless(_state(folder))),
+            ("new files", f"to {_readers(folder.audience)}, after {span(folder.rest_s)} of rest"),
+            ("kind", "pages, which their readers can edit" if folder.pages else ""),
+            ("published", count(folder.files, "file")),
+            ("waiting", count(folder.waiting, "file") if folder.waiting else ""),
+        ]
+    )
+    _say_files(app, [folder])
+    say_left_out(app, folder.ignored)
+
+
+def _readers(audience: str) -> str:
+    """Name the people of an audience."""
+    return {"private": "you alone", "trusted": "the people you trust", "public": "everybody"}.get(
+        audience, harmless(audience)
+    )
+
+
+def _state(folder: FollowedFolder) -> str:
+    return f"{folder.state}: {folder.note}" if folder.note else folder.state
+
+
+def _say_files(app: App, folders: Sequence[FollowedFolder]) -> None:
+    """Name files that failed, items of deleted files, and items that too many people have."""
+    failed = tuple(file for one in folders for file in one.failed)
+    if failed:
+        show_failed(app, failed)
+    summary = ImportSummary(
+        0,
+        0,
+        failed,
+        {},
+        notes=tuple(note for one in folders for note in one.notes),
+        left=tuple(left for one in folders for left in one.left),
+        gone=tuple(file for one in folders for file in one.gone),
+        unasked=tuple(one.path for one in folders if one.unasked),
+    )
+    say_more(app, summary, asking=False, verb="follow")

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import time
+from contextlib import suppress
+from pathlib import Path
+
 import click
 
 from pkn_cli import options
@@ -12,9 +16,10 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.meaning import state_line
 from pkn_cli.output.reach import reach_fields
 from pkn_cli.output.tables import print_fields
-from pkn_cli.reminders import is_due
 from pkn_cli.service.manager import installed
 from pkn_protocol.control.status import STATUS, NightlyBackup, Recovered
+
+_WEEK_SECONDS = 7 * 86_400
 
 
 @command(
@@ -73,7 +78,7 @@ def status(app: App, review: bool, yes: bool) -> None:
         app.advise(f"{alert.code}: {alert.text}")
         if alert.next:
             app.say(f"  → {harmless(alert.next)}")
-    if about.author_secret_on_disk and about.recovered is None and is_due(app.home, "recovery-words"):
+    if about.author_secret_on_disk and about.recovered is None and _is_due(app.home, "recovery-words"):
         app.say()
         app.advise(
             "You have not written down your recovery words. If this disk is lost, they are the only way back "
@@ -115,3 +120,17 @@ def _clock(off_s: int | None) -> str:
         return ""
     side = "ahead of" if off_s > 0 else "behind"
     return f"{span(abs(off_s))} {side} the clocks of your peers; set the date and time of this machine"
+
+
+def _is_due(home: Path, name: str) -> bool:
+    """Tell whether a hint has not appeared in this home for a week, and count it as shown now.
+
+    An empty file in the home remembers the time. If the home is not writable, the hint appears each time.
+    """
+    stamp = home / f".told-{name}"
+    with suppress(OSError):
+        if 0 <= time.time() - stamp.stat().st_mtime < _WEEK_SECONDS:  # noqa: TID251
+            return False
+    with suppress(OSError):
+        stamp.touch(mode=0o600)
+    return True

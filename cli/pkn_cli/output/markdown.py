@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
+from urllib.parse import unquote
 
 from markdown_it import MarkdownIt
 from markdown_it.token import Token
@@ -20,10 +21,11 @@ from rich.text import Text
 
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.inline import QUIET, formula, inline_text
-from pkn_cli.output.links import name_targets
+from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import coloured
 from pkn_cli.output.wrapping import line_starts
 
+_WIKI = re.compile(r"\[\[([^\[\]\n]+)\]\]")
 _READING_COLUMNS = 96
 _LEAST_COLUMNS = 24  # for text in lists and quotes; deeper ones are not indented
 _MOST_NESTING = 40
@@ -55,7 +57,7 @@ def rendered(
         return None
     if sum(token.type == "td_open" for token in tokens) > _MOST_CELLS:
         return None
-    name_targets(tokens, targets or {})
+    _name_targets(tokens, targets or {})
     nodes = SyntaxTreeNode(tokens).children
     if nodes[0].type == "heading" and inline_text(nodes[0], styled=True).plain == title:
         nodes = nodes[1:]
@@ -215,3 +217,18 @@ def _beside(first: Text, others: Text, lines: Sequence[Text], width: int) -> lis
     if _within(width, len(first)) == width:
         others = Text()
     return [Text.assemble(others if number else first, line) for number, line in enumerate(lines)]
+
+
+def _name_targets(tokens: Sequence[Token], targets: Mapping[str, str]) -> None:
+    """Put the reference of its item in place of each path, and behind each wiki link."""
+    refs = {unquote(href).replace("\\|", "|"): item_ref(item) for href, item in targets.items()}
+
+    def with_ref(link: re.Match[str]) -> str:
+        ref = refs.get(unquote(f"[[{link[1].strip()}]]"))
+        return link[0] if ref is None else f"{link[0]} ({ref})"
+
+    for token in (child for block in tokens for child in block.children or ()):
+        if token.type == "text":
+            token.content = _WIKI.sub(with_ref, token.content)
+        for name in {"href", "src"} & token.attrs.keys():
+            token.attrs[name] = refs.get(unquote(str(token.attrs[name])), token.attrs[name])
