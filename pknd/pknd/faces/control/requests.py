@@ -4,15 +4,22 @@ from __future__ import annotations
 
 import json
 from dataclasses import Field, fields
+from pathlib import Path
 from typing import Any, NoReturn
 
 from aiohttp import web
 
 from pkn_protocol.control.codec import BadShape, Json, from_json
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.feeds import MOST_ITEMS, AddFeedRequest, ExportFeedRequest, FeedChoice
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.news import SeenRequest
+from pkn_protocol.control.pages import CutRequest
 from pkn_protocol.control.routes import Route, parameter_name
+from pkn_protocol.control.work import ImportRequest, RetractRequest
+from pkn_protocol.records.limits import TIME_MOST
 from pknd.base.errors import DomainError
-from pknd.faces.control.checks import check
+from pknd.formats.capture.files.regular_files import refuse_database
 
 # Everything but a text fits many times over.
 BODY_BYTES = 64 * 1024
@@ -48,7 +55,7 @@ async def read_arguments(route: Route[Any, Any], request: web.Request, *switches
         shorter = _FEWER_WORDS if hasattr(route.body, "query") else _AS_FILE
         body = await _body(request, TEXT_BODY_BYTES if route.large else BODY_BYTES, shorter)
         arguments.append(_shape(route.body, _parsed(body) if body else {}))
-        check(arguments[-1])
+        _check(arguments[-1])
     return arguments
 
 
@@ -128,3 +135,52 @@ def number_of(what: str, reference: str) -> int:
 
 def _is_number(text: str) -> bool:
     return text.isascii() and text.isdigit() and len(text) <= 16
+
+
+def _check(body: Any) -> None:
+    """Apply the rules that the type of a body cannot express.
+
+    Raises:
+        DomainError: a number out of bounds, an unusable path, or fields that do not go together.
+    """
+    for field in fields(body):
+        if (value := getattr(body, field.name)) is None:
+            continue
+        if field.metadata and not field.metadata["minimum"] <= value <= field.metadata["maximum"]:
+            _refuse(
+                "{} must be a whole number from {minimum} to {maximum}".format(field.name, **field.metadata)
+            )
+        for path in {"path": [value], "paths": value}.get(field.name, ()):
+            # The daemon's working folder is not the user's.
+            if not Path(path).is_absolute() or "\0" in path:
+                _refuse(f"the path {path!r} is not absolute", "give the whole path")
+            refuse_database(Path(path))
+    match body:
+        case PublishRequest(path=None, text=None, url=None):
+            _refuse("nothing to publish", "give a path, a text or a url")
+        case PublishRequest(path=str(), text=str()) | PublishRequest(path=str(), url=str()):
+            _refuse("path cannot be combined with text or url")
+        case EditRequest() if body == EditRequest():
+            _refuse("nothing to change", "give a path, a text, a title or tags")
+        case EditRequest(restore=True) if not (body.path is body.text is body.base is None):
+            _refuse("restore goes with neither path, text nor base")
+        case EditRequest(path=str(), text=str()):
+            _refuse("path cannot be combined with text")
+        case CutRequest() if (body.path is None) == (body.text is None):
+            _refuse("a cutting needs a text", "give one of path and text")
+        case RetractRequest(items=(), paths=(), last_import=False):
+            _refuse("nothing to retract", "give items, paths or last_import")
+        case ImportRequest(paths=()):
+            _refuse("nothing to import", "give files or folders")
+        case SeenRequest() if not 0 <= body.upto <= TIME_MOST:
+            _refuse("use the upto of the news that were shown")
+        case AddFeedRequest() if (body.address is None) == (body.path is None):
+            _refuse("give either an address or a path")
+        case FeedChoice() if not 1 <= body.limit <= MOST_ITEMS:
+            _refuse(f"a feed has 1 to {MOST_ITEMS:,} items", "change the limit")
+        case ExportFeedRequest():
+            _check(body.choice)
+
+
+def _refuse(message: str, hint: str = "") -> NoReturn:
+    raise DomainError(ErrorCode.BAD_REQUEST, message, hint)

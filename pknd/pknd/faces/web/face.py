@@ -24,7 +24,6 @@ from pknd.faces.services import Services
 from pknd.faces.web.advice import way_on
 from pknd.faces.web.gate import Gate
 from pknd.faces.web.mentions import with_mentions
-from pknd.faces.web.news import entry
 from pknd.faces.web.pending import PendingFiles
 from pknd.faces.web.phone.access import PhoneAccess
 from pknd.faces.web.phone.allowed import is_offered
@@ -33,6 +32,7 @@ from pknd.faces.web.words import (
     KINDS,
     Speaker,
     day,
+    entry,
     few,
     former_member,
     listed,

@@ -10,7 +10,7 @@ from aiohttp.typedefs import Handler
 from pkn_protocol.control.news import MOST_LINES, NewsLine
 from pknd.faces.web.events import send_changes
 from pknd.faces.web.face import COOKIE, FACE, UNREAD, digest
-from pknd.faces.web.news import entry
+from pknd.faces.web.words import entry
 from pknd.storage.store.changes import Topic
 
 _LINES, _NOTICES = 50, 20

@@ -1,4 +1,4 @@
-"""Forms below an item: comments, ratings, tags, sharing and deleting."""
+"""Forms below an item: comments, verdicts, ratings, tags, sharing and deleting."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest, ShareRequest, TagRequest
+from pkn_protocol.control.summaries import ListFilter
 from pknd.base.errors import DomainError
 from pknd.faces.web.editor import typed_tags
 from pknd.faces.web.face import FACE, Face, field, go_to
@@ -24,6 +25,8 @@ def routes() -> list[web.RouteDef]:
         web.post("/items/{item}/tags", _about(_tag)),
         web.post("/items/{item}/share", _share),
         web.post("/items/{item}/retract", _retract),
+        web.post("/items/{item}/verdict", _verdict),
+        web.get("/unconfirmed", _unconfirmed),
     ]
 
 
@@ -99,3 +102,24 @@ async def _retract(request: web.Request) -> web.StreamResponse:
     if done.former_readers:
         return face.render(request, "retracted.html", readers=done.former_readers, onward=onward)
     return go_to(onward)
+
+
+async def _verdict(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    wanted = CommentRequest(
+        field(fields, "text"),
+        reply_to=field(fields, "answer") or None,
+        mark=field(fields, "mark"),
+        base=tuple(field(fields, "base").split()),
+    )
+    written = await face.services.remarks.comment(request.match_info["item"], wanted)
+    return go_to(f"/items/{written.item}")
+
+
+async def _unconfirmed(request: web.Request) -> web.StreamResponse:
+    """List a circle's texts that need a verdict."""
+    face, circle = request.app[FACE], request.query.get("circle") or None
+    wanted = ListFilter(audience=circle, cursor=request.query.get("after") or None, unconfirmed=True)
+    found = await face.services.items.listed(wanted)
+    return face.render(request, "unconfirmed.html", circle=circle, found=found, near=await face.speakers())

@@ -1,4 +1,4 @@
-"""Times, numbers and people in the words of the web interface."""
+"""Times, numbers, people and news in the words of the web interface."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from datetime import UTC, datetime, timedelta
 
 from pkn_protocol import amounts
 from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.news import REMARK_ACTS, NewsLine, NewsReason
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.values import value_class
 
@@ -38,6 +39,34 @@ _USUAL = {
 _COMMAND_WORD = re.compile(
     rf"""(?<!\w)'[^']*'|"[^"]*"|“[^”]*”|`[^`]*`|(?<!\S)({"|".join(_USUAL)})(?=[,;:]?(?:\s|$))"""
 )
+
+
+@value_class
+class Entry:
+    """`act` stands between a person's name and the title, which leads to `address`."""
+
+    act: str
+    address: str
+    quote: str
+
+
+def entry(line: NewsLine) -> Entry:
+    address, said = f"/items/{line.item.item}", line.comment
+    quote = "" if line.remark == "rating" else line.plain_quote
+    is_in_thread = said is not None and not line.shared and (quote or said.suggestion)
+    return Entry(_act(line), f"{address}#c-{said.id}" if said and is_in_thread else address, quote)
+
+
+def _act(line: NewsLine) -> str:
+    if line.mention:
+        return "mentioned you in"
+    if line.remark:
+        return REMARK_ACTS.get(line.remark, "commented on")
+    if line.reason is NewsReason.VERSION or line.changed:
+        return "changed"
+    if line.reason is NewsReason.CUTTING:
+        return "made a copy:"
+    return "asks" if line.item.kind == "question" else "wrote"
 
 
 @value_class

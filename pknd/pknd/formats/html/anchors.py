@@ -1,4 +1,4 @@
-"""Anchors within texts, in one spelling.
+"""Anchors within texts, in one spelling, and the parts that they name.
 
 GitHub, MkDocs and Obsidian each spell the anchor of a heading in their own way. Ids and the fragments of
 links are both reduced to what the three have in common.
@@ -10,6 +10,10 @@ import re
 import unicodedata
 from urllib.parse import unquote
 
+_TAG = re.compile(r"<(/?)([a-z][a-z0-9]*+)([^<>]*+)>")
+_ID = re.compile(r'\sid="([^"]*)"')
+_HEADINGS = ("h1", "h2", "h3", "h4", "h5", "h6")
+_BLOCKS = ("p", "li", "ul", "ol", "blockquote", "pre", "table", "div", "figure", "details", "dl")
 _BETWEEN_WORDS = re.compile(r"[\s_-]+")
 _ACCENTS = re.compile("(?<=[a-z])[\u0300-\u036f]+")
 _SIGNS = re.compile(r"[^\w\s-]")
@@ -28,3 +32,29 @@ def anchor_in(href: str) -> str:
         _, found, name = href[2:-2].partition("|")[0].rpartition("#")
         return anchor(name) if found else ""
     return anchor(unquote(href.partition("#")[2]).removeprefix("user-content-"))
+
+
+def section(rendered: str, name: str) -> str | None:
+    """Cut out a heading with all below it, or the block that has an id. The result is not clean yet."""
+    opened: list[re.Match[str]] = []
+    previous, depth = slice(0), 0
+    for tag in _TAG.finditer(rendered):
+        is_end, element = tag[1], tag[2]
+        if element in _BLOCKS and not is_end:
+            opened.append(tag)
+        elif element in _BLOCKS and opened:
+            start = opened.pop()
+            block = slice(start.start(), tag.end())
+            if len(opened) < depth:
+                # The id of a list, table or quotation is a paragraph of its own behind it.
+                found = rendered[previous if start.end() == tag.start() else block]
+                return f"<ul>{found}</ul>" if element == "li" else found
+            previous = block
+        if not depth and (named := _ID.search(tag[3])) and anchor(named[1]) == name:
+            if element in _HEADINGS or not opened:
+                # The heading that repeats the title has left only its id.
+                level = element[1] if element in _HEADINGS else 1
+                end = re.compile(rf"<h[1-{level}][\s>]").search(rendered, tag.end())
+                return rendered[tag.start() : None if end is None else end.start()]
+            depth = len(opened)
+    return None

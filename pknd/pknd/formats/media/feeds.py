@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+import calendar
 import io
 import json
 import mimetypes
 import re
 import warnings
 from collections.abc import Iterator, Mapping, Sequence
+from time import struct_time
 from typing import Any
 from urllib.parse import urljoin
 
 import feedparser
 import lxml.html
 
-from pknd.formats.media.feed_dates import entry_time
+from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.media.feed_facts import (
     MOST_ENCLOSURES,
     MOST_ENTRIES,
@@ -27,6 +29,12 @@ from pknd.formats.media.feed_facts import (
 )
 from pknd.formats.media.feed_texts import ADDRESS_CHARS, absolute, html_of, markdown_of, one_line, plain
 
+_DAY_MS = 86_400_000
+_LATEST_MS = 7_258_118_400_000
+"""The year 2200. Programs write the years 1, 1970 and 9999 for "no date"."""
+_CLOCK = re.compile(r"(?<![\d:+-])([01]?\d|2[0-3]):([0-5]\d)(?::([0-5]\d))?\s*([ap]m\b)?", re.IGNORECASE)
+_CLEAR = re.compile(r"\d{4}(?:-\d\d)?$|.*\b(?:jan|feb|ma[ry]|apr|ju[nl]|aug|sep|oct|nov|dec)", re.IGNORECASE)
+"""Forms that only feedparser reads, and in which it cannot mix up day and month."""
 _FEED_TYPES = ("application/rss+xml", "application/atom+xml", "application/feed+json", "application/json")
 _FEED_BEGINS = re.compile(rb"<(?:\w+:)?(?:rss|feed|rdf)[\s>]", re.IGNORECASE)
 _HEAD_BYTES = 4096
@@ -140,7 +148,7 @@ def _json_feed(data: bytes, address: str) -> FeedFacts | None:
     given = _objects(read.get("items"))
     base = absolute(read.get("home_page_url"), address)
     dated = [
-        (entry_time(str(one.get("date_published"))) or entry_time(str(one.get("date_modified"))), one)
+        (_entry_time(str(one.get("date_published"))) or _entry_time(str(one.get("date_modified"))), one)
         for one in given
     ]
     return FeedFacts(
@@ -231,7 +239,7 @@ def _newest(entries: Sequence[tuple[int | None, Any]]) -> list[tuple[int | None,
 def _stamp(one: Mapping[str, Any]) -> int | None:
     names = ("published", "updated", "created")
     return next(
-        filter(None, (entry_time(one.get(name) or "", one.get(f"{name}_parsed")) for name in names)), None
+        filter(None, (_entry_time(one.get(name) or "", one.get(f"{name}_parsed")) for name in names)), None
     )
 
 
@@ -259,3 +267,24 @@ def _enclosures(given: Any, base: str) -> tuple[Enclosure, ...]:
             length = int(text) if text.isascii() and text.isdigit() and len(text) < 14 else 0
             found[address] = Enclosure(address, _media_type(media_type, address), length)
     return tuple(found.values())[:MOST_ENCLOSURES]
+
+
+def _has_zone(text: str, clock: re.Match[str]) -> bool:
+    """Tell whether the time of day was read with its zone: then another time gives another moment."""
+    return moment_of(f"{text[: clock.start()]}01:01{text[clock.end(2) :]}") != moment_of(text)
+
+
+def _entry_time(text: str, parsed: struct_time | None = None) -> int | None:
+    """Read a date in ms since 1970, or None if it is not clear.
+
+    `parsed` is feedparser's reading. It knows rare forms, but makes up a day for those that it misreads.
+    """
+    found = moment_of(text)
+    guess = calendar.timegm(parsed) * 1000 if parsed and 1970 <= parsed.tm_year <= 9999 else None
+    if found is None:
+        found = guess if _CLEAR.match(text.strip()) else None
+    elif found % _DAY_MS == 0 and (clock := _CLOCK.search(text)) and not _has_zone(text, clock):
+        # The time of day orders the entries, also without a zone.
+        hour = int(clock[1]) % 12 + 12 * (clock[4].lower() == "pm") if clock[4] else int(clock[1])
+        found += ((hour * 60 + int(clock[2])) * 60 + int(clock[3] or 0)) * 1000
+    return found if found is not None and _DAY_MS <= found < _LATEST_MS else None

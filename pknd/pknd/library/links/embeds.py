@@ -11,8 +11,7 @@ from dataclasses import replace
 from markupsafe import Markup
 
 from pkn_protocol.values import value_class
-from pknd.formats.html.anchors import anchor, anchor_in
-from pknd.formats.html.sections import section
+from pknd.formats.html.anchors import anchor, anchor_in, section
 from pknd.library.links.resolved import EMBEDDED, Links
 
 MOST_EMBEDS = 40

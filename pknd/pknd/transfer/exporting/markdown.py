@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, Iterator, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -24,6 +24,7 @@ from pknd.library.contents.hidden_comments import insertions_of, own_text
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.tables import targets_in
 from pknd.library.publishing.bookmarks import is_feed_entry
+from pknd.library.remarks.views import comments_of, ratings_of
 from pknd.library.versions.joined import joined_heads
 from pknd.network.contents.content import read_whole
 from pknd.social.trust.audiences import audience_label, widens
@@ -33,16 +34,17 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, get_row, versions
+from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.sources.web_pages import web_page_text
 from pknd.transfer.exporting.contents import MissingContents, pieces
 from pknd.transfer.exporting.folder import ExportFolder, filling
-from pknd.transfer.exporting.front_matter import front_matter
+from pknd.transfer.exporting.front_matter import date_text, front_matter
 from pknd.transfer.exporting.last_copies import LastCopies
 from pknd.transfer.exporting.layout import Exported, Layout, chosen, lay_out
 from pknd.transfer.exporting.relative_links import with_relative_links
-from pknd.transfer.exporting.remarks import remarks_text, web_page_section
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX
 
+_DAY_MS = 86_400_000
 BATCH = 100
 _TEXT_BYTES = REFERENCE_ABOVE_BYTES - 64 * 1024
 """An import leaves larger texts in their place, with their front matter. They are exported as they are."""
@@ -167,9 +169,9 @@ class MarkdownExport:
             aliases=one.aliases,
             links=others,
         )
-        remarks = remarks_text(db, one.item, view, now=self._env.now())
+        remarks = _remarks_text(db, one.item, view, now=self._env.now())
         if (web_page := web_page_text(db, held.record)) is not None:
-            remarks = (remarks or REMARKS_MARK) + web_page_section(web_page)
+            remarks = (remarks or REMARKS_MARK) + _web_page_section(web_page)
         if not remarks and REMARKS_MARK in text:
             remarks = REMARKS_MARK
         return (fields + text + remarks).encode("utf-8", "replace")
@@ -191,3 +193,35 @@ def _fields(held: Held, item: Item, view: PeopleView) -> NotedFields:
     if record.author != view.me and audience != PUBLIC:
         audience = PRIVATE
     return NotedFields(item.title, record.kind, audience, item.tags, item.lang, record.dated, item.url)
+
+
+def _remarks_text(db: sqlite3.Connection, item: Cid, view: PeopleView, *, now: int) -> str:
+    """Write what was said about an item as Markdown; empty where that is nothing. `now` in ms since 1970."""
+    said = remarks_on(db, item, now=now)
+    if not said.comments and not said.ratings:
+        return ""
+    return REMARKS_MARK + "\n" + "\n\n".join(_remark_parts(db, item, view, now)) + "\n"
+
+
+def _web_page_section(text: str) -> str:
+    """Write the saved web page of a bookmark as a quotation."""
+    return "\n## Saved page\n\n" + "\n>\n".join(f"> {_escaped(line)}" for line in text.splitlines()) + "\n"
+
+
+def _remark_parts(db: sqlite3.Connection, item: Cid, view: PeopleView, now: int) -> Iterator[str]:
+    said = remarks_on(db, item, now=now)
+    if said.comments:
+        yield "## Comments"
+        held = {one.record.id for one in versions(db, item)}
+        for one in comments_of(db, said.comments, view, versions=held):
+            yield f"{_escaped(one.author_name)}, {date_text(one.time // _DAY_MS * _DAY_MS)}:"
+            yield "\n".join(f"> {line}".rstrip() for line in one.text.splitlines())
+    if said.ratings:
+        yield "## Ratings"
+        yield "\n".join(
+            f"- {_escaped(one.author_name)}: {one.value} of 5" for one in ratings_of(said, view).by
+        )
+
+
+def _escaped(text: str) -> str:
+    return "".join(f"\\{char}" if char in "\\`*_[]<>" else char for char in " ".join(text.split()))
