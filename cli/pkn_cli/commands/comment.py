@@ -48,9 +48,7 @@ def comment(
     given = {STILL_TRUE: still_true, OUT_OF_DATE: out_of_date, SOLVED: solved}
     marks = [mark for mark, is_given in given.items() if is_given]
     if len(marks) > 1:
-        raise click.UsageError(
-            f"--{marks[0]} and --{marks[1]} cannot be used together", click.get_current_context()
-        )
+        raise click.UsageError(f"--{marks[0]} and --{marks[1]} cannot be used together")
     if marks:
         write_mark(app, item, text, marks[0], reply_to=reply_to)
     else:

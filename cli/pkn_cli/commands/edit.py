@@ -96,19 +96,17 @@ def edit(
     leads there. You first read what happens to old versions and comments; neither gets more readers.
     """
     if keep and audience is None:
-        raise click.UsageError("--keep needs --to", click.get_current_context())
+        raise click.UsageError("--keep needs --to")
     if audience is not None:
         if source or title or tags or no_tags or lang or suggest or message:
-            raise click.UsageError(
-                "--to goes only with --kind and --folder: edit the item first", click.get_current_context()
-            )
+            raise click.UsageError("--to goes only with --kind and --folder: edit the item first")
         new_kind = None if kind is None else Kind(kind)
         _change_readers(app, item, ReadersRequest(audience, new_kind, folder, keep, confirmed=yes))
         return
     if message and not suggest:
-        raise click.UsageError("--message needs --suggest", click.get_current_context())
+        raise click.UsageError("--message needs --suggest")
     if tags and no_tags:
-        raise click.UsageError("--tag and --no-tags cannot be used together", click.get_current_context())
+        raise click.UsageError("--tag and --no-tags cannot be used together")
     change = EditRequest(
         path=file_given(source),
         text=text_from_stdin() if source == "-" else None,
@@ -120,7 +118,7 @@ def edit(
         restore=source is None and split_version(item)[1] is not None,
     )
     if circle is not None and (folder is None or not item.endswith("/")):
-        raise click.UsageError("--circle renames a folder: OLD/ --folder NEW", click.get_current_context())
+        raise click.UsageError("--circle renames a folder: OLD/ --folder NEW")
     if folder is not None and not suggest and change == EditRequest(folder=folder):
         move(app, item, folder, circle)
         return

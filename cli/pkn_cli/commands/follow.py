@@ -90,7 +90,7 @@ def follow(
     is_placed = into is not None or folder_names is not None
     if folder is None:
         if is_placed or kind or audience is not None or rest is not None or dry_run:
-            raise click.UsageError("name the folder to follow", click.get_current_context())
+            raise click.UsageError("name the folder to follow")
         _show_folders(app)
         return
     path = absolute_path(folder)

@@ -65,9 +65,9 @@ def get(app: App, item: str, own_name: bool, output: str | None, force: bool, ti
     if output == "-":
         output = None
     if own_name and output is not None:
-        raise click.UsageError("--save and -o cannot be used together", click.get_current_context())
+        raise click.UsageError("--save and -o cannot be used together")
     if app.json and output is None and not own_name:
-        raise click.UsageError("--json needs --save or -o FILE", click.get_current_context())
+        raise click.UsageError("--json needs --save or -o FILE")
     if output is not None and not force:
         _spare(app, item, output)
     name = _own_name(app, item) if own_name else ""

@@ -49,7 +49,7 @@ def join(app: App, words: tuple[str, ...], name: str | None, number: int | None)
     """
     if number is not None:
         if words:
-            raise click.UsageError("give an invitation or --give-up, not both", click.get_current_context())
+            raise click.UsageError("give an invitation or --give-up, not both")
         _give_up(app, number)
     elif words:
         _join(app, " ".join(words), name)

@@ -62,7 +62,7 @@ def list_items(
     """
     if circle is not None:
         if audience is not None:
-            raise click.UsageError("--to and --circle cannot be used together", click.get_current_context())
+            raise click.UsageError("--to and --circle cannot be used together")
         audience = circle
     wanted = ListFilter(
         tags,

@@ -38,7 +38,7 @@ def log(app: App, follow: bool, lines: int, ready: bool) -> None:
     These are events since its last start. Earlier ones are in pknd.log in the home folder.
     """
     if ready and not follow:
-        raise click.UsageError("--ready needs --follow", click.get_current_context())
+        raise click.UsageError("--ready needs --follow")
     try:
         for entry in app.client.lines(LOG, LogFilter(lines, follow), ready=app.say_ready if ready else None):
             click.echo(json.dumps(entry) if app.json else harmless(str(entry.get("line", ""))))

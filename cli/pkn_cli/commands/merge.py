@@ -51,7 +51,7 @@ def merge(
     """
     if decline:
         if len(others) > 1 or source or title:
-            raise click.UsageError("--decline takes one suggestion alone", click.get_current_context())
+            raise click.UsageError("--decline takes one suggestion alone")
         declined = app.answer(DECLINE.of(others[0] if others else item))
         app.say(f"declined the suggestion by {name_of(declined, own=declined.own)}")
         return

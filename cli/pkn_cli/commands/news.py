@@ -72,9 +72,9 @@ def news(
     Your daemon asks no peer for this, so nobody learns what you have seen.
     """
     if history and follow:
-        raise click.UsageError("--history and --follow cannot be used together", click.get_current_context())
+        raise click.UsageError("--history and --follow cannot be used together")
     if ready and not follow:
-        raise click.UsageError("--ready needs --follow", click.get_current_context())
+        raise click.UsageError("--ready needs --follow")
     wanted, peek = NewsFilter(limit, not every, circle, history), peek or history
     if follow:
         _follow(app, wanted, peek=peek, ready=ready)

@@ -88,9 +88,9 @@ def publish(
     Exit status 1 means that something could not be published; the rest is published. Undo: pkn retract.
     """
     if len(what) > 1 and title is not None:
-        raise click.UsageError("--title needs exactly one WHAT", click.get_current_context())
+        raise click.UsageError("--title needs exactly one WHAT")
     if note is not None and not (what and all(map(_URL.fullmatch, what))):
-        raise click.UsageError("--note is for bookmarks: give a URL", click.get_current_context())
+        raise click.UsageError("--note is for bookmarks: give a URL")
     common = PublishRequest(
         text=text_from_stdin() if note == "-" else note,
         fetch=not offline,

@@ -87,7 +87,7 @@ def query(
     """
     check_words(app, words)
     if local and everyone:
-        raise click.UsageError("--local and --everyone cannot be used together", click.get_current_context())
+        raise click.UsageError("--local and --everyone cannot be used together")
     scope = Scope.LOCAL if local else Scope.EVERYONE if everyone else Scope.HORIZON
     request = QueryRequest(
         query=" ".join(words),

@@ -25,7 +25,7 @@ def rate(app: App, item: str, value: int | None, remove: bool) -> None:
     in your results.
     """
     if remove is (value is not None):
-        raise click.UsageError("give a rating from 1 to 5, or --remove", click.get_current_context())
+        raise click.UsageError("give a rating from 1 to 5, or --remove")
     if value is None:
         print_remark(app, app.answer(UNRATE.of(item)), "rating removed")
     else:

@@ -65,9 +65,7 @@ def retract(app: App, what: tuple[str, ...], last_import: bool, erase: bool, yes
     stays.
     """
     if not what and not last_import:
-        raise click.UsageError(
-            "name an item, a file or a folder, or use --import", click.get_current_context()
-        )
+        raise click.UsageError("name an item, a file or a folder, or use --import")
     if not yes and not can_ask():
         typed = " ".join(
             [

@@ -29,6 +29,6 @@ def tag(app: App, item: str, tags: tuple[str, ...], remove: bool) -> None:
     author's own tags stay.
     """
     if not tags and not remove:
-        raise click.UsageError("name a tag", click.get_current_context())
+        raise click.UsageError("name a tag")
     request = TagRequest(remove=tags, clear=not tags) if remove else TagRequest(add=tags)
     print_remark(app, app.answer(TAG.of(item), request), "tags removed" if remove else "tagged")

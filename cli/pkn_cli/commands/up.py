@@ -70,8 +70,7 @@ def up(
     """
     if invitation is not None and (recover or new_key or name is not None):
         raise click.UsageError(
-            "--join takes your identity from the other machine: leave out --name, --recover and --new-key",
-            click.get_current_context(),
+            "--join takes your identity from the other machine: leave out --name, --recover and --new-key"
         )
     options = _options(name, listen, no_mdns)
     if name is None and invitation is None and not (recover or new_key) and _is_new(app.home) and web:

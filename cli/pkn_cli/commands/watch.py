@@ -96,9 +96,9 @@ def watch_for(
         since=since,
     )
     if request == WatchRequest():
-        raise click.UsageError("missing words to watch for", click.get_current_context())
+        raise click.UsageError("missing words to watch for")
     if name is not None and ready:
-        raise click.UsageError("--save and --ready cannot be used together", click.get_current_context())
+        raise click.UsageError("--save and --ready cannot be used together")
     if name is not None:
         saved = app.answer(SAVE_WATCH.of(name), request)
         app.say(f"{harmless(saved.name)} is saved; pkn news shows its matches")

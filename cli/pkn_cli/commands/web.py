@@ -36,9 +36,7 @@ def web(app: App, off: str | None, no_browser: bool, phone: bool, paired: bool, 
     From now on your daemon serves the page whenever it runs. pkn web off closes it and forgets all browsers.
     """
     if sum(map(bool, (off, phone, paired, unpair))) > 1:
-        raise click.UsageError(
-            "give only one of off, --phone, --paired and --unpair", click.get_current_context()
-        )
+        raise click.UsageError("give only one of off, --phone, --paired and --unpair")
     if phone:
         _print_pairing(app, app.answer(PAIR_PHONE))
     elif paired:
