@@ -116,7 +116,7 @@ def outdated_relays(db: sqlite3.Connection, me: AuthorId, *, most: int) -> list[
         record = decoded(block)
         if record.audience is None or record.item is None:
             continue
-        retraction = None if is_held else _taken_back(db, me, record)
+        retraction = None if is_held else _taken_back(db, record)
         if is_held or retraction is not None or _carries_void(db, record):
             passed = retraction if retraction is not None and _is_for(retraction, me) else None
             due = None if passed is None else Due(passed, record.item, record.audience)
@@ -170,7 +170,7 @@ def _with_devices(db: sqlite3.Connection, remark: Record, *others: Record) -> Se
     return (*map(decoded, blocks), *others)
 
 
-def _taken_back(db: sqlite3.Connection, me: AuthorId, record: Record) -> Record | None:
+def _taken_back(db: sqlite3.Connection, record: Record) -> Record | None:
     """Find the retraction of a relayed remark."""
     relayed = open_relayed(record, is_verified=True)
     if relayed is None or isinstance(relayed.remark.body, Retraction):
