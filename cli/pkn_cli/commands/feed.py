@@ -11,17 +11,20 @@ import click
 
 from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup, command
-from pkn_cli.commands.feed_get import get
 from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold, no_file
 from pkn_cli.feed_choice import choice_of, choice_options
-from pkn_cli.output.amounts import ago, count
+from pkn_cli.output.amounts import ago, count, size
 from pkn_cli.output.foreign import harmless
+from pkn_cli.output.items import title_of
+from pkn_cli.output.references import item_ref
 from pkn_cli.output.tables import print_table
+from pkn_cli.output.terminal import accent, bold
 from pkn_cli.saving import save
 from pkn_cli.work import run_work
 from pkn_protocol.control.feeds import (
     ADD_FEED,
+    DOWNLOAD,
     FEEDS,
     FEEDS_AS_OPML,
     REFRESH_FEEDS,
@@ -31,6 +34,8 @@ from pkn_protocol.control.feeds import (
     STOP_FEED,
     AddedFeeds,
     AddFeedRequest,
+    Download,
+    DownloadRequest,
     Feed,
     FeedChoice,
     FeedRemoval,
@@ -267,6 +272,24 @@ def _described(choice: FeedChoice) -> str:
         *([f"--to {choice.audience}"] if choice.audience != "public" else []),
     ]
     return " ".join(given) or "your public items"
+
+
+@command("get", prints="reference, title and size of the recording.", examples=["pkn feed get h2kq7xmv3a"])
+@click.argument("item")
+@click.option(
+    "--number", type=click.IntRange(1), default=1, metavar="N", help="Which one, if the entry has several."
+)
+def get(app: App, item: str, number: int) -> None:
+    """Download the recording or film of an entry.
+
+    It becomes a private item, which expires when the entry would. pkn open plays it, and pkn get --save makes
+    a file of it.
+    """
+    request = DownloadRequest(item, number)
+    reply = run_work(app, DOWNLOAD, request, "downloading", hint="nothing was kept", in_bytes=True)
+    done = app.result(Download, reply)
+    app.say(f"{accent(item_ref(done.item))}  {bold(title_of(done.title))}  ({size(done.size)}, private)")
+    app.note(f"to play it: {app.typed(f'open {item_ref(done.item)}')}")
 
 
 for _subcommand in (add, list_feeds, refresh, get, remove, export, serve):

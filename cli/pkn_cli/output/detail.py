@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from pkn_cli.output.amounts import ago, count, date, moment, size
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.items import title_of
+from pkn_cli.output.items import title_of, verdict_words
 from pkn_cli.output.references import (
     after_first_writer,
     item_ref,
@@ -20,7 +20,6 @@ from pkn_cli.output.tables import field_lines
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
 from pkn_cli.output.texts import text_lines
 from pkn_cli.output.threads import thread_lines
-from pkn_cli.output.verdicts import verdict_words
 from pkn_cli.output.wrapping import wrap
 from pkn_protocol.control.items import Cutting, ItemDetail, Reference, TextState
 from pkn_protocol.control.kinds import Kind

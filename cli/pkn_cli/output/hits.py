@@ -9,10 +9,9 @@ import click
 
 from pkn_cli.output.amounts import age, size
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.items import ref_of, title_of, writers_of
+from pkn_cli.output.items import ref_of, title_of, verdict_words, writers_of
 from pkn_cli.output.references import author_name, place_of_item
 from pkn_cli.output.terminal import accent, bold, clip, coloured, columns, dim, prose_columns
-from pkn_cli.output.verdicts import verdict_words
 from pkn_cli.output.wrapping import BOLD_OFF, BOLD_ON, wrap
 from pkn_protocol.control.query import MOST_VARIANTS, FoundComment, Hit, Mark, Suggestion, Variant
 

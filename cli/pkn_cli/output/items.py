@@ -1,15 +1,16 @@
-"""Items in lists and after publishing."""
+"""Items in lists and after publishing, and verdicts on them."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pkn_cli.output.amounts import age, size
+from pkn_cli.output.amounts import age, ago, size
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.references import after_first_writer, author_name, item_ref
+from pkn_cli.output.references import after_first_writer, author_name, item_ref, name_of
 from pkn_cli.output.tables import print_table
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.control.verdicts import Verdict
 
 
 def author_of(item: ItemSummary) -> str:
@@ -59,3 +60,9 @@ def print_items(items: Sequence[ItemSummary], *, numbered: bool) -> None:
         spare=(7, 5, 6),
         numbered=numbered,
     )
+
+
+def verdict_words(verdict: Verdict) -> str:
+    """Name the mark, its author and its age."""
+    mark = harmless(verdict.mark.replace("-", " "))
+    return f"{mark}: {name_of(verdict, own=verdict.own)}, {ago(verdict.time)}"
