@@ -6,6 +6,7 @@ import asyncio
 
 from aiohttp import web
 
+from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.control.status import SettingSource
@@ -31,6 +32,8 @@ def routes() -> list[web.RouteDef]:
         web.post("/machine", _change),
         web.post("/machine/login", _login),
         web.post("/machine/nightly", _nightly),
+        web.get("/meaning", _meaning),
+        web.post("/meaning", _change_meaning),
     ]
 
 
@@ -122,3 +125,16 @@ async def _nightly(request: web.Request) -> web.StreamResponse:
     except DomainError as error:
         return await _show(request, trouble=error.message, typed={"backup_folder": folder})
     return go_to("/machine#backup")
+
+
+async def _meaning(request: web.Request) -> web.StreamResponse:
+    """Show the switch of search by meaning, and its progress."""
+    face = request.app[FACE]
+    status = await face.services.status.status()
+    return face.render(request, "meaning.html", meaning=status.meaning, sizes=MODEL_BYTES)
+
+
+async def _change_meaning(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await face.services.config.set("meaning", field(await face.form(request), "model"))
+    return go_to("/meaning")

@@ -3,23 +3,39 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
+from typing import Protocol
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.status import Identity as IdentityShape
-from pkn_protocol.records.ids import did_key
-from pkn_protocol.records.model import Profile
+from pkn_protocol.records.ids import Cid, did_key
+from pkn_protocol.records.model import Body, Profile, Record
 from pknd.base.errors import DomainError
 from pknd.social.people.founding_records import NAMED_IN_PAGE
-from pknd.social.people.record_writer import RecordWriter
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import read_author_seed, remove_author_secret
-from pknd.storage.keys.words import fingerprint, recovery_words
-from pknd.storage.keys.words_shown import are_words_unseen, note_words_shown
+from pknd.storage.keys.words import are_words_unseen, fingerprint, note_words_shown, recovery_words
 from pknd.storage.store.records.lookup import current
 from pknd.storage.store.settings import get_setting
+
+
+class RecordWriter(Protocol):
+    """The part of the publisher that profiles and vouches need."""
+
+    async def write_record(
+        self,
+        kind: str,
+        body: Body,
+        *,
+        replaces: tuple[Cid, ...] = (),
+        along: Callable[[sqlite3.Connection], object] | None = None,
+    ) -> object: ...
+
+    def announce_wire(self, records: Sequence[Record]) -> None: ...
 
 
 class Identity:

@@ -20,8 +20,8 @@ from pknd.base.listeners import Listeners
 from pknd.social.circles.renewal import renew_circles, renewals_due
 from pknd.social.circles.rosters import admit_devices, forked_circles, merge_circles, remove_from_circles
 from pknd.social.people.earlier_items import readable, tell_newest, trust_ended
+from pknd.social.people.identity import RecordWriter
 from pknd.social.people.petnames import checked_petname, free_names, take_free_names
-from pknd.social.people.record_writer import RecordWriter
 from pknd.social.trust.own_circles import (
     TRUSTED,
     current_epoch,

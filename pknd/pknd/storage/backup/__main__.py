@@ -34,7 +34,7 @@ from pknd.storage.keys.secrets import (
     remove_backup_passphrase,
     write_backup_passphrase,
 )
-from pknd.storage.keys.words_shown import are_words_unseen
+from pknd.storage.keys.words import are_words_unseen
 from pknd.storage.store.engine.lock import HomeLock
 
 _PROGRESS_EVERY_S = 0.2

@@ -5,12 +5,17 @@ from __future__ import annotations
 from difflib import get_close_matches
 from functools import cache
 from hashlib import blake2b
+from pathlib import Path
 
 from mnemonic import Mnemonic
 
 from pkn_protocol.records.ids import AuthorId
+from pknd.base.disk import replace_file
 from pknd.base.errors import DomainError
+from pknd.storage.keys.secrets import read_author_seed
 
+_SHOWN = "words-shown"
+"""Note in the home that the user has seen the recovery words, without which a backup is useless."""
 # 6 words are 66 bits: nobody grinds a key that shows the same ones.
 FINGERPRINT_WORDS = 6
 RECOVERY_WORDS = 24
@@ -94,3 +99,12 @@ def fingerprint(author: AuthorId) -> str:
         for place in reversed(range(FINGERPRINT_WORDS))
     ]
     return " ".join(_word(index) for index in indexes)
+
+
+def note_words_shown(home: Path) -> None:
+    replace_file(home / _SHOWN, b"")
+
+
+def are_words_unseen(home: Path, keys: Path) -> bool:
+    """Tell whether this disk may have the only copy of the words."""
+    return not (home / _SHOWN).exists() and read_author_seed(keys) is not None

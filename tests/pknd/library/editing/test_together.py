@@ -14,7 +14,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.verdicts import STILL_TRUE
 from pkn_protocol.records.ids import parse_cid
 from pknd.daemon import Daemon
-from pknd.faces.control.edit_bases import EditBases
+from pknd.faces.control.bindings import EditBases
 from pknd.library.editing.filing import file_items
 from pknd.library.remarks.verdicts import YEAR_MS
 from tests.support.authoring import TEXT, finds, friends, has_states, reaches, reads, refused, seen

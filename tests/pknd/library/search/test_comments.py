@@ -13,7 +13,7 @@ from pkn_protocol.search.comments import MOST_BROUGHT_UP
 from pkn_protocol.search.query import parse_query
 from pknd.library.search.comments import with_commented
 from pknd.library.search.local import local_query, search, statistics_of
-from pknd.library.search.unread_comments import put_comments, unread_comments
+from pknd.library.search.reading import put_comments, unread_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.index import IndexReader, is_tidy, tidy_some
 from pknd.storage.store.migrations.sql_only import COMMENT_WORDS

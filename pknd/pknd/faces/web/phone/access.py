@@ -6,9 +6,10 @@ import asyncio
 import ssl
 from collections.abc import Awaitable, Callable
 from dataclasses import replace
-from ipaddress import ip_address
+from ipaddress import IPv4Interface, ip_address
 from urllib.parse import urlsplit
 
+import ifaddr
 from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
@@ -20,9 +21,9 @@ from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
 from pknd.faces.web.gate import HOST
 from pknd.faces.web.listening import listen
-from pknd.faces.web.phone.addresses import own_hosts
 from pknd.faces.web.phone.certificate import keep_certificate
 from pknd.faces.web.phone.paired import CODE_SECONDS, PairedBrowsers
+from pknd.network.port_mapping.router import default_route
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 
@@ -153,7 +154,7 @@ class PhoneAccess:
             await runner.cleanup()
 
     async def _hosts(self) -> list[str]:
-        return await asyncio.to_thread(own_hosts) if self._host == _EVERYWHERE else [self._host]
+        return await asyncio.to_thread(_own_hosts) if self._host == _EVERYWHERE else [self._host]
 
     def _site(self, host: str) -> str:
         return f"https://{host}:{self.paired.port}"
@@ -164,3 +165,26 @@ def _host_for(listen_host: str | None) -> str:
     if listen_host is None or ip_address(listen_host).is_unspecified:
         return _EVERYWHERE
     return HOST if ":" in listen_host else listen_host
+
+
+def _own_hosts() -> list[str]:
+    """List this machine's IPv4 addresses; blocking.
+
+    The one towards the router is first: others are mostly of virtual machines.
+    """
+    route = default_route()
+    hosts = [str(one.ip) for one in _interfaces() if not (one.ip.is_loopback or one.ip.is_link_local)]
+    return sorted(hosts, key=lambda host: route is None or host != route.local)
+
+
+def is_neighbour(host: str) -> bool:
+    """Tell whether an address is in a network of this machine; blocking.
+
+    Those of universities are often public.
+    """
+    return any(ip_address(host) in one.network for one in _interfaces())
+
+
+def _interfaces() -> list[IPv4Interface]:
+    found = (ip for adapter in ifaddr.get_adapters() for ip in adapter.ips)
+    return [IPv4Interface((ip.ip, ip.network_prefix)) for ip in found if isinstance(ip.ip, str)]

@@ -10,7 +10,7 @@ from pkn_protocol.reach.addresses import is_public
 from pknd.faces.control.acts import Acts
 from pknd.faces.web import arriving
 from pknd.faces.web.face import COOKIE, FACE, ON_PHONE, Face, cookie_name, field, go_to
-from pknd.faces.web.phone.addresses import is_neighbour
+from pknd.faces.web.phone.access import is_neighbour
 from pknd.faces.web.phone.allowed import ALLOWED
 from pknd.faces.web.server import COOKIE_SECONDS, Handler, all_routes, assembled, refused
 
