@@ -1,4 +1,7 @@
-"""One item as people read it: its text first, then what others said, then what is near it."""
+"""One item as people read it: its text first, then what others said, then what is near it.
+
+Threads of comments and answers have the nearest people first. Comments by strangers are folded away.
+"""
 
 from __future__ import annotations
 
@@ -6,10 +9,12 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
 from pkn_cli.output.amounts import ago, count, date, moment, size
+from pkn_cli.output.changes import suggestion_lines
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of, verdict_words
 from pkn_cli.output.references import (
     after_first_writer,
+    distance_name,
     item_ref,
     key_ref,
     name_of,
@@ -19,13 +24,16 @@ from pkn_cli.output.references import (
 from pkn_cli.output.tables import field_lines
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
 from pkn_cli.output.texts import text_lines
-from pkn_cli.output.threads import thread_lines
 from pkn_cli.output.wrapping import wrap
-from pkn_protocol.control.items import Cutting, ItemDetail, Reference, TextState
+from pkn_protocol.control.items import Comment, Cutting, ItemDetail, Reference, TextState
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.references import item_link
+from pkn_protocol.control.threads import in_threads, is_by_stranger, standing, unfolded, without_decisions
+from pkn_protocol.control.verdicts import Verdict
 
+_INDENT = 2
+_MOST_DEPTH = 5
 _MOST_NAMED = 5
 """People or items that a field names, unless all are asked for."""
 _NAME_COLUMNS = 11
@@ -59,7 +67,7 @@ def detail_lines(item: ItemDetail, *, every: bool = False) -> Iterator[str]:
         yield dim("From the page:" if item.page_text is None else "The page, as saved on this machine:")
         yield from text_lines(item.page_text or item.excerpt, markdown=False, title=title)
     one = "answer" if item.kind == Kind.QUESTION else "comment"
-    yield from thread_lines(item.comments, one, every=every, verdicts=item.verdicts, decides=item.decides)
+    yield from _thread_lines(item.comments, one, every=every, verdicts=item.verdicts, decides=item.decides)
     fields = [*_near_fields(item, every=every), *(_record_fields(item) if every and not is_piped else ())]
     if lines := field_lines(fields, styled=dim):
         yield ""
@@ -213,3 +221,58 @@ def _rows(name: str, rows: Sequence[str], every: bool, *, of: int = 0) -> Iterat
 def _named(item: Reference | Cutting) -> str:
     by = f", by {name_of(item, own=item.own)}" if isinstance(item, Cutting) else ""
     return f"{item_ref(item.id)}  {title_of(item.title)}{by}"
+
+
+def _thread_lines(
+    comments: Sequence[Comment],
+    one: str,
+    *,
+    every: bool,
+    verdicts: Sequence[Verdict] = (),
+    decides: bool = False,
+) -> Iterator[str]:
+    """Lay out comments with author, age and reference, and replies below them; `one` is the word for them."""
+    ordered = list(in_threads(without_decisions(comments), verdicts))
+    if not (comments := [comment for _, comment in ordered]):
+        return
+    yield ""
+    yield dim(f"── {count(len(comments), one)}")
+    shown = {one.id for one in comments} if every else unfolded(comments)
+    shown.update(verdict.answer for verdict in verdicts if verdict.answer)
+    for depth, comment in ordered:
+        if comment.id in shown:
+            yield ""
+            yield from _comment_lines(comment, min(depth, _MOST_DEPTH) * _INDENT, standing(comment, verdicts))
+            if decides and comment.suggestion is not None and comment.suggestion.state == "open":
+                yield dim(f"to accept it: pkn merge {item_ref(comment.id)}; or add --decline")
+    if folded := [comment for comment in comments if comment.id not in shown]:
+        strangers = sum(map(is_by_stranger, folded))
+        some = f", {strangers}" if strangers < len(folded) else ""
+        by = f"{some} by strangers" if strangers else ""
+        yield ""
+        yield dim(f"{count(len(folded), f'more {one}' if shown else one)}{by}: --all")
+
+
+def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
+    name = name_of(comment, own=comment.own)
+    near = comment.own or comment.distance == 1 or comment.in_circle
+    facts = [
+        "",
+        *([] if near else [distance_name(comment.distance)]),
+        ago(comment.time),
+        *([] if comment.edited is None else ["edited"]),
+        *filter(None, [label]),
+        item_ref(comment.id),
+    ]
+    about = " · ".join(facts)
+    room = columns()
+    if room is not None:
+        name = clip(name, max(room - indent - len(about), _INDENT))
+    yield f"{'':{indent}}{bold(name)}{dim(about)}"
+    change = comment.suggestion
+    for line in (
+        text_lines(comment.text, markdown=True, indent=indent)
+        if change is None
+        else suggestion_lines(change, whole=change.state == "open")
+    ):
+        yield f"{'':{indent}}{line}".rstrip(" ")
