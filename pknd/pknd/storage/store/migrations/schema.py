@@ -15,7 +15,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import counted_sketch
 from pknd.storage.store.index.index import NewDocument, add_documents, remove_document, tidy_now
 from pknd.storage.store.migrations import sql_only
-from pknd.storage.store.migrations.author_totals import AUTHOR_TOTALS
+from pknd.storage.store.migrations.m26_author_totals import author_totals
 from pknd.storage.store.migrations.records import (
     audience_changes,
     dropped_and_hidden_versions,
@@ -314,7 +314,7 @@ MIGRATIONS(name="0022_document_texts")(document_texts)
 MIGRATIONS(name="0023_versions")(dropped_and_hidden_versions)
 _add_sql("0024_circle_links", sql_only.CIRCLE_INVITATIONS)
 _add_sql("0025_circle_work", sql_only.CIRCLE_WORK)
-_add_sql("0026_author_totals", AUTHOR_TOTALS)
+MIGRATIONS(name="0026_author_totals")(author_totals)
 _add_sql("0027_teams", sql_only.TEAMS)
 MIGRATIONS(name="0028_places")(places)
 MIGRATIONS(name="0029_item_names")(item_names)

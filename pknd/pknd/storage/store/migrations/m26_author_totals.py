@@ -3,6 +3,8 @@
 # ruff: noqa: S608
 from __future__ import annotations
 
+from sqlite_utils import Database
+
 _USES = "block_use CROSS JOIN record ON record.rowid = block_use.record"
 
 
@@ -21,7 +23,7 @@ def _count_use(row: str, sign: str) -> str:
         );"""
 
 
-AUTHOR_TOTALS = (
+_STATEMENTS = (
     """CREATE TABLE author_total (
         author BLOB PRIMARY KEY, records INTEGER NOT NULL, items INTEGER NOT NULL, bytes INTEGER NOT NULL
     ) WITHOUT ROWID""",
@@ -55,3 +57,8 @@ AUTHOR_TOTALS = (
     f"""CREATE TRIGGER total_block_changed AFTER UPDATE OF size, place ON block
         BEGIN {_count_block("old", "-")} {_count_block("new", "+")} END""",
 )
+
+
+def author_totals(db: Database) -> None:
+    for statement in _STATEMENTS:
+        db.execute(statement)
