@@ -3,24 +3,129 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from functools import cache
+from typing import NamedTuple
 
 from pkn_protocol.control.query import Suggestion
-from pkn_protocol.search.query import Query, parse_query
-from pkn_protocol.text.languages import guess_language
+from pkn_protocol.number_sets import are_among
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.query import Query, parse_query, stop_languages
+from pkn_protocol.search.spelling import stems_of_slips, written_with
+from pkn_protocol.text.languages import guess_language, primary
+from pkn_protocol.text.vocabulary import listed_form
 from pkn_protocol.values import value_class
 from pknd.library.search import dictionary
 from pknd.library.search.compounds import Parted, joined, parted
-from pknd.library.search.suggestions import MOST_WORDS, Meant, suggestions, unknown_words
+from pknd.library.search.local import admitted
 from pknd.library.search.texts import TextOf
+from pknd.storage.store.index.comments import have_comments
 from pknd.storage.store.index.index import IndexReader
+from pknd.storage.store.index.postings import Words
 from pknd.storage.store.index.vocabulary import stems_beginning_with
-from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.lookup import Filter, Held, held_of_row
 
+MOST_WORDS = 3
+"""Words of a query for which others are looked for: each costs a thousand looks into the index."""
+_MOST_STEMS = 6
+"""Of the stems that may have been meant, the likeliest are looked at."""
+_MOST_DOCUMENTS = 6
+"""Of each stem's documents the newest are read until the word is seen."""
+_MOST_FILTERED = 200
+_MOST_CONTEXT = 8
+_TEXT_CHARS = 20_000
 _LEAST_CHARS_ALONE = 5
 """Any shorter string is one letter away from some word. It is corrected only where the other words agree."""
 _LEAST_CHARS_UNLISTED = 7
 """In a language without a word list. Shorter right words are too often one letter away from another."""
+
+
+def unknown_words(query: Query, index: IndexReader) -> list[str]:
+    """The words of a query that no document or comment here has, and that are no stop words."""
+    unknown = [
+        term.word
+        for term in query.terms
+        if not stop_languages(term.word)
+        and not index.frequency(term.stems, public_only=False)
+        and not have_comments(index, term.stems)
+    ]
+    return list(dict.fromkeys(unknown))
+
+
+class Meant(NamedTuple):
+    """`lang` is that of the text with the word. It `fits` if it occurs with a word of the query."""
+
+    suggestion: Suggestion
+    lang: str
+    fits: bool
+
+
+def suggestions(
+    db: sqlite3.Connection,
+    index: IndexReader,
+    query: Query,
+    words: Sequence[str],
+    langs: Collection[str],
+    wanted: Filter,
+    text_of: TextOf,
+) -> list[Meant]:
+    """For unknown words of a query, another one letter away.
+
+    It is given as a `wanted` document writes it, since one stem's hash may be another's too.
+    """
+    if not words:
+        return []
+    telling = [term for term in query.terms if not stop_languages(term.word)][:_MOST_CONTEXT]
+    context = [index.documents(term.stems)[0] for term in telling]
+    found = (_suggestion(db, index, word, context, langs, wanted, text_of) for word in words[:MOST_WORDS])
+    return [one for one in found if one is not None]
+
+
+def _suggestion(
+    db: sqlite3.Connection,
+    index: IndexReader,
+    word: str,
+    context: Sequence[Words],
+    langs: Collection[str],
+    wanted: Filter,
+    text_of: TextOf,
+) -> Meant | None:
+    meant = stems_of_slips(word, langs)
+    docs = {stem: index.documents([stem])[0] for stem in index.held(meant)}
+    # The share of each other word's documents: a rare word says most.
+    fit = {
+        stem: sum(float(are_among(others, docs[stem]).mean()) for others in context if len(others))
+        for stem in docs
+    }
+    # Last by what the word is, so that the same is said each time.
+    ordered = sorted(docs, key=lambda stem: (-fit[stem], -len(docs[stem]), meant[stem]))
+
+    @cache
+    def has_right_word(stem: int, lang: str) -> bool:
+        """Stemmers cut non-words too: `censorate` must not lead to `tensor` by way of `tensorate`."""
+        return lang in dictionary.LANGUAGES and bool(dictionary.right_words(meant[stem], lang))
+
+    for stem in ordered[:_MOST_STEMS]:
+        for document in _newest(db, docs[stem], wanted):
+            lang = primary(getattr(document.record.body, "lang", None) or "")
+            written = written_with(_texts(db, document, text_of), lang, stem, meant[stem])
+            if written is not None and (
+                listed_form(written) in map(listed_form, meant[stem]) or has_right_word(stem, lang)
+            ):
+                return Meant(Suggestion(word, written, len(docs[stem])), lang, fit[stem] > 0)
+    return None
+
+
+def _newest(db: sqlite3.Connection, docs: Words, wanted: Filter) -> Iterator[Held]:
+    allowed = admitted(db, docs[-_MOST_FILTERED:].tolist(), wanted)
+    return (held_of_row(allowed[doc]) for doc in sorted(allowed, reverse=True)[:_MOST_DOCUMENTS])
+
+
+def _texts(db: sqlite3.Connection, held: Held, text_of: TextOf) -> Iterator[str]:
+    item = held.record.body
+    if isinstance(item, Item):
+        yield from (item.title, *item.tags, item.name or "", item.excerpt)
+        yield (text_of(db, held) or "")[:_TEXT_CHARS]
 
 
 @value_class
