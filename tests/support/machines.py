@@ -76,12 +76,3 @@ async def until_read(person: Inside, *wanted: str) -> None:
         )
 
     await until(f"{wanted} in {person.folder}", is_here)
-
-
-async def until_same_state(*machines: Inside) -> None:
-    for one in machines:
-        # Changes of the last moment may not be signed yet.
-        await one.daemon.network.exchange.begin_sharing()
-    await until(
-        "one state", lambda: len({frozenset(one.env.store.read_now(setting_blocks)) for one in machines}) == 1
-    )

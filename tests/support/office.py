@@ -11,7 +11,7 @@ from pkn_protocol.control.invitations import InviteRequest, JoinRequest, JoinSta
 from pkn_protocol.records.ids import AuthorId
 from pknd.social.circles.service import NamedCircles
 from pknd.storage.store.social.circles import epochs
-from tests.support.inside import Inside, until_so
+from tests.support.inside import Inside
 from tests.support.machines import meet, readable, write
 from tests.support.settling import settle
 
@@ -71,13 +71,6 @@ async def invite(admin: Inside) -> str:
 
 async def join(guest: Inside, link: str) -> JoinState:
     return (await guest.daemon.network.joins.join(JoinRequest(link))).state
-
-
-async def until_members(at: Inside, *expected: Inside) -> None:
-    async def members() -> set[AuthorId]:
-        return {person for one in at.daemon.social.people.view.circles.values() for person in one.people}
-
-    await until_so(f"the members at {at.name}", members, {one.env.keys.author for one in expected})
 
 
 def can_open(reader: Inside, writer: Inside) -> bool:

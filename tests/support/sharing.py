@@ -14,8 +14,7 @@ from pknd.storage.keys.secrets import recover_keys
 from pknd.storage.store.records.lookup import of_kind
 from pknd.storage.store.social.circles import epochs
 from pknd.storage.store.social.recovery import current_recovery_records
-from tests.support.inside import Inside, until, until_so
-from tests.support.titles import titles
+from tests.support.inside import Inside
 
 DAY = 24 * 3_600_000
 
@@ -37,15 +36,6 @@ async def note(person: Inside, title: str, audience: str = "trusted") -> str:
     ).id
 
 
-async def until_titles(expected: set[str], *people: Inside) -> None:
-    for person in people:
-
-        async def held(person: Inside = person) -> set[str]:
-            return titles(person)
-
-        await until_so(f"{expected} at {person.name}'s", held, expected)
-
-
 def state_is_kept(person: Inside, friend: Inside) -> bool:
     """Tell whether a friend holds the current recovery records of a person."""
     me = person.env.keys.author
@@ -53,16 +43,6 @@ def state_is_kept(person: Inside, friend: Inside) -> bool:
         one.env.store.read_now(lambda db: current_recovery_records(db, me)) for one in (person, friend)
     )
     return person.env.store.read_now(lambda db: is_written(db, me)) and own == kept
-
-
-async def until_state_is_kept(person: Inside, friend: Inside) -> None:
-    me = person.env.keys.author
-
-    def last(holder: Inside) -> object:
-        return holder.env.store.read_now(lambda db: current_recovery_records(db, me))
-
-    await until("the own state", lambda: person.env.store.read_now(lambda db: is_written(db, me)))
-    await until("the friend to keep it", lambda: last(person) == last(friend))
 
 
 def type_words(new: Inside, lost: Inside, *, new_key: bool = False) -> None:
