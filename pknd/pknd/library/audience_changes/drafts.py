@@ -1,4 +1,4 @@
-"""Unsigned versions for an audience change: the copy for the new readers, and a link to it for the old."""
+"""Drafts for changing who can read an item: a copy for the new readers, and a redirect to that copy."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) 
 
 
 def with_ids(captured: Captured, new: Mapping[Cid, Cid]) -> Captured:
-    """Update the item ids in a text, since earlier releases cannot follow an old id to the new item."""
+    """Replace old item ids in a text with their new ids. Earlier releases cannot follow an old id."""
     for before, after in ((cid_text(old), cid_text(now)) for old, now in new.items()):
         if captured.text is not None and before in captured.text:
             text = captured.text.replace(before, after)
@@ -103,7 +103,7 @@ def with_ids(captured: Captured, new: Mapping[Cid, Cid]) -> Captured:
 
 
 def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
-    """Draft a "This has moved" version that links to the item `new`, without naming its readers or folder."""
+    """Draft an old item's "This has moved" version. It links to the copy, but names no readers or folder."""
     record = heads[0].record
     title = clipped(body_of(heads[0]).title, TITLE_BYTES - len(_MARK)) + _MARK
     text = f"This has moved. [Read it in its new place](pkn:{cid_text(new)}).\n"

@@ -1,4 +1,4 @@
-"""Private note that saves an item's old versions and comments before an audience change deletes them."""
+"""Saves an item's old versions and comments in a private note, before a change of readers deletes them."""
 
 from __future__ import annotations
 

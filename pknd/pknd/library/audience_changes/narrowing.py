@@ -1,4 +1,4 @@
-"""Takes an attachment away from readers who can no longer see any note that embeds it."""
+"""Reduces an attachment's audience to the readers of the notes that still embed it."""
 
 from __future__ import annotations
 

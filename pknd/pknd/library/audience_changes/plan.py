@@ -42,7 +42,7 @@ _TEXT_KINDS = {ItemKind.NOTE, ItemKind.PAGE}
 
 
 class Ending(Enum):
-    """What an audience change does to the old item: keep it, turn it into a link to the new, or delete it."""
+    """Fate of the old item once it is copied for new readers: kept, made a link to the copy, or deleted."""
 
     STAYS = auto()
     NOTICE = auto()
@@ -51,7 +51,7 @@ class Ending(Enum):
 
 @value_class
 class ReplacedItem:
-    """Item that gets copied for a new audience. `done` has the copy if an earlier attempt made one."""
+    """Item to be copied for new readers. If an earlier attempt already made the copy, it is in `done`."""
 
     heads: list[Held]
     ending: Ending
@@ -167,7 +167,7 @@ def _replaced_item(
 
 
 def _is_copy(later: Held, held: Held, now: str) -> bool:
-    """Tell whether `later` can be reused as the copy of `held` for the audience `now`."""
+    """Tell whether an existing copy (`later`) is reusable: its audience is `now`, and `held` is unedited."""
     return (later.record.audience or PUBLIC) == now and held.record.item is None
 
 
@@ -188,7 +188,7 @@ def _retracted(db: sqlite3.Connection, one: ReplacedItem, now: str, people: Peop
 def _attachments(
     db: sqlite3.Connection, note: ReplacedItem, linked: set[Cid], now: str, people: PeopleView
 ) -> list[ReplacedItem]:
-    """Choose a note's attachments to copy for the audience `now`. Keep originals that other notes need."""
+    """Choose which attachments to copy when a note gets new readers. Originals still in use are kept."""
     found = []
     for one in attachments_of(db, [note.id], people):
         is_embedded = one.item.payload is not None and one.item.payload.type.startswith(_EMBEDDED)
@@ -222,7 +222,7 @@ def _check_origin(db: sqlite3.Connection, held: Held, now: str, people: PeopleVi
 
 
 def _check_file(db: sqlite3.Connection, item: Cid, now: str, people: PeopleView) -> None:
-    """Refuse an audience if the item's file names another, since the next import would undo the change."""
+    """Refuse a new audience if the item's source file states a different one. An import would undo it."""
     path = file_of(db, item)
     if path is None or not path.name.lower().endswith(MARKUP):
         return

@@ -1,4 +1,4 @@
-"""Makes items private again when restoring an older backup has undone that change.
+"""Makes items private again if they were made private after the backup that the user restored.
 
 Making an item private means writing a private copy and deleting the shared item. After a restore, peers may
 send back only the deletion. So the deletion waits until the copy is made again.
@@ -40,7 +40,7 @@ class RepeatedAudienceChanges:
         return self._failures
 
     async def run(self, caught_up: Callable[[float], Awaitable[None]]) -> None:
-        """Loop forever: recreate each lost private copy, then let the shared item be deleted."""
+        """Loop forever, making items private again where restoring a backup lost their private copy."""
         store, waiting = self._env.store, partial(waiting_retractions, me=self._env.keys.author)
         changed = store.changes.wakeup(Topic.REMARKS, Topic.PEOPLE)
         while True:

@@ -155,7 +155,7 @@ class Retracting:
         yield RetractSummary(tuple(done), readers, attachments=tuple(followed), former_readers=former)
 
     async def _earlier(self, planned: Sequence[_Planned], *, archive: bool) -> list[_Planned]:
-        """Find the copies of the `planned` items that former audiences still have, to retract them too."""
+        """Find the old copies left behind when these items changed readers, to delete them too."""
         view, named = self._people.view, {one.item for one in planned}
         return await self._env.store.read(
             lambda db: [
@@ -175,7 +175,7 @@ class Retracting:
             await self._publisher.publish(drafts)
 
     async def _undo_audience_change(self, item: Cid) -> None:
-        """Restore the old item that an import replaced with `item` in order to change the audience."""
+        """Undo an import's change of an item's readers, by restoring the item that `item` replaced."""
         store = self._env.store
         notices, was = await store.read(lambda db: (notices_before(db, item), lasting_fields(db, item).was))
         for notice in notices:
@@ -206,7 +206,7 @@ class Retracting:
         return await self._env.store.read(lambda db: attachments_of(db, items, view))
 
     async def _follow(self, one: Attachment) -> AttachmentOutcome:
-        """Delete an attachment that no note embeds any more, or limit it to the remaining notes' readers."""
+        """Limit an attachment to the readers of the notes that still embed it. If none do, delete it."""
         outcome = self._outcome(one)
         if one.now == one.audience:
             return outcome
@@ -309,9 +309,9 @@ class Retracting:
 
 
 def _undone(db: sqlite3.Connection, request: RetractRequest) -> set[Cid]:
-    """If a request undoes the last import, find the items whose audience that import changed.
+    """If a request undoes the last import, find the items whose readers that import changed.
 
-    Clients that ask for confirmation send all the import's ids instead of `last_import`.
+    Such a request sets `last_import`, or lists all the import's ids, as clients do after a confirmation.
     """
     last = last_import(db)
     items = () if last is None else last.items

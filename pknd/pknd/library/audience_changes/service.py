@@ -98,9 +98,9 @@ class ItemReaders:
             raise DomainError(ErrorCode.UNCONFIRMED, f"{past} would be deleted", NextStep(Step.CONFIRM))
 
     async def _apply(self, plan: AudienceChangePlan) -> tuple[Record, list[str]]:
-        """Write the copies, then end the old items, so that an interruption loses nothing.
+        """Publish the copies for the new readers. Only then delete or redirect the old items.
 
-        Return the new item's record and warnings for the user.
+        In this order, an interruption loses nothing. Return the new item's record and warnings for the user.
         """
         await self._fetch_past(plan)
         new: dict[Cid, Cid] = {}

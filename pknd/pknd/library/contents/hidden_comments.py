@@ -94,18 +94,18 @@ def _shared_excerpt(text: str, excerpt: str) -> str:
 
 
 def insertions_of(db: sqlite3.Connection, record: Record) -> list[Insertion]:
-    """Read the user's hidden comments for a version or a remark, each with its offset."""
+    """List the author-only comments (`<!-- -->`) removed from the user's text, with their offsets."""
     return read_insertions(one.record for one in hidden_records(db, record.item_id, record.id))
 
 
 def as_written(db: sqlite3.Connection, record: Record, text: str) -> str:
-    """Put the user's hidden comments back into the text of a version or a remark."""
+    """Put the author-only comments (`<!-- -->`) back into a text that the user published without them."""
     found = insertions_of(db, record)
     return inserted(text.encode(), found).decode("utf-8", "replace") if found else text
 
 
 def own_text(db: sqlite3.Connection, files: BlockFiles, held: Held, text: str, me: AuthorId) -> str:
-    """Put the user's hidden comments back into a version's text, also after another person's edit."""
+    """Put the user's hidden comments (`<!-- -->`) back into a text, even if another person edited it."""
     if held.record.author == me:
         return as_written(db, held.record, text)
     return with_earlier_comments(db, files, [held], text, me)
@@ -114,7 +114,7 @@ def own_text(db: sqlite3.Connection, files: BlockFiles, held: Held, text: str, m
 def with_earlier_comments(
     db: sqlite3.Connection, files: BlockFiles, bases: Sequence[Held], text: str, me: AuthorId
 ) -> str:
-    """Copy the hidden comments from the user's earlier versions into `text`, an edit of `bases`."""
+    """Copy the user's hidden comments (`<!-- -->`) from an item's earlier versions into its edited `text`."""
     found = versions(db, bases[0].record.item_id)
     own = {one.record.id: one for one in found if one.record.author == me}
     if not own:
@@ -141,7 +141,7 @@ def with_earlier_comments(
 
 
 def stays_hidden(text: str, sources: Sequence[str], media_type: str | None) -> bool:
-    """Tell whether the hidden comments of the texts `sources` are still hidden in their merge, `text`.
+    """Tell whether a merged `text` still hides every `<!-- -->` or `%%` comment of the texts it came from.
 
     Another person's edit can put a comment inside a code block, where it would be published.
     """

@@ -33,7 +33,7 @@ PAYLOAD_KEY_BYTES = 32
 
 @value_class
 class FileReference:
-    """Reference to a user's file that is served from its own path, for as long as it is unchanged."""
+    """Pointer to a user's file that pkn reads in place instead of copying. Valid until the file changes."""
 
     path: Path
     size: int
@@ -67,7 +67,7 @@ def plan_payload(
 ) -> PlannedPayload | None:
     """Split content into hashed blocks. Return None if there is no content. Blocking.
 
-    With `traces`, pictures and videos keep their camera metadata.
+    Camera metadata is removed from pictures and videos, unless `traces` is true.
 
     Raises:
         CaptureError: the file cannot be read, or changed while it was read.
@@ -89,9 +89,9 @@ def plan_payload(
 
 
 def is_content_of(captured: Captured, payload: Payload, *, traces: bool) -> bool:
-    """Tell whether publishing this content would give exactly `payload`. Blocking.
+    """Tell whether a file or text is the same as the already published content `payload`. Blocking.
 
-    With `traces`, camera metadata and hidden comments count as part of the content.
+    Camera metadata and hidden comments are removed before comparing, unless `traces` is true.
     """
     # Sealed under the same key, the same content has the same name.
     key = payload.key

@@ -33,7 +33,7 @@ _TELL_EVERY_S = 0.1
 
 
 class ContentReader:
-    """Reader of items' contents that fetches missing blocks. `online` returns the connected people."""
+    """Reader of items' contents that downloads missing parts. `online()` lists the connected people."""
 
     def __init__(
         self, env: Environment, fetcher: Fetcher, *, online: Callable[[], Collection[AuthorId]]
@@ -61,9 +61,9 @@ class ContentReader:
     async def payload(
         self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None, saves: bool = False
     ) -> PayloadContent:
-        """Open the byte range `first:last` of an item's content, and wait for its first chunk.
+        """Open the byte range `first:last` of an item's content, and wait for the first bytes.
 
-        Set `saves` if the bytes may be written to a file, so that importing it later adds no readers.
+        Set `saves` if they may be saved as a file. Importing that file then cannot widen the audience.
         """
         held, item, payload = await self._item(ref)
         first = min(first, payload.size)
@@ -109,9 +109,9 @@ class ContentReader:
             yield FetchSummary(complete, payload.size, payload.size if complete else download.done)
 
     async def _look_at_original(self, held: Held, *, reads_again: bool = True) -> OriginalChanged | None:
-        """Check the user's own file behind a content. Return an error if it has changed or is missing.
+        """Check that the user's file from which an item was published is still there and unchanged.
 
-        The error is only returned because a peer may have a copy. With no peer connected, raise DomainError.
+        If not, return the error, since a peer may have a copy. With no peer connected, raise DomainError.
         """
         lost = await self._env.store.read(lambda db: lost_original(db, held.rowid))
         if lost is not None and reads_again:
@@ -175,7 +175,7 @@ class ContentReader:
             ahead.close()
 
     async def _changed_by_author(self, held: Held) -> DomainError:
-        """Build the error for a content that its connected author no longer has."""
+        """Build the error for a failed download whose author is online but changed or removed the file."""
         now = await self._env.store.read(lambda db: get(db, held.record.id))
         return DomainError(
             ErrorCode.UNREACHABLE,
@@ -191,7 +191,7 @@ class ContentReader:
     async def _blocks(
         self, walk: PayloadWalk, ahead: ReadAhead, fetching: SharedDownload | None
     ) -> AsyncGenerator[tuple[int, bytes], None]:
-        """Yield a payload's blocks with their numbers. Stop at a missing block that cannot be fetched."""
+        """Yield a content's data blocks with their positions (0, 1, …). Stop if one cannot be fetched."""
         while (wanted := walk.wanted) is not None:
             over = fetching is None or fetching.is_over
             count = 0 if fetching is None else fetching.download.changes.count

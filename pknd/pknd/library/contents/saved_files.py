@@ -1,4 +1,4 @@
-"""Tracking of non-public items saved as files, so that importing such a file adds no readers."""
+"""Remembers which non-public items were saved as files, so that importing one cannot leak it to others."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def allowed_by(record: Record, me: AuthorId) -> str:
 async def note_saved(
     store: Store, begin: bytes, size: int, audience: str, *, item: bytes = b"", is_text: bool = False
 ) -> None:
-    """Remember who may read a content that is being saved to a file. `begin` is its first bytes."""
+    """Remember who may read an item being saved as a file. Its size and first bytes (`begin`) identify it."""
     if audience == PUBLIC or not size:
         return
     key = _SAVED + _digest(begin, size) + item.hex()
@@ -68,7 +68,7 @@ class SavedFiles:
         self._texts = Fingerprints(texts)
 
     def limit(self, db: sqlite3.Connection, captured: Captured, source: Source | None) -> str | None:
-        """Return the widest audience allowed for importing a file that pkn saved, or else None. Blocking."""
+        """Return the widest audience for a file that pkn once exported. None means no limit. Blocking."""
         if captured.text is not None and not self._exact:
             return None
         try:

@@ -45,7 +45,7 @@ class Verifier:
         yield VerifySummary(len(rows), payloads, tuple(bad), gone)
 
     def _check(self, rows: list[int]) -> tuple[int, int, list[BadThing]]:
-        """Check records. Return how many contents were checked, how many old ones are lost, and problems."""
+        """Verify records. Return the counts of contents checked and of lost old files, and the problems."""
 
         def work(db: sqlite3.Connection) -> tuple[int, int, list[BadThing]]:
             payloads, gone = 0, 0

@@ -63,8 +63,8 @@ class Accepting:
     ) -> Merged:
         """Publish a suggested edit as the item's next version. If it conflicts, only report the conflicts.
 
-        To resolve conflicts, pass the text in `request.text` and the versions it covers in `request.others`.
-        Set `waits` when no user is watching: a missing attachment or a title conflict then raises
+        To resolve them, pass the final text in `request.text` and the merged versions in `request.others`.
+        Set `waits` when accepting automatically. A missing attachment or a title conflict then raises
         DomainError.
         """
         store = self._env.store
@@ -207,7 +207,7 @@ class Accepting:
 
 
 async def _applied(one: Suggested, then: Joined, now: Joined) -> MergedText:
-    """Merge a suggestion, which was based on the text `then`, into the current text `now`."""
+    """Apply a suggested edit to the current text (`now`). It was written for an older text (`then`)."""
     wanted = await asyncio.to_thread(patched, then.text, one.patch.diff)
     if wanted is None:
         raise DomainError(

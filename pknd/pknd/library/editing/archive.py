@@ -22,7 +22,7 @@ _TEXT = "This page is archived. Its history has all versions, and any member can
 
 
 def is_joint_page(db: sqlite3.Connection, view: PeopleView, item: Cid) -> bool:
-    """Tell whether the user created a circle's wiki page that another member has edited."""
+    """Tell whether an item is a team's (circle's) wiki page that the user created and another edited."""
     return owner_of(db, item) == view.me and any(
         one.shown and one.record.author != view.me and one.record.audience in view.circles
         for one in versions(db, item)

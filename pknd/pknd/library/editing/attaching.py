@@ -50,7 +50,7 @@ _FRIENDS_BYTES = 2 * MOST_COPIED_BYTES
 
 @value_class
 class WithFiles:
-    """Edit request and the new attachments that its text links to. Store the files after the edit."""
+    """Edit request with the new attachments that its text links to. Call `publish_files` after the edit."""
 
     request: EditRequest
     uploads: tuple[Upload, ...] = ()
@@ -73,8 +73,8 @@ class Attaching:
     async def upload(self, request: PublishRequest, item: str | None = None) -> Upload:
         """Sign a copy of a file as an attachment, but do not store it yet.
 
-        The audience is the request's, or else that of `item`. If only the author of `item` knows who its
-        readers are, the file goes to that author alone.
+        Its readers are those in the request, or else those of `item`. If `item` is another person's and its
+        list of readers is secret, only that person gets the file.
         """
         publisher, view = self._publisher, self._publisher.people
         if request.audience is None and item is not None:

@@ -61,7 +61,8 @@ def cutting_draft(
 ) -> tuple[Draft, tuple[str, ...]]:
     """Draft a passage of the item `held` as a new item. Also return warnings about its audience.
 
-    Raises DomainError if new readers would see another person's words, or if the user must confirm first.
+    Raises DomainError if it would leak another person's non-public text, or if it would reach more readers
+    than the original and the user has not confirmed that.
     """
     audience, notes = _readers(held, captured, request.audience, me=people.me, default=default)
     was, item = held.record.audience or PUBLIC, held.record.body

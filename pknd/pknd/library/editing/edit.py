@@ -73,7 +73,7 @@ def edited(store: Store, held: Held, item: Item, request: EditRequest, view: Peo
 
 
 def links_after(item: Item, request: EditRequest) -> tuple[Cid, ...]:
-    """Return the links that survive an edit. A new text keeps only an excerpt's link to its original."""
+    """Return the links to keep in an edit. If the text is replaced, keep only an excerpt's source link."""
     return item.links if request.path is None and request.text is None else origin_of(item)
 
 
@@ -95,7 +95,10 @@ def _written(item: Item, request: EditRequest) -> Captured:
 
 
 def _title(store: Store, item: Item, captured: Captured) -> str:
-    """Choose the title after an edit. A heading counts only if the old title also came from the heading."""
+    """Choose an edited item's title. A title stated in the new text wins.
+
+    Otherwise use the new heading if the old title came from a heading. Failing that, keep the old title.
+    """
     if captured.stated_title:
         return captured.stated_title
     if captured.heading and _is_headed(store, item):

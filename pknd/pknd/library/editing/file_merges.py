@@ -1,4 +1,4 @@
-"""Merges a changed file with the edits that were made to its item in pkn.
+"""Merges two sets of edits to an item: those made to its source file on disk, and those made in pkn.
 
 The file's unmerged text is kept as a version too, to serve as the base of the next merge.
 """
@@ -50,7 +50,7 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
 def _across_audience_change(
     db: sqlite3.Connection, files: BlockFiles, new: Held, heads: list[Held]
 ) -> Joined | None:
-    """Merge a changed file with edits made in pkn, when the item got a new audience (and id) in between."""
+    """Merge edits to an item's source file with edits made in pkn, after a change of readers (and id)."""
     earlier = {one.record.item_id for one in notices_before(db, new.record.item_id)}
     came = next((get(db, cid) for cid in new.record.replaces), None)
     if came is None or came.record.item_id not in earlier or is_notice(came.record):

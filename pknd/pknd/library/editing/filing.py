@@ -56,7 +56,7 @@ async def file_items(
 
 
 def _placing_head(found: Sequence[Held]) -> Held | None:
-    """Pick the version to move. Concurrent versions may differ in folder, so take one in the shown folder."""
+    """Pick which of an item's concurrent versions to move: one in the folder where the user sees the item."""
     shown, heads = [one.record for one in found if one.shown], [one for one in found if one.head]
 
     def path_at(*some: Held) -> str | None:

@@ -1,4 +1,4 @@
-"""Deletes the user's old versions, and warns of versions that leaked private comments to readers."""
+"""Deletes the user's old versions. Also reports old versions that exposed private comments to readers."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ class OldVersions:
         return [f"the changes sent by {who} quote old lines: each writer retracts their own"] if who else []
 
     async def _drop_before(self, notice: Held) -> list[Cid]:
-        """Delete the user's versions that came before `notice`, an old item's "This has moved" version."""
+        """Delete the user's versions of a moved item, except its "This has moved" version (`notice`)."""
         found = await self._env.store.read(partial(versions, item=notice.record.item_id))
         me = self._env.keys.author
         own = [one.record.id for one in reversed(found) if one.record.author == me and one != notice]

@@ -188,7 +188,7 @@ def _mended(stray: str) -> str:
 
 
 def _weighed(data: bytes) -> str | None:
-    """Find the most likely code page of a text; None if none is likely."""
+    """Guess the legacy encoding of a text's bytes, such as Windows-1252. None if none is likely."""
     # Few files need it, and it takes a while to load.
     import chardet
 

@@ -39,7 +39,7 @@ def markdown_excerpt(text: str, title: str) -> str:
 
 
 def shown_excerpt(excerpt: str, media_type: str | None) -> str:
-    """Strip Markdown syntax from a stored excerpt, since earlier releases left it in."""
+    """Strip Markdown syntax from a stored excerpt. Earlier releases stored excerpts with that syntax."""
     if media_type != MARKDOWN or _RAW.search(excerpt) is None:
         return excerpt
     return " ".join(plain_prose(_FOLDED_MARKS.sub("", excerpt)).split())

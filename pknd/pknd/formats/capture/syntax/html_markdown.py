@@ -63,7 +63,7 @@ class _Block:
 
 
 def markdown_of_xhtml(source: str, replace: Replace = lambda _: None) -> str:
-    """Convert XHTML to Markdown. Its doctype is ignored, with all entities that it declares."""
+    """Convert XHTML to Markdown. Ignore its `<!DOCTYPE>`, and any custom `&name;` defined there."""
     from html.entities import html5
 
     from lxml import etree
@@ -89,7 +89,8 @@ def markdown_of_element(
 ) -> str:
     """Convert a parsed HTML element to Markdown.
 
-    Set `is_foreign` for other people's HTML, to escape all its text. Otherwise typed lists become real ones.
+    Text such as "- milk" turns into a Markdown list. Set `is_foreign` for other people's HTML, to escape
+    all such syntax.
     """
     return _joined(_Converter(replace, is_foreign=is_foreign).blocks(element, 0))
 
@@ -294,7 +295,7 @@ def _number(element: Element, attribute: str) -> int:
 
 
 def _run(parts: Iterable[str]) -> str:
-    """Join inline Markdown parts without creating new syntax, such as `!` before a link."""
+    """Join pieces of Markdown without forming new syntax: `!` and `[a](b)` must not become a picture."""
     found: list[str] = []
     for part in filter(None, parts):
         meeting = found[-1][-1] + part[0] if found else ""
@@ -368,7 +369,7 @@ def _indented(text: str, indent: str) -> str:
 
 
 def _joined(blocks: Sequence[_Block]) -> str:
-    """Join Markdown blocks with blank lines, except between consecutive lines or list items."""
+    """Join Markdown blocks with blank lines. Two list items, or two plain lines, get only a line break."""
     parts: list[str] = []
     before: _Block | None = None
     for block in blocks:

@@ -67,7 +67,7 @@ _FIELD = re.compile(
 
 
 class LinkForm(Enum):
-    """Syntax of a link."""
+    """Way a link is written: `[text](a.md)`, `[[a]]`, a `pkn:` id, `<a href>`, or `{% link a.md %}`."""
 
     INLINE = auto()
     WIKI = auto()
@@ -77,7 +77,7 @@ class LinkForm(Enum):
 
 
 class FoundLink(NamedTuple):
-    """Link that starts at the offset `at` in a text. Its `target` spans the offsets `begin` to `end`."""
+    """Link found in a text. `at` is the link's offset, and `text[begin:end]` is where it points."""
 
     at: int
     target: str
@@ -125,7 +125,10 @@ def found_links(body: str) -> list[FoundLink]:
 
 
 def with_plain_destinations(body: str) -> str:
-    """Rewrite links that CommonMark cannot parse: templates, paths with spaces, and picture sizes."""
+    """Rewrite the link targets that a standard Markdown parser cannot read.
+
+    `{% link a.md %}` becomes `a.md`, `a b.md` becomes `a%20b.md`, and `a.png =80x60` becomes `a.png`.
+    """
     parts, at = [], 0
     for link in found_links(body):
         target = _destination(link.target)
@@ -187,7 +190,7 @@ def _found(body: str) -> Iterator[FoundLink]:
 
 
 def _plain(target: str) -> str:
-    """Remove escapes of Markdown and HTML from a target."""
+    """Undo Markdown and HTML escapes in a link's target, so that `&amp;` becomes `&`, for example."""
     if "\\" in target:
         target = re.sub(r"\\([!-/:-@\[-`{-~])", r"\1", target)
     return html.unescape(target).strip() if "&" in target else target.strip()

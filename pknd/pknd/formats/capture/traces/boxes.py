@@ -1,4 +1,4 @@
-"""Removal of metadata from files made of ISO boxes: HEIC, AVIF, JPEG XL, MP4 and MOV.
+"""Removal of metadata from MP4, MOV, HEIC, AVIF and JPEG XL files, which consist of sections called boxes.
 
 Boxes are overwritten with zeros and keep their length, since a video refers to its frames by offset.
 """
@@ -28,7 +28,7 @@ _MOST_CHUNKS = 16_384
 
 
 class Box(NamedTuple):
-    """One box of an MP4-like file. `at` is the offset of its header, and `begin` that of its content."""
+    """Section (box) of an MP4-like file. Its header is at the offset `at`, and its content at `begin`."""
 
     kind: bytes
     at: int
@@ -41,7 +41,7 @@ def is_boxes(head: bytes) -> bool:
 
 
 def boxes(read: Read, begin: int, end: int) -> Iterator[Box]:
-    """Yield the boxes between two offsets of a file."""
+    """Yield the sections (boxes) of an MP4-like file that lie between two byte offsets."""
     at = begin
     for _ in range(_MOST_BOXES):
         # QuickTime ends a list with four zeros.
@@ -104,7 +104,7 @@ def _of_film(read: Read, parent: Box) -> Iterator[Change]:
 
 
 def _inner(read: Read, box: Box, *path: bytes) -> Box | None:
-    """Find a nested box by its path of box types."""
+    """Find a section (box) nested in an MP4 `box`, by a path of types such as `mdia`, `hdlr`."""
     found: Box | None = box
     for kind in path:
         if found is None:
@@ -114,13 +114,13 @@ def _inner(read: Read, box: Box, *path: bytes) -> Box | None:
 
 
 def _is_telemetry(read: Read, track: Box) -> bool:
-    """Tell whether a track holds sensor data, such as an action camera's GPS route."""
+    """Tell whether a track of an MP4 video holds sensor data, such as an action camera's GPS route."""
     handler = _inner(read, track, b"mdia", b"hdlr")
     return handler is not None and read(handler.begin + 8, 4) == b"meta"
 
 
 def _chunks(read: Read, track: Box) -> Iterator[tuple[int, int]]:
-    """Yield the start and end offset of each data chunk of a track."""
+    """Yield the byte ranges of an MP4 file that hold the data of one track, such as its GPS track."""
     table = _inner(read, track, b"mdia", b"minf", b"stbl")
     if table is None or table.end - table.begin > _MOST_META_BYTES:
         raise BadFormat
@@ -148,12 +148,15 @@ def _chunks(read: Read, track: Box) -> Iterator[tuple[int, int]]:
 
 
 def _blank(box: Box) -> tuple[Change, Change]:
-    """Return the changes that turn a box into a zeroed `free` box, which players ignore."""
+    """Return the edits that erase an MP4 section (box): zero it, and mark it `free` so players skip it."""
     return Change(box.at + 4, box.at + 8, b"free"), blanked(box.begin, box.end)
 
 
 def _of_picture(read: Read, meta: Box) -> Iterator[Change]:
-    """Yield the changes that blank Exif and XMP data in a `meta` box, or the box if it lists no items."""
+    """Yield the edits that erase Exif and XMP metadata from the `meta` section of a HEIC or MP4-like file.
+
+    If the section has no table of contents, erase all of it.
+    """
     if meta.end - meta.begin > _MOST_META_BYTES:
         raise BadFormat
     found = {box.kind: box for box in boxes(read, meta.begin + 4, meta.end)}
@@ -168,7 +171,7 @@ def _of_picture(read: Read, meta: Box) -> Iterator[Change]:
 
 
 def _told_items(read: Read, info: Box) -> dict[int, bytes]:
-    """Find the Exif and XMP items in an `iinf` box. Map each id to the bytes that mark it as empty."""
+    """Find the Exif and XMP entries in a HEIC picture's index. Map each id to empty data to replace it."""
     told = {}
     count_bytes = 2 if read(info.begin, 1) == b"\0" else 4
     for box in boxes(read, info.begin + 4 + count_bytes, info.end):
@@ -184,7 +187,10 @@ def _told_items(read: Read, info: Box) -> dict[int, bytes]:
 
 
 def _extents(read: Read, places: Box, data: int) -> Iterator[tuple[int, int, int]]:
-    """Yield id, start and end of each item in an `iloc` box. `data` is the offset of the `idat` box."""
+    """Yield the id, start and end of each piece of data in a HEIC picture's location table (`iloc`).
+
+    `data` is the file offset of the embedded data section (`idat`), from which some positions are counted.
+    """
     table = _Table(read(places.begin, places.end - places.begin))
     version = table.number(4) >> 24
     sizes = table.number(2)

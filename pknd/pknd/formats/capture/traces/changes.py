@@ -16,7 +16,7 @@ class BadFormat(Exception):
 
 
 class Change(NamedTuple):
-    """Replacement of the byte range `begin:end` by the bytes `instead` and then `zeros` zero bytes."""
+    """Edit to a file: the bytes `begin:end` are replaced by `instead + bytes(zeros)`."""
 
     begin: int
     end: int
@@ -25,13 +25,13 @@ class Change(NamedTuple):
 
 
 def blanked(begin: int, end: int, head: bytes = b"") -> Change:
-    """Make a change that overwrites a range with `head` and zeros, keeping its length."""
+    """Make an edit that overwrites a file's bytes `begin:end` with `head`, padded with zeros."""
     head = head if len(head) <= end - begin else b""
     return Change(begin, end, head, end - begin - len(head))
 
 
 def pieces_of(changes: Sequence[Change], size: int) -> tuple[Piece, ...]:
-    """Return the ranges and new bytes that make up a file after `changes`; () if there are none."""
+    """Describe an edited file as a sequence of kept byte ranges and new bytes. () if there are no edits."""
     pieces: list[Piece] = []
     at = 0
     for change in sorted(changes):
