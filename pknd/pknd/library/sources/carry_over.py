@@ -47,10 +47,10 @@ def carried(
     digest: bytes,
     default_lang: str,
 ) -> Captured:
-    """Add to a file's content the metadata that the user set in pkn, such as a title given in the editor.
+    """Add to the parsed file `captured` the metadata that the user set in pkn, such as an edited title.
 
-    `came` is the version last published from the file. `digest` is the hash that the file had then. `newest`
-    is the item's latest version.
+    The record `came` is the version last published from the file, and the record `newest` is the item's
+    latest version. The hash `digest` identifies the file as it was when last published.
     """
     item, latest = came.body, newest.body
     if not isinstance(item, Item) or not isinstance(latest, Item):
@@ -98,7 +98,7 @@ def stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> Ca
 
 
 def _as_it_was(old: Captured, came: Record, item: Item, path: Path, digest: bytes) -> Captured | None:
-    """Reconstruct the file as last published, by trying likely metadata until its hash equals `digest`."""
+    """Rebuild a file as it was last published: guess its metadata until the file hashes to `digest`."""
     tries = max(16, _HASHED_BYTES // (len(old.data or b"") + 1024))
     for number, one in enumerate(_readings(old, came, item)):
         if number >= tries:
@@ -140,7 +140,7 @@ def _readings(old: Captured, came: Record, item: Item) -> Iterator[Captured]:
 
 
 def _says_all(alone: Captured, came: Record, item: Item) -> bool:
-    """Tell whether the version `came` has the same title, kind, tags and date as the parsed file `alone`."""
+    """Tell whether a published version (`came`) and a parsed file agree on title, kind, tags and date."""
     return (_plain(alone.title), alone.kind, alone.tags, alone.dated) == (
         item.title,
         came.kind,

@@ -26,7 +26,7 @@ from pknd.storage.store.sources.source_files import Source, all_sources, put_sou
 
 @value_class
 class _Pair:
-    """Two items that may be duplicates: `here` was published from a local file, and `twin` looks the same."""
+    """Suspected duplicates: an item published from a local file (`here`), and a lookalike item (`twin`)."""
 
     source: Source
     here: Record

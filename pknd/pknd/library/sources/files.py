@@ -72,7 +72,7 @@ def source_of(
 
 
 def _replaced_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | None:
-    """Find the item that replaced a file's deleted item when another machine changed the audience."""
+    """Find a file's new item after another machine changed its audience, which deleted the old item."""
     for old in retracted_sources(db, file):
         if (new := new_item_of(db, old.item)) is not None and path_of(db, new) is None:
             return Source(old.file, new, first_held(db, new))
@@ -80,7 +80,7 @@ def _replaced_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | No
 
 
 def _has_left(source: Source, path: Path, taken: Collection[Path]) -> bool:
-    """Tell whether the file at `path` may be the one that was once published from `source.path`."""
+    """Tell whether a published file may have moved to `path`: its old path is gone or resolves to `path`."""
     if source.path in taken or source.path.is_relative_to(EXPORTS) != path.is_relative_to(EXPORTS):
         return False
     return not os.path.lexists(source.path) or canonical(source.path) == path
@@ -100,9 +100,9 @@ def file_of(db: sqlite3.Connection, item: Cid) -> Path | None:
 def note_on_edit(
     db: sqlite3.Connection, item: Cid, given: str | None, *, is_suggested: bool
 ) -> tuple[str, ...]:
-    """Tell the user whether an edit will survive the next import of the file that the item came from.
+    """Return a message that says whether importing an item's file again will keep or overwrite an edit.
 
-    `given` is the file that the edit was read from. If that is the item's own file, say nothing.
+    Return no message if the edit was read from that same file. The path `given` is where it was read from.
     """
     path = file_of(db, item)
     if path is None or (given is not None and canonical(Path(given)) == path):

@@ -1,4 +1,4 @@
-"""Decides how `pkn publish` and `pkn import` publish a file: for whom, and as which version of an item."""
+"""Planning for `pkn publish` and `pkn import`: who may read a file, and whether it updates an item."""
 
 from __future__ import annotations
 
@@ -52,9 +52,9 @@ class Readers:
     people: PeopleView | None = field(default=None, compare=False)
 
     def audience(self, before: str | None) -> tuple[str, str]:
-        """Choose a file's audience. Add no readers to the previous audience `before` unless `widen` is set.
+        """Choose a file's audience. It gains readers over the previous one (`before`) only with `self.widen`.
 
-        Also return the reason if the choice differs from the request.
+        Return the audience and, if it is not the requested one, the reason.
         """
         found, why = self.wanted(before)
         if before is None or self.widen or not widens(before, found, self.people):
@@ -64,9 +64,9 @@ class Readers:
         return before, AS_BEFORE
 
     def wanted(self, before: str | None) -> tuple[str, str]:
-        """Choose a file's audience as if the user agreed to add readers. `before` is the previous audience.
+        """Choose a file's audience, even one with more readers than its previous audience (`before`).
 
-        Also return the reason if the choice differs from the request. Raises DomainError for an unknown one.
+        Also return the reason if it is not the requested one. Raises DomainError for an unknown audience.
         """
         wished = self.asked or self.default
         is_kept = self.keeps and self.stated is None and before is not None
@@ -101,7 +101,7 @@ class Plan:
         return None if self.source is None or self.source.path == self.file.path else self.source.path
 
     def left_item(self) -> LeftItem | None:
-        """Describe the item that stays with the old readers when the file gets a new audience, if any."""
+        """Describe the old item, which its readers keep, if the file gets a new audience. Otherwise None."""
         if self.left is None or self.source is None:
             return None
         return LeftItem(shown(self.file.path), cid_text(self.source.item), self.left, self.audience)
@@ -153,7 +153,7 @@ def _lacks_traces(item: Item, path: Path) -> bool:
 def next_version(
     db: sqlite3.Connection, files: BlockFiles, plan: Plan, captured: Captured, *, default_lang: str
 ) -> tuple[Draft, str | None]:
-    """Build the unsigned version of a file, with links unresolved. Also return any warning for the user."""
+    """Return a draft of a file's next version, and a warning or None. Its links are resolved later."""
     draft = Draft(captured, plan.audience, source=plan.file, moved_from=plan.moved_from)
     if plan.left is not None and plan.source is not None:
         left = get(db, plan.source.record)
@@ -204,7 +204,7 @@ def as_page(db: sqlite3.Connection, plan: Plan) -> Plan:
 
 
 def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) -> tuple[Cid, ...]:
-    """List the versions that a changed file supersedes. Leave out edits made in pkn, to merge them later."""
+    """List the versions that a changed file replaces. Text edits made in pkn stay, to be merged with it."""
     found, came = versions(db, source.item), get(db, source.record)
     if came is None or (stored := stored_text(db, files, came.record)) is None:
         return replaced_by(found, [source.record])
@@ -219,9 +219,10 @@ def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) ->
 
 
 def _base_before_audience_change(db: sqlite3.Connection, files: BlockFiles, source: Source) -> Cid | None:
-    """Find a merge base for a changed file among the items that audience changes have replaced.
+    """Find the version to use as merge base for a changed file whose item was moved to a new audience.
 
-    Prefer the version with the file's last published text, else take the "This has moved" version.
+    Look in the old items for the text last published from the file. Failing that, use the "This has moved"
+    notice that was left in an old item.
     """
     notices = notices_before(db, source.item)
     for one in (one for notice in notices for one in versions(db, notice.record.item_id)):
@@ -262,7 +263,7 @@ def lacks_links(db: sqlite3.Connection, plan: Plan, links: Targets) -> bool:
 
 
 def with_links(db: sqlite3.Connection, plan: Plan, captured: Captured, links: Targets) -> Draft | None:
-    """Draft a new version of an unchanged file, to record where its links now lead. None if not needed."""
+    """Draft a version of an unchanged file if more of its links now resolve to items; else return None."""
     held = None if plan.before is None else get(db, plan.before)
     if held is None or plan.source is None or not lacks_links(db, plan, links):
         return None

@@ -265,7 +265,7 @@ def _bookmark_again(
 
 
 def _left_behind(before: Item, new: Captured) -> tuple[str, ...]:
-    """Warn if a bookmark that is published again for other readers lacks its earlier note or tags."""
+    """Return a warning if a bookmark, republished for other readers, lacks the old item's note or tags."""
     lacks = []
     if before.payload is not None and not new.text:
         lacks.append("note")
@@ -286,7 +286,7 @@ def _named_by(web_page: WebPage, captured: Captured, default_lang: str) -> Captu
 
 
 def _held_back(given: Given, request: PublishRequest) -> str | None:
-    """Say why a bookmark's URL looks too private to share. None if it does not, or readers were chosen."""
+    """Return why a bookmark's URL looks too private to share, or None. Skipped if an audience was given."""
     if request.audience is not None or given.captured.audience is not None:
         return None
     return IN_PRIVATE_NETWORK if given.web_page.is_private else private_reason(request.url or "")

@@ -70,7 +70,7 @@ class ReturnedItems:
     def caught_up(
         self, db: sqlite3.Connection, source: Source, file: SourceFile, captured: Captured
     ) -> Source:
-        """Point `source` at a newer version if another of the user's machines published the same change."""
+        """Return `source`, updated if another of the user's machines already published the changed file."""
         if self._is_shared and source.digest != file.digest and source.path == file.path:
             found = versions(db, source.item)
             # Where edits are kept, a merge has replaced the file's version at once.

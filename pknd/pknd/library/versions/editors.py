@@ -18,7 +18,7 @@ from pknd.storage.store.records.removed_devices import removed_devices
 
 
 def way_to_edit(db: sqlite3.Connection, held: Held, view: PeopleView) -> str:
-    """Tell how the user can edit an item: directly, via its author's device, by suggestion, or not."""
+    """Return how the user may edit an item: DIRECTLY, THROUGH_AUTHOR, BY_SUGGESTION or NOT_AT_ALL."""
     audience = held.record.audience or ""
     if name_in(audience) is not None and audience not in view.circles:
         return NOT_AT_ALL
@@ -38,6 +38,6 @@ def accepting_device(db: sqlite3.Connection, held: Held) -> str | None:
 
 
 def becomes_page(db: sqlite3.Connection, item: Cid | None) -> bool:
-    """Tell whether publishing a wiki page as `item` would make a page of something that is none yet."""
+    """Tell whether publishing to `item` would create a wiki page: the item is new, or not yet a page."""
     held = None if item is None else current_version(db, item)
     return held is None or kind_after(db, held) is not ItemKind.PAGE

@@ -64,15 +64,15 @@ def _why_hidden(record: Record, view: PeopleView) -> str:
 
 
 def named(view: PeopleView, author: AuthorId) -> tuple[str, str, bool]:
-    """Return a person's did:key, their display name, and whether that name is self-chosen."""
+    """Return a person's id (did:key), their name, and whether that name is only their own claim."""
     name, claimed = view.name(author)
     return did_key(author), name, claimed
 
 
 def writer_of(db: sqlite3.Connection, view: PeopleView, remark: Record) -> tuple[str, str, bool]:
-    """Return the did:key and name of a remark's author, and whether the name is self-chosen.
+    """Return a comment's author as (did:key id, name, whether that name is only their own claim).
 
-    A stranger's name is the one that was forwarded with their remarks.
+    For an author whom the user does not know, use the name that a peer forwarded with their comments.
     """
     author = remark.author
     if remark.audience is not None and author not in view.names and view.petname(author) is None:

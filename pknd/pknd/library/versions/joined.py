@@ -48,7 +48,7 @@ class Joined:
 
 
 def heads_beside(db: sqlite3.Connection, held: Held) -> list[Held]:
-    """List all current versions of an item edited concurrently. [] if `held` is alone or outdated."""
+    """List an item's current versions if there are several and `held` is one of them. Otherwise []."""
     record = held.record
     if not held.head or len(head_times(db, record.item_id)) < 2:
         return []

@@ -18,7 +18,7 @@ from pknd.storage.store.contents.files import BlockFiles
 def rebased(
     db: sqlite3.Connection, files: BlockFiles, ref: str, request: EditRequest, me: AuthorId
 ) -> EditRequest:
-    """Return the edit with others' newer changes merged in. On a conflict, both versions will be kept.
+    """Merge into an edit the changes that arrived meanwhile. If they conflict, the edit stays unmerged.
 
     Raises:
         DomainError: there is no such item, or the edited version no longer exists.
@@ -50,7 +50,7 @@ def rebased(
 def _whole(
     db: sqlite3.Connection, files: BlockFiles, request: EditRequest, base: Joined, me: AuthorId
 ) -> EditRequest:
-    """Make an edit replace all versions merged in `base`, taking unchanged fields from the merge."""
+    """Base an edit on the merged versions `base`, which supply any text, title or tags that it omits."""
     request = replace(request, shown=tuple(map(cid_text, base.ids)))
     newest = join(db, files, base.versions[:1]) if len(base.versions) > 1 else None
     if newest is None:

@@ -84,7 +84,7 @@ def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> lis
 
 
 def kind_after(db: sqlite3.Connection, held: Held) -> ItemKind:
-    """Return the kind (note, page…) of an edit of `held`. Only the owner can make or unmake a page."""
+    """Return the kind (note, page…) of an item's next version. Only its owner can change to or from page."""
     item = held.record.item_id
     owner, found = owner_of(db, item), versions(db, item)
     numbers = version_numbers(found, item)
@@ -127,16 +127,16 @@ def is_own(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
 
 
 def replaced_by_next(db: sqlite3.Connection, item: Cid, author: AuthorId) -> tuple[Cid, ...]:
-    """List the versions that `author` replaces with a new one written without regard to others' edits."""
+    """List the versions that `author`'s next version replaces: their own, and the ancestors of those."""
     found = versions(db, item)
     return replaced_by(found, [one.record.id for one in found if one.record.author == author])
 
 
 def replaced_by(held: Sequence[Held], bases: Iterable[Cid]) -> tuple[Cid, ...]:
-    """List the versions that an edit of `bases` replaces: those and their ancestors, up to a limit.
+    """List the versions that an edit replaces: the edited ones (`bases`) and their ancestors.
 
-    Each author's newest version is listed early. Otherwise a reader who lacks the versions in between would
-    take it for current.
+    The list is cut at a limit, so each author's newest version goes near the front. If it were cut off, a
+    reader who lacks the later versions would think that it is still current.
     """
     ancestry = Ancestry({one.record.id: one.record.replaces for one in held})
     first = ancestry.newest(bases)
@@ -150,7 +150,7 @@ def replaced_by(held: Sequence[Held], bases: Iterable[Cid]) -> tuple[Cid, ...]:
 
 
 def note_on_others(db: sqlite3.Connection, files: BlockFiles, written: Record) -> tuple[str, ...]:
-    """Warn if an item now has concurrent versions that cannot be merged automatically."""
+    """Return a warning if an item now has concurrent versions that cannot be merged automatically."""
     heads = [one for one in versions(db, written.item_id) if one.head]
     if len(heads) < 2 or join(db, files, heads) is not None:
         return ()
@@ -162,7 +162,7 @@ def note_on_others(db: sqlite3.Connection, files: BlockFiles, written: Record) -
 
 
 def notes_on_past(db: sqlite3.Connection, written: Record) -> tuple[str, ...]:
-    """Warn if a note or the like was turned into a wiki page, since an older pkn hides others' edits."""
+    """Return a warning if a shared item became a wiki page, since an older pkn hides co-authors' edits."""
     first = get(db, written.item_id)
     if (
         written.audience != PRIVATE

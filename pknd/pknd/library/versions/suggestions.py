@@ -96,7 +96,7 @@ def mark_of(reply: Record | None) -> str | None:
 
 
 def keeps_edits(db: sqlite3.Connection, item: Cid) -> bool:
-    """Tell whether others write on an item, so that a re-import must not overwrite their edits."""
+    """Tell whether a re-import must keep an item's edits: it is a wiki page, or a suggestion was accepted."""
     if any(one.shown and one.record.kind == "page" for one in versions(db, item)):
         return True
     return ACCEPTED in map(mark_of, decisions_on(db, item).values())

@@ -51,7 +51,7 @@ def continue_circle(db: sqlite3.Connection, env: Environment, old: AnyCircle) ->
 
 
 def follow(db: sqlite3.Connection, circle: str, root: bytes) -> None:
-    """Switch a circle to the member log whose first change is `root`. Decline all other takeovers."""
+    """Choose one history of a circle's membership, by its first change `root`. Decline rival histories."""
     choose_root(db, circle, root)
     choose_circle(db, circle, is_in=True)
     for other in continuations(db):
@@ -64,7 +64,7 @@ def note_answered(db: sqlite3.Connection, offer: Team) -> None:
 
 
 def offers(db: sqlite3.Connection, me: AuthorId, blocked: Collection[AuthorId]) -> list[Team]:
-    """List other people's offers to take over a circle that the user has not yet answered."""
+    """List the unanswered offers in which another person proposes to become a circle's new admin."""
     return [
         one
         for one in continuations(db)
@@ -75,7 +75,10 @@ def offers(db: sqlite3.Connection, me: AuthorId, blocked: Collection[AuthorId]) 
 
 
 def _alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
-    """List the member lists, original or from a takeover, that the user could switch to; newest last."""
+    """List the variants of circles that the user could switch to, newest last.
+
+    A circle has several variants once a member takes it over as its new admin. The original is one of them.
+    """
     continued, listed = continuations(db), named_circles(rosters(db))
     originals = [team_from(db, one, ORIGINAL) or listed.get(one) for one in {one.id for one in continued}]
     return [
@@ -90,7 +93,10 @@ def _alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
 def follow_invitation(
     db: sqlite3.Connection, me: AuthorId, circle: str, invitation: Invitation, key: bytes
 ) -> None:
-    """Accept the takeover of a circle whose log contains this invitation, signed by the inviter."""
+    """Accept a person's takeover of a circle as its new admin, if the invitation was issued under it.
+
+    The inviter must have signed the invitation into that takeover's log of member changes.
+    """
     for one in continuations(db):
         is_invited = any(act.key == key and invitation.is_by(made.author) for made, act in one.log.acts(Link))
         if one.id == circle and is_invited and may_offer(one, known_circle(db, circle), me):
@@ -120,7 +126,10 @@ def offer_called(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | N
 
 
 def continuation_to_join(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle | None:
-    """Find the takeover, or original circle, that `pkn circle join REF` switches to; None for no switch."""
+    """Find the variant of a circle that `pkn circle join REF` switches to, or None for an ordinary join.
+
+    A variant is the original circle, or a takeover of it by a member who became its new admin.
+    """
     offer, meant = (
         offer_called(db, view, ref),
         circles_called({**view.offered, **view.circles}, view, ref, members=True),

@@ -63,7 +63,7 @@ def write_departure(
     *,
     withheld: bool = True,
 ) -> list[Record]:
-    """Sign a list of a former member's records that stay visible. `withheld` adds the hidden ones."""
+    """Sign a list of an ex-member's records that stay visible. With `withheld`, list hidden records too."""
     rows = db.execute(
         "SELECT outside.id FROM record CROSS JOIN record AS outside ON outside.inner = record.rowid"
         " WHERE record.author = ? AND record.audience = ? AND outside.wire AND (? OR record.understood)",
@@ -77,7 +77,10 @@ def write_departure(
 def departures_due(
     db: sqlite3.Connection, view: PeopleView
 ) -> dict[tuple[AuthorId, str], list[Record] | None]:
-    """Find admins' unapplied lists of former members' valid records. A value is None if they rejoined."""
+    """Find the admins' lists, not yet applied, of which records of a circle's ex-members stay visible.
+
+    The result maps (person, circle id) to those lists, or to None if the person has rejoined.
+    """
     said: dict[tuple[bytes, str], list[Record]] = defaultdict(list)
     rows = db.execute("SELECT author, audience, block FROM record WHERE kind = ? AND understood", (KIND,))
     for author, circle, block in rows:
@@ -94,7 +97,7 @@ def departures_due(
 
 
 def apply_departures(db: sqlite3.Connection, view: PeopleView) -> bool:
-    """Hide or unhide former members' records. Return whether rejected records must be fetched again."""
+    """Hide or show ex-members' records as admins decided. Return True if refused ones need a new fetch."""
     again = False
     for (person, circle), records in departures_due(db, view).items():
         if records is None:

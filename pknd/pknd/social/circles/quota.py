@@ -7,7 +7,7 @@ from pknd.storage.store.records.circle_quota import CircleQuota
 
 
 def circle_quota(view: PeopleView, max_disk: int) -> CircleQuota:
-    """Build the disk quota that the authors in the user's circles share, excluding `view.former`."""
+    """Build the disk quota that each circle's authors share. Former contacts (`view.former`) are left out."""
     circles = [
         (view.members(one) | view.former_members(one)) - view.former - {view.me} for one in view.circles
     ]

@@ -23,10 +23,10 @@ REMOVALS_MS = 30 * 24 * 3_600_000
 
 
 def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorId, DeviceId]]:
-    """List the removed devices that may still know a circle's current key.
+    """List the removed devices that may still know a circle's current key, so that it must be replaced.
 
-    An own device waits until all records of its removal have arrived, or a thief could choose the readers.
-    People over `MOST_REMOVALS` wait too, because their devices may be fake.
+    Skip a device of the user until all records of its removal have arrived, or a thief could choose the
+    readers. Skip people who recently removed `MOST_REMOVALS` devices or more, since those may be fake.
     """
     me = env.keys.author
     if removed_at(db, me, env.keys.device) is not None:

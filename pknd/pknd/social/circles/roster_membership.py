@@ -112,7 +112,7 @@ class RosterMembership:
         ]
 
     def add_invitation(self, db: Connection, env: Environment, saved: SavedInvitation) -> bytes | None:
-        """Return a hash of the removals so far. The invitation is suspended once the hash changes."""
+        """Return a hash of past removals, to save with an invitation. Any later removal suspends it."""
         return self._basis(db, env.keys.author)
 
     def end_invitation(self, db: Connection, env: Environment, saved: SavedInvitation) -> None:

@@ -57,9 +57,10 @@ def write_roster(
 ) -> list[Record]:
     """Sign a new member list for a circle that the user owns, and return the records to send.
 
-    Keys are numbered. `members` maps each person to their first key; no one gets keys below `start`.
-    `begin` starts a new key. Set it when a person leaves, or joins without access to earlier items.
-    `names` renames people. `quits` marks a removal as voluntary. `barred` people may not rejoin.
+    The circle's keys are numbered. The map `members` gives the oldest key that each person may have, and no
+    one gets keys below `start`. Pass `begin=True` for a new key when a person leaves, or joins without access
+    to earlier items. The map `names` renames people. The flag `quits` marks a removal as voluntary. People in
+    `barred` may not rejoin.
     """
     me = env.keys.author
     circle = named_circle(me, name)
@@ -157,7 +158,7 @@ def farewells_for(db: sqlite3.Connection, person: AuthorId) -> list[bytes]:
 
 
 def admit_devices(db: sqlite3.Connection, env: Environment, audience: str) -> list[Record]:
-    """Sign a circle's member list again, so that members' new devices with an older pkn get the key.
+    """Re-sign a circle's member list, which gives the circle's key to new devices that run an older pkn.
 
     Only the device that signed the list does this. Another device might have an outdated list.
     """
@@ -180,7 +181,7 @@ def remove_from_circles(db: sqlite3.Connection, env: Environment, person: Author
 
 
 def forked_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[AuthorId, int]]:
-    """Find own circles with conflicting member lists or blocked members. Map names to correct members."""
+    """Map each circle of the user with conflicting member lists or a blocked member to its corrected list."""
     blocked = {author for author, one in opinions(db).items() if one.trust == BLOCKED}
     return {
         circle.name: without(circle, blocked)
@@ -200,7 +201,7 @@ def merge_circles(db: sqlite3.Connection, env: Environment) -> list[Record]:
 
 
 def without(circle: NamedCircle, people: Collection[AuthorId]) -> dict[AuthorId, int]:
-    """Return a circle's members except `people`, each with the number of their first key."""
+    """Map a circle's members, except `people`, to the number of the oldest key that each may have."""
     return {one: first for one, first in circle.last.members.items() if one not in people}
 
 

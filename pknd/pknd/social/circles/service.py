@@ -136,7 +136,7 @@ class NamedCircles:
         return await self.circle(name)
 
     async def admin(self, ref: str, request: CircleRequest) -> Circle:
-        """Make members admins."""
+        """Promote the members named in the request to admins of the circle `ref`."""
         env, view = self._env, self._people.view
         circle, people = find_own_circle(view, ref), await self._named(request)
         told = await self._change_members(
@@ -243,7 +243,7 @@ class NamedCircles:
         return _with_warnings(await self.circle(ref), *said)
 
     async def accept(self, ref: str, request: CircleRequest) -> Circle:
-        """Unhide the records of former members that arrived after their removal."""
+        """Unhide records by the named ex-members that were hidden for arriving after their removal."""
         env, view = self._env, self._people.view
         circle = find_own_circle(view, ref)
 
@@ -291,7 +291,7 @@ class NamedCircles:
         return await self._present(circle)
 
     async def join(self, ref: str) -> Circle:
-        """Join a circle that the user was added to or has left, or accept a member's takeover of it."""
+        """Join or rejoin the circle `ref`. If `ref` names an offer to become its new admin, accept it."""
         store, view = self._env.store, self._people.view
         if chosen := await store.read(lambda db: continuations.continuation_to_join(db, view, ref)):
             await store.write(lambda db: continuations.follow(db, chosen.id, chosen.root))
@@ -321,7 +321,7 @@ class NamedCircles:
         raise conflict(f"you cannot come back to {circle.name} by yourself", f"ask {admin} to add you")
 
     async def _hand_over(self, circle: AnyCircle, *, yes: bool) -> None:
-        """Check that the user may leave. For an admin, wait until members have copied the admin's items."""
+        """Check that the user may leave a circle. An admin waits until members copy the admin's items."""
         store, reached, view = self._env.store, await self._compare(circle.id), self._people.view
         circle = await store.read(lambda db: _stored(db, circle))
         await store.read(lambda db: membership(circle).check_leaving(db, view, reached, yes=yes))
@@ -357,7 +357,7 @@ class NamedCircles:
     async def _change_members(
         self, circle: AnyCircle, work: Callable[[sqlite3.Connection, Membership], list[Record] | None]
     ) -> set[AuthorId]:
-        """Sync with the members, commit `work`, and sync again. Return the members who got the change."""
+        """Change a circle's members with `work`, syncing before and after. Return the members reached."""
         await self._compare(circle.id)
         records = await self._env.store.write(lambda db: work(db, membership(_stored(db, circle))))
         return set() if records is None else await self._announce(circle.id, records)
@@ -415,7 +415,7 @@ def _found(
 
 
 def _any_circle(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle:
-    """Find a circle by name, first among the user's circles, then among those open to the user."""
+    """Find a circle by name: first among those that the user is in, then among those the user could join."""
     try:
         return find_circle(view, ref)
     except DomainError as error:

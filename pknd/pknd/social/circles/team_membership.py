@@ -56,7 +56,7 @@ class TeamMembership:
     def promote(
         self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId]
     ) -> list[Record]:
-        """Make members admins. Admins also get the keys to all earlier items."""
+        """Promote `people` to admins of the circle. They also get the keys to all its earlier items."""
         team = self.team
         refuse(view, set(people) - team.people, f"not in {team.name}", "add them first")
         refuse(view, team.admins.intersection(people), f"already an admin of {team.name}")
@@ -68,7 +68,7 @@ class TeamMembership:
     def add(
         self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], how: CircleRequest
     ) -> list[Record]:
-        """Add people, give members access to earlier items, or rename one member."""
+        """Add `people` to the circle. `how.past` lets them read earlier items, and `how.name` sets a name."""
         team, names = self.team, {**view.names, **self.team.names}
         if how.name is None:
             idle = [one for one in team.people.intersection(people) if team.has_past(one) or not how.past]
@@ -118,7 +118,7 @@ class TeamMembership:
         return stored_key(db, next(reversed(list(self.team.epochs)), None))
 
     def granted_tags(self, person: AuthorId, agent: str | None) -> list[bytes]:
-        """List the ids of the keys to send to a peer one by one. `agent` is its pkn version."""
+        """List the ids of the keys to send separately to a peer whose pkn version (`agent`) is 0.1 or 0.2."""
         # Newer programs get the keys with the log.
         return self.team.readable_by(person) if knows_only_rosters(agent) else []
 
@@ -146,7 +146,7 @@ class TeamMembership:
     def shared_invitation(
         self, db: Connection, env: Environment, key: bytes, saved: SavedInvitation | None
     ) -> JoinState | None:
-        """Decide the answer to a guest with the invitation `key`; None if the team's log lacks it."""
+        """Decide whether a guest may join with the invitation `key`. None if it is not in the team's log."""
         if key not in self.team.links:
             return None
         state = self.team.link_state(key, env.now())
@@ -173,9 +173,10 @@ class TeamMembership:
         return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(Remove(person, quit=True))
 
     def check_leaving(self, db: Connection, view: PeopleView, connected: set[AuthorId], *, yes: bool) -> None:
-        """Raise DomainError if the user is an admin and no other admin is among the `connected` members.
+        """Raise DomainError if the user is an admin and cannot leave because no other admin is connected.
 
-        A founder must also confirm (`yes`) if leaving would cut off members with an older pkn.
+        The circle's creator must also confirm with `yes` if members with an older pkn would stop getting
+        its new items.
         """
         team, me = self.team, view.me
         if team.admins == {me}:
@@ -191,7 +192,7 @@ class TeamMembership:
             )
 
     def note_choice(self, db: Connection, me: AuthorId, *, is_in: bool) -> None:
-        """Store the user's choice to join or leave."""
+        """Store the user's choice to join (`is_in=True`) or leave this circle."""
         team = self.team
         choose_circle(db, team.id, is_in=is_in)
         # The user gives up the seats that they know of. A later seat is an offer to come back.
@@ -200,7 +201,7 @@ class TeamMembership:
             put_setting(db, f"leaving:{team.id}", seats.encode())
 
     def is_request_due(self, db: Connection, me: AuthorId, *, back: bool) -> bool:
-        """Tell whether the user's request to leave (with `back`, to return) is still unanswered."""
+        """Tell whether the user's request to leave the circle (or rejoin, if `back`) is unanswered."""
         log, given_up = self.team.log, (get_setting(db, f"leaving:{self.team.id}") or b"").decode().split()
         if back:
             # A choice from a backup may be older than the user's last seat.
@@ -216,7 +217,7 @@ class TeamMembership:
         return me in team.people.union(team.leavers) and not (has_left and me in team.admins)
 
     def approvers(self) -> frozenset[AuthorId]:
-        """Return the people who answer requests to leave or return."""
+        """Return the circle's admins, who answer members' requests to leave or rejoin it."""
         return self.team.admins
 
     def approver_name(self, view: PeopleView) -> str:

@@ -69,7 +69,7 @@ def take_pulled(
 ) -> tuple[bool, bool]:
     """Store a peer's reply to a team sync. Return (anything was new, this machine is now up to date).
 
-    Unless the user asked for the circle (`wanted`), it is stored only while few changes are stored in all.
+    If the user did not ask for this team (`wanted=False`), drop the reply when too many changes are stored.
     """
     me, now, before = env.keys.author, env.now(), team_of(db, pulled.circle)
     changes, followed = list(pulled.changes), ORIGINAL if before is None else before.log.root
@@ -100,9 +100,9 @@ def take_pulled(
 
 
 def _is_witness(db: sqlite3.Connection, env: Environment, team: Team, peer: PeerAuthenticated) -> bool:
-    """Tell whether a sync with this peer proves that this machine is up to date.
+    """Tell whether syncing with this peer is enough to consider a team's member list up to date.
 
-    A guest whom this machine has just admitted proves nothing, having no other source of changes.
+    It is not if this machine has just admitted the peer, because the peer then knows only what we sent.
     """
     seats = [seat for seat, _ in team.log.seats(peer.author)]
     if is_behind(db, env, team) and peer.author not in team.admins:
@@ -121,7 +121,7 @@ def _is_lost(db: sqlite3.Connection, log: ChangeLog, peer: PeerAuthenticated) ->
 
 
 def _has_room_beside(db: sqlite3.Connection, log: ChangeLog, followed: bytes) -> bool:
-    """Tell whether to store the log of an unaccepted takeover. It needs a known author and free space."""
+    """Tell whether to store an offer to take over a circle: its author must be known, and it must fit."""
     known, founder = known_circle(db, log.circle), log.changes[0].author
     changes, roots = db.execute(
         "SELECT count(*), count(DISTINCT root) FROM circle_change WHERE circle = ? AND root NOT IN (?, ?)",

@@ -37,7 +37,7 @@ def has_rosters(circle: AnyCircle) -> bool:
 
 
 def unlisted_epochs(db: sqlite3.Connection, team: Team) -> list[OldEpoch]:
-    """List the keys that the circle's old-format member lists name and its change log lacks."""
+    """List a team's keys that appear in its old-format member lists but not in its log of changes."""
     circle = _before_changes(db, team)
     if circle is None:
         return []
@@ -47,7 +47,7 @@ def unlisted_epochs(db: sqlite3.Connection, team: Team) -> list[OldEpoch]:
 
 
 def missed_in_rosters(db: sqlite3.Connection, team: Team) -> list[Act]:
-    """List the member changes that the founder's other devices wrote to rosters but not to the log."""
+    """List the member changes that are in a team's old-format member lists but missing from its log."""
     circle, epochs, log = _before_changes(db, team), unlisted_epochs(db, team), team.log
     if circle is None:
         return []
@@ -65,7 +65,7 @@ def missed_in_rosters(db: sqlite3.Connection, team: Team) -> list[Act]:
 
 
 def rosters_due(db: sqlite3.Connection, me: AuthorId, team: Team) -> bool:
-    """Tell whether the user must sign a new old-format member list to match the team's log."""
+    """Tell whether the user must sign an updated member list for team members who run pkn 0.1 or 0.2."""
     if team.owner != me or not has_rosters(team) or (circle := _rostered(db, team)) is None:
         return False
     last = circle.last
@@ -84,7 +84,7 @@ def rosters_due(db: sqlite3.Connection, me: AuthorId, team: Team) -> bool:
 
 
 def repeat_in_rosters(db: sqlite3.Connection, env: Environment, team: Team) -> list[Record]:
-    """Sign an old-format member list for each team key that lacks one. The log must have one head."""
+    """Sign a pkn 0.1/0.2 member list for each team key without one. The team's log must not be forked."""
     before, [head] = _rostered(db, team), team.log.heads
     if before is None or team.writing_tag is None:
         return []
@@ -124,7 +124,7 @@ def repeat_in_rosters(db: sqlite3.Connection, env: Environment, team: Team) -> l
 
 
 def _before_changes(db: sqlite3.Connection, team: Team) -> NamedCircle | None:
-    """Read the circle as it was with one owner; None if the team does not descend from that circle."""
+    """Load the single-owner circle that a team was converted from, or None if there is no such circle."""
     circle = named_circles(one for one in rosters(db) if one.circle == team.id and not one.changes).get(
         team.id
     )

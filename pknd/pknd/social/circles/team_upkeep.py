@@ -60,14 +60,14 @@ def may_act(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
 def note_loss(
     db: sqlite3.Connection, device: DeviceId, time: int | None, received: int | None, now: int
 ) -> None:
-    """Store when the user lost a device, so that its later changes to teams can be undone."""
+    """Store when the user lost a device, so that team changes it made after that time can be undone."""
     put_setting(db, f"lost:{device.hex()}", json.dumps([time, received, now]).encode())
 
 
 def intruders(
     db: sqlite3.Connection, team: Team, device: DeviceId, time: int | None, received: int | None, now: int
 ) -> set[AuthorId]:
-    """Find the people added or promoted by a lost device between its loss (`time`) and removal (`now`)."""
+    """Find the people whom a lost device added to a team or made admins, between its loss and removal."""
     arrivals = arrivals_of(db, team.id)
     # A thief can date changes back. A machine that had the circle at the named loss goes by arrival alone.
     last = float("inf") if time == received and min(arrivals.values()) <= (time or 0) else now

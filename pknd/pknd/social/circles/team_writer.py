@@ -55,7 +55,7 @@ class TeamWriter:
         return team_of(self._db, self._circle) or Team(ChangeLog(self._circle), {})
 
     def write(self, *acts: Act) -> None:
-        """Sign and store changes, after first logging any newly removed devices of members."""
+        """Sign changes into the team's log. First add an entry for each newly removed member device."""
         db, keys, team, now = self._db, self._env.keys, self.team, self._env.now()
         log, device = team.log, device_block(db, keys.device)
         if device is None or removed_at(db, keys.author, keys.device) is not None:
@@ -129,7 +129,7 @@ def stored_key(db: sqlite3.Connection, tag: bytes | None) -> EpochKey | None:
 
 
 def losses(db: sqlite3.Connection, team: Team) -> list[Lost]:
-    """List the members' removed devices."""
+    """List the devices that a team's members have removed from their identities, such as lost laptops."""
     return [
         Lost(decoded(block)) for block in removal_notices(db, team.people) if len(block) <= RETRACTION_BYTES
     ]
