@@ -354,7 +354,7 @@ class Items:
         return (_PLACE,) if keeps_place(draft.captured) else ()
 
     async def told(self, record: Record, notes: tuple[str, ...], *, unchanged: bool = False) -> Published:
-        """Build the API reply for a published record. Its warnings are `notes` plus any found here."""
+        """Build the API reply to a publish. Add to `notes` any link, mention, conflict or clock warning."""
         item = record.body
         notes += () if unchanged else await self.links.warnings(record)
         if record.item is not None:

@@ -237,7 +237,7 @@ def _new_item(db: sqlite3.Connection, found: list[Cid], low: bytes, high: bytes)
 
 
 def _without_first(db: sqlite3.Connection, low: bytes, high: bytes) -> Held | None:
-    """Find the one item with an id between `low` and `high`, even if the version with that id is gone."""
+    """Find an item by an id range, even if its first version is gone. Return None unless just one fits."""
     items = db.execute(
         "SELECT DISTINCT item FROM record WHERE item >= ? AND item <= ? LIMIT 2", (low, high)
     ).fetchall() or [(item,) for item in items_of_dropped(db, low, high)]
@@ -256,7 +256,7 @@ def _first(db: sqlite3.Connection, held: Held) -> Held:
 
 
 def current_version(db: sqlite3.Connection, item: Cid) -> Held | None:
-    """Find an item's newest version, preferring one that no other version replaces."""
+    """Return an item's newest version that no edit has replaced, or failing that its newest version."""
     held = versions(db, item)
     return next((one for one in held if one.head), held[0] if held else None)
 

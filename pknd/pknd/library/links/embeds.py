@@ -39,7 +39,10 @@ class Text:
 
 
 class Embeds:
-    """Loader of the notes embedded in one item. `load` reads a note by id, or returns None to hide it."""
+    """Loader of the notes that an item embeds by `![[Note]]`.
+
+    The callback `load` takes an item id and returns that note, or None if it must not be shown.
+    """
 
     def __init__(self, load: Callable[[str], Awaitable[Text | None]]) -> None:
         self._load = load

@@ -47,7 +47,7 @@ class Names:
         self._loose: dict[str, _Numbers] | None = None
 
     def add(self, path: str) -> int:
-        """Add a file and return its number."""
+        """Add a file to the index. Return its position in `paths`, by which other methods refer to it."""
         self.paths.append(path)
         self._called.append(())
         return len(self.paths) - 1
@@ -135,7 +135,7 @@ class Names:
         return None
 
     def _at_path(self, target: str, place: str) -> int | None:
-        """Find a file by path: relative to the linking file or to a root, or else by the path's end."""
+        """Find a linked file. Try its path from the linking file, then from each root, then anywhere."""
         folder, rest = posixpath.dirname(place), target.strip("/")
         bases = [folder, _without_suffix(place)] if not target.startswith("/") else []
         if target.startswith("/"):
@@ -162,7 +162,7 @@ class Names:
         return None
 
     def _by_any_name(self, name: str, place: str, *, only: bool) -> int | None:
-        """Find a file by name or alias in any folder. With `only`, return None if several files match."""
+        """Find a file by name or alias in any folder. If `only` is true, several matches give None."""
         if "/" in name:
             for base in (posixpath.dirname(place), *self._roots):
                 if (one := self._exactly(posixpath.normpath(f"{base}/{name}"), place)) is not None:
@@ -200,7 +200,10 @@ class Names:
         return self._loose
 
     def _best(self, numbers: _Numbers | None, place: str, wanted: str) -> int | None:
-        """Choose among files of one name: prefer the link's suffix, the same folder, a short path."""
+        """Choose among files with the same name.
+
+        Prefer the extension in the link, then the folder of the linking file, then the shortest path.
+        """
         found = _numbers(numbers)
         if len(found) < 2:
             return found[0] if found else None
@@ -258,7 +261,7 @@ def _spelled(path: str) -> list[str]:
 
 
 def _key(path: str) -> str:
-    """Make a path's lookup key. Drop a note suffix, and a name's leading `_` as site generators do."""
+    """Make a path's lookup key: `docs/_intro.md` becomes `docs/intro`, as in static site generators."""
     return _without_suffix(path).replace("/_", "/").removeprefix("_")
 
 
@@ -292,7 +295,7 @@ _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct",
 
 
 def _readings(href: str) -> Sequence[str]:
-    """List the paths that an href may mean. `#` and `?` may be part of a file name, or end it."""
+    """List the paths that a link may mean. `a#b` may be the file `a#b`, or a heading in the file `a`."""
     plain = href.partition("#")[0]
     bare = plain.partition("?")[0]
     found = [one for each in (href, plain, bare) for one in (unquote(each), each) if one]

@@ -1,6 +1,6 @@
-"""Guessing of where each link leads in a text that an earlier release of pkn published.
+"""Guessing of link targets in texts that older releases of pkn published.
 
-Those releases stored only a list of the linked items, in the order of their first mention.
+Those releases stored which items a text links to, in order, but not which link leads to which item.
 """
 
 from __future__ import annotations

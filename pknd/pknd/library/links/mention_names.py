@@ -35,7 +35,7 @@ class Named:
 
 
 class Names:
-    """Index that finds whom an `@Name` means. Of two people with one name, the one in `readers` wins."""
+    """Index from `@Name` to person. If two people share a name, it prefers the one who can read the text."""
 
     def __init__(
         self,
@@ -109,7 +109,7 @@ class Names:
 def mentions_in(
     view: PeopleView, text: str | None, keys: Collection[AuthorId], audience: str | None
 ) -> tuple[Mention, ...]:
-    """Find whom each `@Name` in a received text means. `keys` has the people that its author listed."""
+    """Match each `@Name` in a received text to one of `keys`, the ids of the people it says it mentions."""
     if not (keys and text):
         return ()
     found = Names(view, keys, audience or "").in_text(text)

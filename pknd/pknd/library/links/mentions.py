@@ -33,7 +33,7 @@ _MOST_OFFERED, _MOST_WARNINGS = 8, 10
 
 @value_class
 class Readers:
-    """People who can read a text, for deciding whom it can mention."""
+    """People who can read a text. Only they are notified when the text mentions them by `@Name`."""
 
     audience: str
     known: frozenset[AuthorId]
@@ -72,7 +72,7 @@ def _names(view: PeopleView, readers: Readers) -> Names:
 
 
 def mentioned(view: PeopleView, text: str, readers: Readers) -> tuple[AuthorId, ...]:
-    """List the keys of the people that a text mentions. Leave out those who cannot read it."""
+    """List the ids of the people that a text mentions by `@Name`. Leave out those who cannot read it."""
     if "@" not in text:
         return ()
     found = _names(view, readers).in_text(text)
@@ -91,9 +91,9 @@ def with_mentions(body: Item, captured: Captured, audience: str, view: PeopleVie
 
 
 def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: AuthorId) -> Item:
-    """Drop the mentions of people who have not yet written on the item or been mentioned in it.
+    """Keep only mentions of the user, the item's authors and commenters, and people it already mentions.
 
-    Use it on other people's text, where a resolved mention would reveal whom the user trusts.
+    Use it on text that others wrote. There, matching any other `@Name` would reveal whom the user trusts.
     """
     known = {me}
     for row in db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND shown", (item,)):  # noqa: S608
@@ -117,7 +117,7 @@ def _is_prose(kind: str, item: Item) -> bool:
 
 
 def without_petnames(view: PeopleView, text: str, *, before: str = "") -> str:
-    """Replace private nicknames in mentions by public names. Keep those that the old text `before` had."""
+    """Replace each private `@nickname` by the public name, unless it was in the old text, `before`."""
     if "@" not in text:
         return text
     names = _names(view, readers_for(view, PUBLIC))
@@ -128,7 +128,7 @@ def without_petnames(view: PeopleView, text: str, *, before: str = "") -> str:
 
 
 def mention_warnings(view: PeopleView, text: str, readers: Readers) -> tuple[str, ...]:
-    """List warnings about mentions that may not reach their person, such as ambiguous names."""
+    """Return warnings about each `@Name` that may notify no one, such as a name that two people share."""
     if "@" not in text:
         return ()
     names, told = _names(view, readers), mentioned(view, text, readers)
@@ -202,7 +202,7 @@ class Mentions:
         return _names(view, readers_for(view, PUBLIC)).to_write(parse_did_key(person))
 
     async def warnings(self, text: str, to: str = "", *, item: str = "") -> tuple[str, ...]:
-        """Warn about mentions in an unsaved text that may reach no one."""
+        """Return warnings about each `@Name` in an unsaved text that may notify no one."""
         view = self._people.view
         return await self._store.read(
             lambda db: mention_warnings(
@@ -211,7 +211,7 @@ class Mentions:
         )
 
     async def warnings_on(self, record: Record) -> tuple[str, ...]:
-        """Warn about mentions in a new version that may reach no one. Skip warnings given before."""
+        """Return warnings about each `@Name` that may notify no one, except those of the previous version."""
         view = self._people.view
         readers = readers_for(view, record.audience or PUBLIC)
 

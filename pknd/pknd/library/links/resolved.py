@@ -29,7 +29,7 @@ _SCHEME = "pkn:"
 class Links:
     """Map from each link in one text to the item that it leads to, for rendering the text.
 
-    `missing` maps each link to an unwritten page to the URL that creates the page, or to "".
+    `missing` has the links to pages that do not exist yet, each with a URL to create the page ("" if none).
     """
 
     def __init__(

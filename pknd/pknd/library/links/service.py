@@ -86,7 +86,7 @@ class Linking:
         return await self._store.read(work)
 
     async def draft(self, text: str, *, to: str = "", folder: str = "", item: str = "") -> DraftLinks:
-        """Find where the links of an unsaved text lead. `text` must be free of hidden comments."""
+        """Find where the links of an unsaved text lead. The caller must first strip `<!-- -->` comments."""
 
         def work(db: sqlite3.Connection) -> DraftLinks:
             origin, before = self._origin(db, to, folder, item)
@@ -115,7 +115,7 @@ class Linking:
         return await self._store.read(work) if comments else {}
 
     async def warnings(self, record: Record) -> tuple[str, ...]:
-        """Warn about the links in a new version that will not work for its readers."""
+        """Return warnings about links in a just-published text that will not work for its readers."""
         if not isinstance(record.body, Item) or not (record.body.links or record.body.targets):
             return ()
 

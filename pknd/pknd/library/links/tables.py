@@ -80,7 +80,10 @@ def missing_in(db: sqlite3.Connection, record: Record, text: str, found: Collect
 def draft_targets(
     db: sqlite3.Connection, hrefs: Sequence[str], origin: Origin, before: Record | None = None
 ) -> tuple[dict[str, Cid], tuple[str, ...]]:
-    """Find where an unsaved text's links lead, and which pages are missing. It edits version `before`."""
+    """Find where an unsaved text's links lead. Return those targets, and the links to missing pages.
+
+    If the text is an edit, `before` is the version being edited.
+    """
     stated = next_targets(db, hrefs, None, [before.id] if before else [])
     titles, found, missing = Titles(db, origin, friends=True), {}, []
     for href in hrefs:
@@ -113,9 +116,9 @@ def with_titles(
     is_import: bool,
     is_by_others: bool,
 ) -> Targets:
-    """Add to `targets` the items that unresolved links name by title.
+    """Complete `targets`, a map from link to item, by looking up links such as `[[Budget]]` by title.
 
-    A link that matches no item is stored by name, so that it works once that page exists.
+    If no item has that title, the map keeps the name, so that the link works once such a page exists.
     """
     found = dict(targets)
     titles = Titles(db, origin, friends=True)
@@ -138,7 +141,7 @@ def with_titles(
 
 
 def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bool:
-    """Tell whether a link in a stored version leads elsewhere than `wanted` says, or nowhere."""
+    """Tell whether a stored version has a missing or outdated link target, compared with the map `wanted`."""
     table = _table(db, record)
     doubted = [
         href
@@ -155,7 +158,10 @@ def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bo
 def next_targets(
     db: sqlite3.Connection, hrefs: Sequence[str], path: Path | None, before: Iterable[Cid]
 ) -> Targets:
-    """Find where a new version's links lead, by the files near `path` or else by the versions `before`."""
+    """Map a new version's links to items, using the published files near its source file, `path`.
+
+    Other links keep the targets that they had in the earlier versions, whose ids are in `before`.
+    """
     found: dict[str, bytes] = {href: item for href in hrefs if (item := named_item(href))}
     if path is not None and len(found) < len(hrefs):
         files = PublishedNames(db, path)
@@ -182,7 +188,7 @@ def next_targets(
 
 
 def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
-    """Store in a new version where its links lead. Call it last, since the table takes the room left."""
+    """Add a table of link targets to an item. Call it last: the table is cut to fit the record size limit."""
     ids = (Cid(target) for target in targets.values() if _is_id(target) and target != item)
     links = tuple(dict.fromkeys((*body.links, *ids)))[: limits.LINKS]
     if item is None and not links and set(targets.values()) <= {NOWHERE}:
@@ -202,7 +208,7 @@ def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
 
 
 def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
-    """Find the random id by which notes linked to an item before the item had its real id."""
+    """Return an item's handle, if any: a random id that lets notes link to it before it has its real id."""
     row = db.execute(
         "SELECT handle FROM record JOIN handle ON handle.record = record.rowid"
         " WHERE item = ? AND shown ORDER BY id <> item, time LIMIT 1",
@@ -236,7 +242,7 @@ def _for_any_reader(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]
 
 
 def _table(db: sqlite3.Connection, record: Record) -> dict[bytes, bytes]:
-    """Read a version's link table. An edit made with an older pkn has none, so use the previous one."""
+    """Read the link-to-item map stored in a version. Older releases store none, so try earlier versions."""
     packed = record.body.targets if isinstance(record.body, Item) else None
     if packed is None and record.replaces:
         earlier = (
@@ -262,7 +268,7 @@ def _by_own_files(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) 
 
 
 def _neighbours(db: sqlite3.Connection, record: Record) -> dict[Cid, Item]:
-    """Read the items written at about the same time as this one, by its author for its audience."""
+    """Read likely link targets: items of the same author and audience, closest in time to this one."""
     first = versions(db, record.item_id)[-1].record
     rows = db.execute(
         f"SELECT item FROM record WHERE author = ? AND audience IS ? AND {VISIBLE}"  # noqa: S608
@@ -279,7 +285,7 @@ def _page_links(hrefs: Sequence[str]) -> tuple[str, ...]:
 
 
 def _goes_by_name(db: sqlite3.Connection, href: str, item: Cid | None, stated: bytes | None) -> bool:
-    """Tell whether to look a link's target up by title. No if the target is known but not received."""
+    """Tell whether to find a link's target by title. False if its item is known but has not arrived yet."""
     target = item or stated or NOWHERE
     if target != NOWHERE and is_open(target):
         return True

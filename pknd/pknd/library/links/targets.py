@@ -71,7 +71,7 @@ def named_item(href: str) -> Cid | None:
 
 
 class PublishedNames:
-    """Index of the published files in the notes folder around `path`, to find what a link leads to."""
+    """Index that resolves links among the published files around `path`, such as one Obsidian vault."""
 
     def __init__(self, db: sqlite3.Connection, path: Path) -> None:
         roots = widest([*roots_of(db, path), vault_of(path) or path.parent])
@@ -89,7 +89,7 @@ class PublishedNames:
 
 
 def vault_of(path: Path) -> Path | None:
-    """Find the root of the notes folder above a path, by a marker such as `.obsidian` or `.git`."""
+    """Find the nearest folder above `path` that has a marker such as `.obsidian` or `.git`, if any."""
     home = Path.home()
     for folder in path.parents:
         if folder == home or folder == folder.parent:

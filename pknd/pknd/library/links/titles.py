@@ -59,7 +59,7 @@ class Origin:
     def may_name(self, audience: str) -> bool:
         """Tell whether this text may link by id to an item with the given audience.
 
-        The ids of private items, and of other circles' items, must not leak.
+        A shared text must not reveal the id of a private item, or of an item of another circle (team).
         """
         return self.audience in (PRIVATE, audience) or (audience != PRIVATE and name_in(audience) is None)
 
@@ -100,10 +100,10 @@ def names_file(href: str) -> bool:
 
 
 class Titles:
-    """Finder of the items that one text links to by title.
+    """Finder of the items that one text links to by title, as in `[[Budget]]`.
 
-    It searches the items of the text's writers and of their circles (groups). With `friends` it also searches
-    those of the user's contacts, so the result differs between machines.
+    It searches the items of the text's author and owner, and of the author's circles (teams). If `friends` is
+    true it also searches those of the user's contacts, so the result differs between machines.
     """
 
     def __init__(self, db: sqlite3.Connection, origin: Origin, *, friends: bool = False) -> None:
@@ -129,7 +129,7 @@ class Titles:
         return next(filter(None, map(self.called, dict.fromkeys(map(name_key, readings)))), None)
 
     def called(self, key: str) -> Namesake | None:
-        """Find the item that best matches `key`, a normalized title or end of a path."""
+        """Find the best match for a normalized title or partial path, such as `budget` or `work/budget`."""
         self._lookups += 1
         if self._lookups > _MOST_LOOKUPS:
             return None
@@ -141,7 +141,7 @@ class Titles:
         return len({one.folder for one in self._named(name_key(name)) if one.is_current}) > 1
 
     def _named(self, name: str, above: str = "") -> list[Namesake]:
-        """List the versions that have this name and whose folder path contains `above`."""
+        """List item versions with this title or file name. Their folder must contain the string `above`."""
         if (name, above) not in self._namesakes:
             rows = self._db.execute(_NAMESAKES, {**self._scope, "name": name, "above": above or TOP})
             found = (self._present(Namesake(*row)) for row in rows.fetchall())
@@ -149,7 +149,7 @@ class Titles:
         return self._namesakes[name, above]
 
     def _present(self, one: Namesake) -> Namesake | None:
-        """Return the match, or the item that replaced it when its audience was changed."""
+        """Update a found item's id, which changes when its audience does. Return None if the item is gone."""
         if one.is_current or has_head(self._db, one.item):
             return one
         head = "SELECT item, coalesce(audience, 'public') FROM record WHERE item = ? AND +head"

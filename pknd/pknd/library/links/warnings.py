@@ -23,7 +23,7 @@ _MOST_NAMED = 5
 def link_warnings(
     db: sqlite3.Connection, view: PeopleView, origin: Origin, targets: Iterable[Cid], missing: Sequence[str]
 ) -> tuple[str, ...]:
-    """Warn about links to items with fewer readers than the text, and to pages that do not exist."""
+    """Return warnings about links to missing pages, and to items that some readers cannot open."""
     narrower: dict[str, list[str]] = {}
     for cid in dict.fromkeys(targets):
         held = current_version(db, cid)
@@ -40,7 +40,7 @@ def link_warnings(
 
 
 def comment_warnings(db: sqlite3.Connection, view: PeopleView, about: Record, text: str) -> tuple[str, ...]:
-    """Warn about links in the user's comment that will not work for its readers."""
+    """Return warnings about links in the user's comment that will not work for its readers."""
     targets, missing = comment_targets(db, about, view.me, text)
     return link_warnings(db, view, replace(origin_in(db, about), author=view.me), targets.values(), missing)
 

@@ -49,7 +49,7 @@ def analyse_items(items: Sequence[Wording]) -> list[Analysed]:
 
 
 def _read(item: Wording) -> tuple[Analysed, list[int] | None]:
-    """Analyse one item. Leave `packed` empty and return its stems too, so that the caller packs in bulk."""
+    """Analyse one item. Return its word stems separately, so that the caller can encode them in bulk."""
     # The title as it will be signed: others make the sketch again from the record and the text.
     title = clipped(" ".join(item.title.split()), limits.TITLE_BYTES) or "Untitled"
     if (text := item.text) is None:

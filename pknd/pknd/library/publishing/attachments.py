@@ -1,4 +1,4 @@
-"""Attachments: the user's pictures and files that share the audience of the notes that embed them."""
+"""Attachments: pictures and files embedded in the user's notes, and shared with those notes' readers."""
 
 from __future__ import annotations
 
@@ -75,7 +75,10 @@ def attachments_of(
 
 
 def _narrowed(audience: str, showing: Collection[str], people: PeopleView) -> str:
-    """Return a smaller audience that still covers all audiences in `showing`, or else `audience` itself."""
+    """Shrink a file's audience to the readers of the notes that embed it, whose audiences are in `showing`.
+
+    Return `audience` unchanged if no smaller audience covers all those readers.
+    """
     now = at_most(audience, showing)
     serves_all = not any(widens(now, one, people) for one in showing)
     return now if serves_all and not widens(audience, now, people) else audience
@@ -84,7 +87,7 @@ def _narrowed(audience: str, showing: Collection[str], people: PeopleView) -> st
 def _shown_by(
     db: sqlite3.Connection, note: list[Record], but: Collection[Cid]
 ) -> Iterator[tuple[Held, Item]]:
-    """Yield the files by a note's author that any version of the note links to. Skip the ids in `but`."""
+    """Yield the files that any version of a note links to, if by the same author. `but` has ids to skip."""
     targets: dict[Cid, str] = {}
     for record in note:
         if isinstance(body := record.body, Item) and body.payload is not None:
@@ -125,5 +128,5 @@ def _came_with(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool
 
 
 def _counts(note: Record, audience: str, people: PeopleView) -> bool:
-    """Tell whether a note is a reason to keep an attachment: the user wrote it, or both are in one circle."""
+    """Tell whether a note justifies keeping a file: it is the user's, or is in the file's circle (team)."""
     return note.author == people.me or (note.audience == audience and name_in(audience) is not None)

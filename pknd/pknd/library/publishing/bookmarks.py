@@ -89,7 +89,7 @@ def note_of(db: sqlite3.Connection, files: BlockFiles, item: Item) -> str:
 
 
 def carried_bookmark(before: Held, item: Item, note: str, *, is_new: bool) -> Captured:
-    """Build a bookmark's next version from `note` and the old metadata. Set `is_new` if the note changed."""
+    """Build a bookmark's next version, keeping its URL, title and tags. `is_new` says that `note` changed."""
     return replace(
         bookmark(item.url or "", note, item.title),
         kind=ItemKind(before.record.kind),

@@ -344,7 +344,7 @@ class Publisher:
     async def epoch(self, audience: str, *, has_left: bool = False) -> EpochKey:
         """Get an audience's current encryption key. If there is none, create it and send it to the members.
 
-        Set `has_left` to accept the last known key of a circle that the user has left.
+        Set `has_left` to accept the last known key of a circle (team) that the user has left.
         """
         # Mostly there is one, and reading need not wait for what is being written.
         known = await self._env.store.read(lambda db: self.known_epoch(db, audience, has_left=has_left))
@@ -424,7 +424,7 @@ class Publisher:
         return await asyncio.to_thread(lambda: [Arrival(wire, record) for record, wire in signed])
 
     def _time_after(self, item: Cid, replaces: Sequence[Cid]) -> int:
-        """Choose a timestamp that puts a new version after concurrent ones, since readers see the newest."""
+        """Choose a new version's timestamp, later than any conflicting edit, since readers see the newest."""
         now = self._env.now()
         heads = self._env.store.read_now(lambda db: head_times(db, item))
         # Readers would hide a version that is further ahead.
@@ -475,7 +475,7 @@ class Publisher:
 def _circle_key(
     db: sqlite3.Connection, view: PeopleView, audience: str, *, has_left: bool
 ) -> EpochKey | None:
-    """Get a circle's encryption key, or None if there is none yet. Raises DomainError for a non-member."""
+    """Get the encryption key of a circle (team), if it has one yet. Raises DomainError for a non-member."""
     if audience in view.circles:
         return writing_key(db, view, audience)
     members = stored_membership(db, audience) if has_left else None

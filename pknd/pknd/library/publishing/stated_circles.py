@@ -1,4 +1,4 @@
-"""Resolution of the circle or person that a text's front matter names as its audience."""
+"""Lookup of the circle (team) or person that a note names in its front matter, as in `audience: family`."""
 
 from __future__ import annotations
 
@@ -13,10 +13,11 @@ from pknd.social.trust.view import PeopleView
 
 
 def with_circle(captured: Captured, view: PeopleView, asked: str | None) -> Captured:
-    """Address a text to the circle or person named in its front matter. An unknown name keeps it private.
+    """Set a text's audience to the circle (team) or person that its front matter names.
 
-    A friend could pick a name that old notes already use, and so receive those notes. So the user must have
-    chosen the name, joined the circle, or requested that audience in `asked`.
+    The text stays private if the name is unknown. It also does if someone else chose the name, since a friend
+    could pick a name that old notes use and so receive them. The user lifts that by joining the circle, or by
+    requesting the audience explicitly (`asked`).
     """
     if captured.circle is None:
         return captured
@@ -40,7 +41,7 @@ def with_circle(captured: Captured, view: PeopleView, asked: str | None) -> Capt
 
 
 def _doubt(view: PeopleView, stated: str, audience: str) -> tuple[str, str] | None:
-    """Return a reason and advice if the audience that matches a name may not be the one the user means."""
+    """Return (reason, advice) if a note's audience name was chosen by someone else, and so may mislead."""
     if (person := only_member(audience)) is not None:
         name = _unconfirmed_petname(view, person)
         if name is None or name.casefold() != " ".join(stated.split()).casefold():

@@ -1,4 +1,4 @@
-"""Collections: the items of a circle or a person, shown as a tree of folders."""
+"""Collections: the items of one person or one circle (team), arranged in nested folders."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ from pknd.storage.store.records.trees import Entry, TreeReader
 
 @value_class
 class Level:
-    """One folder of a tree, with the names of its subfolders and its first items."""
+    """Listing of one folder: the names of its subfolders, and one page of its items."""
 
     path: str
     folders: list[str]
@@ -49,7 +49,7 @@ class Level:
 
 @value_class
 class Branch:
-    """Folders from the top of a tree down to one folder. The tree has a circle's or an author's items."""
+    """Listings of each folder on a path (`/`, `/a`, `/a/b`), for one author or circle (team)."""
 
     circle: str | None
     author: str | None
@@ -62,7 +62,7 @@ class Collections:
         self._publisher = publisher
 
     def circle_names(self) -> list[str]:
-        """List the names of the user's circles, without reading the store."""
+        """List the names of the user's circles (teams), without reading the database."""
         view = self._publisher.people
         return sorted((audience_label(view, one) for one in view.circles), key=name_order)
 
@@ -100,11 +100,11 @@ class Collections:
         return await self._env.store.read(work)
 
     async def branch(self, request: TreeRequest, *, skip: int = 0) -> Branch:
-        """List each folder from the top down to the requested one, skipping `skip` items in the last."""
+        """List the contents of each folder on a path: `/`, `/a`, `/a/b`. `skip` is an offset in the last."""
         return await self._env.store.read(lambda db: self._branch(db, request, skip))
 
     async def branch_of(self, ref: str, *, limit: int) -> Branch | None:
-        """List the folders from the top down to an item. An attachment counts as being beside its note."""
+        """List each folder on the path to an item. For an attachment, use the note that embeds it."""
         view = self._publisher.people
 
         def work(db: sqlite3.Connection) -> Branch | None:

@@ -138,7 +138,7 @@ def detail_of(
 
 
 def cuttings_of(db: sqlite3.Connection, held: Sequence[Held], view: PeopleView) -> tuple[Cutting, ...]:
-    """List the items in which known people excerpt this one, newest first. `held` has its versions."""
+    """List the excerpts that known people made from an item, newest first. `held` has the item's versions."""
     if not held:
         return ()
     item = held[0].record.item_id

@@ -297,7 +297,7 @@ class Remarks:
         return replace(told, warnings=(*told.warnings, *warnings))
 
     async def _take_back(self, held: Held, own: Sequence[Held], nothing: str) -> Remark:
-        """Delete the user's remarks `own` on an item. If there are none, raise the message `nothing`."""
+        """Delete the user's remarks listed in `own`. `nothing` is the error message for an empty list."""
         if not own:
             raise DomainError(ErrorCode.CONFLICT, nothing)
         names = {name_of(one.record): one.record.audience for one in own}
@@ -334,7 +334,7 @@ class Remarks:
 def audience_of_remark(db: sqlite3.Connection, held: Held, view: PeopleView) -> str:
     """Choose to whom a comment or other remark is sent, so that all readers of the item get it.
 
-    Only its author knows who reads an item for trusted people, so the author gets it and forwards it.
+    If an item is shared with "trusted people", only its author knows them, so the author forwards the remark.
     """
     first = get(db, held.record.item_id) or held
     if first.record.audience is None:
@@ -345,7 +345,7 @@ def audience_of_remark(db: sqlite3.Connection, held: Held, view: PeopleView) -> 
 
 
 def _with_mark(text: str, mark: str) -> str:
-    """Start a comment with words such as "Out of date", for older releases that ignore `mark`."""
+    """Prefix a comment with its verdict in words ("Out of date"). Older releases show only the text."""
     if mark not in MARK_TEXTS:
         raise DomainError(ErrorCode.BAD_REQUEST, f"there is no mark {mark!r}", f"use {', '.join(MARK_TEXTS)}")
     return f"{MARK_TEXTS[mark]} {mark_note(text, mark)}"

@@ -36,7 +36,7 @@ _MARKED = f"kind = 'comment' AND {REMARKS} AND shown AND instr(block, CAST('dmar
 def verdicts_on(
     db: sqlite3.Connection, held: Held, view: PeopleView, shown: Collection[Cid] = ()
 ) -> tuple[Verdict, ...]:
-    """List who marked the versions `shown` as still true, out of date or solved, newest first."""
+    """List people's verdicts (still true, out of date, solved) on the displayed versions, newest first."""
     item, is_question = held.record.item_id, held.record.kind == "question"
     rows = db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND {_MARKED}", (item,)).fetchall()  # noqa: S608
     if not rows:
@@ -102,7 +102,9 @@ def _read_as_one(db: sqlite3.Connection, held: Held) -> list[Cid]:
 def base_of_mark(
     db: sqlite3.Connection, held: Held, about: Cid, mark: str, named: Sequence[str], me: AuthorId
 ) -> tuple[Cid, ...]:
-    """Return the ids that a mark such as "out of date" applies to: versions, or for "solved" the answer.
+    """Return the ids that a verdict is about.
+
+    For "solved" that is the answer. For "still true" and "out of date" it is the versions that the user read.
 
     Raises:
         DomainError: the verdict does not fit this item, or the user may not give it.

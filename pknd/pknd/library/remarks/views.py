@@ -70,7 +70,7 @@ def comments_of(
 def with_marks(
     db: sqlite3.Connection, detail: ItemDetail, shown: Sequence[Held], view: PeopleView
 ) -> ItemDetail:
-    """Add to `detail` whom the versions `shown` mention, and marks on them such as "out of date"."""
+    """Add the displayed versions' `@Name` mentions and verdicts (such as "out of date") to `detail`."""
     keys = {
         key for one in shown if isinstance(one.record.body, model.Item) for key in one.record.body.mentions
     }
