@@ -69,7 +69,7 @@ async def test_a_circle_goes_on_without_its_owner_and_a_newcomer_edits_her_page(
         await bruno.daemon.social.circles.continue_("aero", CircleRequest())
     await annas.aclose()
     await settle()
-    assert [*bruno.daemon.network.channel.links] == [chiara.env.keys.device]
+    assert [*bruno.daemon.network.channel.connections] == [chiara.env.keys.device]
     continued = await bruno.daemon.social.circles.continue_("aero", CircleRequest())
     assert (continued.admin, [one.name for one in continued.members]) == (True, ["Chiara"])
     await write(bruno, "Plans", "aero")

@@ -93,7 +93,7 @@ async def test_a_guests_second_machine_is_in_the_circle_and_finds_the_colleagues
             async with laptop.running() as second:
                 await settle()
                 assert "Handbook" in readable(laptop)
-                assert len(a.network.channel.links) == 2
+                assert len(a.network.channel.connections) == 2
                 assert anna.env.keys.device in second.network.sync.peers()
         async with laptop.running():
             await write(laptop, "Wings", "aero")

@@ -180,7 +180,9 @@ async def test_a_reader_dials_a_holder_who_is_no_neighbour(anna: Inside, tmp_pat
         )
         await b.network.channel.drop(anna.env.keys.device, "too many neighbours")
         # A state midway, since the dialer would connect them again.
-        await until("the end", lambda: not (b.network.channel.links or anna.daemon.network.channel.links))
+        await until(
+            "the end", lambda: not (b.network.channel.connections or anna.daemon.network.channel.connections)
+        )
         await reach_holder(b.network.reach.meetings, held.record)
         assert b.network.channel.is_connected(anna.env.keys.device)
 

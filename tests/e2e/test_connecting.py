@@ -90,7 +90,7 @@ async def test_two_that_dial_each_other_at_once_have_one_connection(tmp_path: Pa
                 b.network.channel.dial("127.0.0.1", a.network.channel.port),
             )
             await settling.settle()
-            [[at_ann], [at_ben]] = ([*daemon.network.channel.links.values()] for daemon in (a, b))
+            [[at_ann], [at_ben]] = ([*daemon.network.channel.connections.values()] for daemon in (a, b))
             assert at_ann.peer.transcript == at_ben.peer.transcript
             assert at_ann.outbound is not at_ben.outbound
             for daemon, name in ((a, f"Ann {number}"), (b, f"Ben {number}")):
@@ -98,7 +98,7 @@ async def test_two_that_dial_each_other_at_once_have_one_connection(tmp_path: Pa
                 published.add(name)
             await settling.settle()
             assert await listed_titles(a) == await listed_titles(b) == published
-            assert [*a.network.channel.links.values()] == [at_ann]
+            assert [*a.network.channel.connections.values()] == [at_ann]
             await at_ann.close(CloseCode.GOING_AWAY, "once more")
             await at_ann.wait_over()
             await at_ben.wait_over()

@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import cid_text, did_key, raw_cid
 from pkn_protocol.records.model import Payload, Retraction
 from pkn_protocol.search import patience
 from pkn_protocol.text.analysis import analyse
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.records.lookup import get_row
 from tests.support.inside import Inside
@@ -78,7 +78,7 @@ async def test_who_held_a_question_to_confirm_a_phrase_for_nothing_does_not_hold
         await near.push(link, [note])
         await taken(ann, note)
 
-        async def late(_link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+        async def late(_link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
             await asyncio.sleep(0.3)  # what it is about: longer than an answer takes, and less than is waited
             yield m.Answers((m.AnswerHit(note.id, 1, "", (), False),), asked=1)
 
@@ -95,12 +95,12 @@ async def test_who_held_a_question_to_confirm_a_phrase_for_nothing_does_not_hold
         assert answers == 1 and took < patience.CONFIRMING_MS
 
 
-async def never(_link: Link, _message: m.Message) -> AsyncIterator[m.Message]:
+async def never(_link: Connection, _message: m.Message) -> AsyncIterator[m.Message]:
     await asyncio.Event().wait()
     yield m.Answers((), asked=1)
 
 
-async def asked(link: Link, *, number: int) -> list[m.AnswerHit]:
+async def asked(link: Connection, *, number: int) -> list[m.AnswerHit]:
     """What a peer's daemon answers to a question about turbulence."""
     term = m.QueryTerm("turbulence", tuple(analyse("turbulence", "en")), 1)
     ask = m.Ask(
@@ -183,7 +183,7 @@ async def test_whose_sketch_is_not_of_its_text_is_found_by_titles_and_tags_alone
         assert await found_titles(daemon, "cakes") == ["Cakes"]
     async with ann.running() as daemon, linked(liar, daemon):
         await settle()
-        assert daemon.network.channel.links
+        assert daemon.network.channel.connections
         assert await found_titles(daemon, "turbulence") == []
         request = QueryRequest(query="buns", scope=Scope.LOCAL)
         [hit] = [update async for update in daemon.library.queries.query(request)][-1].result.hits

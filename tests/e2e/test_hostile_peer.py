@@ -21,7 +21,7 @@ from pkn_protocol.records.model import Item, Payload, Record, Share
 from pkn_protocol.records.payload import BLOCK_BYTES, FAN_OUT, ManifestEntry, build_tree
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync.wants import PairKey
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from tests.support.harness import Node
 from tests.support.inside import DEADLINE_SECONDS, Inside, until
 from tests.support.party import LOOPBACK, Party, _Handlers
@@ -64,7 +64,7 @@ async def meeting(folder: Path) -> AsyncIterator[tuple[Inside, Party, Party]]:
         yield daemon, mallory, witness
 
 
-async def introduced(party: Party, daemon: Inside) -> Link:
+async def introduced(party: Party, daemon: Inside) -> Connection:
     """Connected to the daemon, which has said what it wants."""
     link = await party.network.dial(
         LOOPBACK, daemon.daemon.network.channel.port, expected=daemon.env.keys.device
@@ -73,10 +73,10 @@ async def introduced(party: Party, daemon: Inside) -> Link:
     return link
 
 
-def holding(party: Party, after: Link | None = None) -> None:
+def holding(party: Party, after: Connection | None = None) -> None:
     """Have a party say, when it is asked, that it has the blocks it gives; not before a link is over."""
 
-    async def answer(link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def answer(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         if isinstance(message, m.Have):
             if after is not None:
                 await after.wait_over()
@@ -87,7 +87,7 @@ def holding(party: Party, after: Link | None = None) -> None:
     party.answer = answer
 
 
-async def push(party: Party, link: Link, daemon: Inside, *blocks: bytes) -> None:
+async def push(party: Party, link: Connection, daemon: Inside, *blocks: bytes) -> None:
     key = PairKey.of(party.device_key, daemon.env.keys.device)
     await link.send(m.Push(key.hash(party.author), blocks))
 
@@ -116,7 +116,7 @@ def known(daemon: Inside) -> set[bytes]:
     return {cid for (cid,) in rows}
 
 
-async def told(link: Link) -> CloseCode:
+async def told(link: Connection) -> CloseCode:
     """Why the daemon ended the connection."""
     async with asyncio.timeout(DEADLINE_SECONDS):
         await link.wait_over()
@@ -125,12 +125,12 @@ async def told(link: Link) -> CloseCode:
     return link.ended.code
 
 
-def reason(link: Link) -> str:
+def reason(link: Connection) -> str:
     return "" if link.ended is None else link.ended.reason
 
 
 async def is_served(witness: Party, daemon: Inside, record: Record) -> bool:
-    link = witness.network.links[daemon.env.keys.device]
+    link = witness.network.connections[daemon.env.keys.device]
     reply = await link.request(m.Fetch((record.id,)), timeout_s=DEADLINE_SECONDS)
     return isinstance(reply, m.Records) and record.block in reply.blocks
 
@@ -306,7 +306,7 @@ async def test_a_false_chunk_costs_its_sender_the_connection_and_the_reader_noth
     blocks = dict(manifests) | {raw_cid(chunk): chunk for chunk in chunks}
     give = _Handlers.block
 
-    async def in_order(handlers: _Handlers, link: Link, cid: Cid) -> bytes | None:
+    async def in_order(handlers: _Handlers, link: Connection, cid: Cid) -> bytes | None:
         # Two chunks travel at once, and the false one must not overtake the first.
         if cid == raw_cid(chunks[1]):
             await until("the first chunk", lambda: (raw_cid(chunks[0]),) in kept(daemon))
@@ -338,7 +338,7 @@ async def test_an_answer_without_end_is_cut_off_and_what_was_asked_for_is_kept(t
     share = sign_record(author=ME, key=DEVICE, time=TIME, kind="share", body=Share(item.id), item=item.id)
     cut_off = asyncio.Event()
 
-    async def answer(link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def answer(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         assert message == m.Fetch((item.id,), devices=True)
         try:
             while True:

@@ -125,7 +125,7 @@ async def test_a_second_join_waits_for_the_try_that_is_under_way(tmp_path: Path)
             busy = asyncio.create_task(anna.env.store.write(lambda _: disk_is_free.wait(DEADLINE_SECONDS)))
             try:
                 b.network.joining.retry_all()
-                await until("the next try", lambda: attempt.trying and bool(b.network.channel.links))
+                await until("the next try", lambda: attempt.trying and bool(b.network.channel.connections))
                 attempt.again = False
                 second = asyncio.create_task(b.network.joins.join(request))
                 await until("the second join", lambda: attempt.again)

@@ -113,7 +113,7 @@ async def test_the_own_state_of_another_person_is_ignored(tmp_path: Path) -> Non
     async with anna.running(), bruno.running() as b:
         await befriend(bruno, anna)
         await b.network.exchange.begin_sharing()
-        await b.network.channel.links[anna.env.keys.device].send(
+        await b.network.channel.connections[anna.env.keys.device].send(
             m.Own(tuple(bruno.env.store.read_now(setting_blocks)))
         )
         await write(bruno, "Behind it")
@@ -130,8 +130,8 @@ async def test_a_batch_of_the_own_state_cannot_be_filled_with_tiny_blocks(tmp_pa
         async with laptop.running():
             await settle()
             assert have_same_state(desk, laptop)
-            assert laptop.env.keys.device in a.network.channel.links
+            assert laptop.env.keys.device in a.network.channel.connections
             with pytest.raises(ChannelError, match="too short"):
                 await a.network.exchange.receive(
-                    a.network.channel.links[laptop.env.keys.device], m.Own((b"xy",), more=True)
+                    a.network.channel.connections[laptop.env.keys.device], m.Own((b"xy",), more=True)
                 )

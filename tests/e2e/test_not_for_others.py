@@ -13,7 +13,7 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, dag_cbor_cid, did_key, raw_cid
 from pkn_protocol.records.payload import BLOCK_BYTES
 from pknd.network.channel.blocks import token_text
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.tls import client_context
 from tests.support.inside import Inside
 from tests.support.links import Tap, dial, in_step, on_disk
@@ -27,7 +27,7 @@ WORDS = (b"walnut", b"zinnia", b"Ledger", b"Cellar")
 Answer = tuple[int, dict[str, str], bytes]
 
 
-async def asked_over_http(http: aiohttp.ClientSession, link: Link, cid: Cid) -> Answer:
+async def asked_over_http(http: aiohttp.ClientSession, link: Connection, cid: Cid) -> Answer:
     """What the peer answers whoever holds the token of this connection; without the time of day."""
     port = link.remote[1] if link.outbound else link.peer.port
     async with http.get(
@@ -97,7 +97,7 @@ async def test_whoever_is_not_trusted_receives_nothing_of_it_and_learns_nothing_
             await dial(c, other)
         await in_step(c, peers=2)
         # The daemons dial again too, and the later connection may be the one that stays.
-        to_ann, to_ben = (c.network.channel.links[one.env.keys.device] for one in (ann, ben))
+        to_ann, to_ben = (c.network.channel.connections[one.env.keys.device] for one in (ann, ben))
 
         names = sealed_names(ann, besides=c.social.people.view.me)
         assert len(names["records"]) >= 5

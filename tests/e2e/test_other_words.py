@@ -125,7 +125,7 @@ async def test_nothing_found_is_not_complete_before_a_friend_has_sent_their_reco
     ben = Liar("ben")
     async with linked(ben, daemon):
         await settle()
-        assert ben.party.device in daemon.network.channel.links
+        assert ben.party.device in daemon.network.channel.connections
         await daemon.social.people.trust(did_key(ben.party.author), petname="Ben")
         result = await ask(daemon, "zeppelin")
         assert (result.arriving, result.complete) == (True, False)

@@ -16,7 +16,7 @@ from pkn_protocol.records.codec import decode_record, sign_record
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item, Record
 from pknd.daemon import Daemon
-from pknd.network.channel import link as channel_link
+from pknd.network.channel import connection
 from pknd.storage.store.records.floors import Floor, forget_below
 from pknd.storage.store.records.ingest import ingest
 from tests.support.inside import Inside
@@ -54,7 +54,7 @@ class Sent:
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         self.records: list[Record] = []
-        monkeypatch.setattr(channel_link, "encode_message", self._encode)
+        monkeypatch.setattr(connection, "encode_message", self._encode)
 
     def _encode(self, envelope: m.Envelope) -> bytes:
         if isinstance(envelope.message, m.Records | m.Push):

@@ -11,7 +11,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.records.ids import Cid, did_key, raw_cid
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.network.contents.fetcher import FIRST_RETRY_S
 from pknd.storage.store.changes import Topic
 from tests.support.inside import Inside
@@ -26,11 +26,11 @@ def complete(one: Inside) -> list[Cid]:
 
 
 @asynccontextmanager
-async def with_friend(folder: Path) -> AsyncIterator[tuple[Inside, Liar, Link]]:
+async def with_friend(folder: Path) -> AsyncIterator[tuple[Inside, Liar, Connection]]:
     """A daemon, and a trusted peer that answers `get`."""
     ann, friend = Inside("Ann", folder), Liar("friend")
 
-    async def answer(_: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def answer(_: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         if isinstance(message, m.Get):
             yield m.Blocks(tuple(filter(None, map(friend.party.blocks.get, message.cids))))
 
@@ -109,10 +109,10 @@ async def test_a_text_that_its_author_gives_over_http_does_not_wait_for_other_pe
     other = Liar("other")
     asked: list[Cid] = []
 
-    async def without_get(_: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def without_get(_: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         yield m.Unsupported("get")
 
-    async def with_nothing(_: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def with_nothing(_: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         if isinstance(message, m.Get):
             asked.extend(message.cids)
             yield m.Blocks(())

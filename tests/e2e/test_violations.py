@@ -34,7 +34,7 @@ async def test_a_violation_is_remembered_across_a_restart_and_forgotten_in_time(
             await settle()
             assert link.ended is not None and link.ended.code is CloseCode.BAD_RECORD
             await settle()
-            assert not daemon.network.channel.links
+            assert not daemon.network.channel.connections
             assert "broke the protocol" in await refusal(liar, daemon)
             await honest.party.network.dial("127.0.0.1", daemon.network.channel.port)
         async with ann.running() as daemon:

@@ -12,7 +12,7 @@ from pkn_protocol.records.model import Body, Item, Payload, Record
 from pkn_protocol.sync.wants import PairKey
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.sketch import make_sketch
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from tests.support.party import Party, key_of
 
 
@@ -36,7 +36,7 @@ class Liar:
         sketch = make_sketch(analyse(title if words is None else f"{title}\n{words}", "en"))
         return self.sign("note", Item(title, lang="en", sketch=sketch, **item), time=time, **more)
 
-    def hash_for(self, link: Link) -> bytes:
+    def hash_for(self, link: Connection) -> bytes:
         """What the peer's author is called on this connection."""
         return PairKey.of(self.party.device_key, link.peer.device).hash(self.party.author)
 
@@ -46,12 +46,12 @@ class Liar:
         self.party.blocks[raw_cid(block)] = block
         return Payload("text/plain", len(block), raw_cid(block))
 
-    async def push(self, link: Link, records: Sequence[Record]) -> None:
+    async def push(self, link: Connection, records: Sequence[Record]) -> None:
         """Once the other side has said what it wants; before, it drops what it is sent."""
         await self.party.until(lambda: link in self.party.heard.wanting)
         await link.send(m.Push(self.hash_for(link), tuple(record.block for record in records)))
 
-    async def _answer(self, link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def _answer(self, link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         match message:
             case m.Ask():
                 self.asked.append(message)

@@ -10,8 +10,8 @@ from typing import Any
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pknd.daemon import Daemon
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.frames import FrameSocket
-from pknd.network.channel.link import Link
 from pknd.storage.store.records.lookup import get
 from tests.support.disk import files_with
 from tests.support.inside import Inside
@@ -20,7 +20,7 @@ from tests.support.settling import settle
 
 
 @asynccontextmanager
-async def linked(liar: Liar, daemon: Daemon) -> AsyncIterator[Link]:
+async def linked(liar: Liar, daemon: Daemon) -> AsyncIterator[Connection]:
     """The liar's end of a connection to a daemon."""
     await liar.party.start()
     try:
@@ -45,7 +45,7 @@ class Tap:
         network: Any = daemon.network.channel
         make_link, fetch = network._link, network._fetch
 
-        def tapped_link(frames: FrameSocket, *given: Any, **more: Any) -> Link:
+        def tapped_link(frames: FrameSocket, *given: Any, **more: Any) -> Connection:
             socket: Any = frames
             receive = socket.receive
 
@@ -55,10 +55,10 @@ class Tap:
                 return frame
 
             socket.receive = tapped
-            link: Link = make_link(frames, *given, **more)
+            link: Connection = make_link(frames, *given, **more)
             return link
 
-        async def tapped_fetch(link: Link, cid: Cid, most_bytes: int) -> bytes | None:
+        async def tapped_fetch(link: Connection, cid: Cid, most_bytes: int) -> bytes | None:
             block: bytes | None = await fetch(link, cid, most_bytes)
             self.blocks.append(block or b"")
             return block
@@ -73,7 +73,7 @@ def on_disk(person: Inside, words: bytes) -> bool:
     return bool(files_with(person.folder, words))
 
 
-async def dial(one: Daemon, other: Daemon) -> Link:
+async def dial(one: Daemon, other: Daemon) -> Connection:
     return await one.network.channel.dial("127.0.0.1", other.network.channel.port)
 
 

@@ -14,8 +14,8 @@ from pkn_protocol.records.codec import countersign_device, sign_record
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Device
 from pkn_protocol.records.signing import Ed25519Key
+from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.link import Link, LinkEnd
 from pknd.network.channel.network import Network
 from pknd.storage.config.settings import Listen
 
@@ -49,12 +49,12 @@ class Randomness:
 class Heard:
     """What the handlers of one side were called with."""
 
-    served: list[Link] = field(default_factory=list)
-    ended: list[Link] = field(default_factory=list)
+    served: list[Connection] = field(default_factory=list)
+    ended: list[Connection] = field(default_factory=list)
     messages: list[m.Message] = field(default_factory=list)
-    wanting: list[Link] = field(default_factory=list)
+    wanting: list[Connection] = field(default_factory=list)
     """Those over which the other side has said what it wants: before that it drops what it is sent."""
-    violations: list[LinkEnd] = field(default_factory=list)
+    violations: list[ConnectionEnd] = field(default_factory=list)
     cancelled: list[str] = field(default_factory=list)
     blocks: list[Cid] = field(default_factory=list)
     """Those that were asked for."""
@@ -88,9 +88,9 @@ class Party:
         self.look_up: Callable[[DeviceId], Awaitable[bytes | None]] | None = None
         """Instead of in `knows`."""
         self.near = near
-        self.answer: Callable[[Link, m.Message], AsyncIterator[m.Message]] = _unsupported
-        self.serve: Callable[[Link], Awaitable[None]] | None = None
-        self.on_message: Callable[[Link, m.Message], Awaitable[None]] | None = None
+        self.answer: Callable[[Connection, m.Message], AsyncIterator[m.Message]] = _unsupported
+        self.serve: Callable[[Connection], Awaitable[None]] | None = None
+        self.on_message: Callable[[Connection, m.Message], Awaitable[None]] | None = None
         self._changed = asyncio.Condition()
         body = Device(self.device, name, countersign_device(self.author, self.device_key, TIME))
         record = sign_record(author=self.author, key=author_key, time=TIME, kind="device", body=body)
@@ -114,19 +114,19 @@ class Party:
     def port(self) -> int:
         return self.network.port
 
-    async def dial(self, other: Party, *, expected: DeviceId | None = None) -> Link:
+    async def dial(self, other: Party, *, expected: DeviceId | None = None) -> Connection:
         return await self.network.dial(LOOPBACK, other.port, expected=expected)
 
-    def link_to(self, other: Party) -> Link:
-        return self.network.links[other.device]
+    def link_to(self, other: Party) -> Connection:
+        return self.network.connections[other.device]
 
     async def until(self, what: Callable[[], bool]) -> None:
         """Until something is so; looked at again whenever a handler was called."""
         async with asyncio.timeout(PATIENCE_SECONDS), self._changed:
             await self._changed.wait_for(what)
 
-    async def until_linked(self, other: Party) -> Link:
-        await self.until(lambda: other.device in self.network.links and bool(self.heard.served))
+    async def until_linked(self, other: Party) -> Connection:
+        await self.until(lambda: other.device in self.network.connections and bool(self.heard.served))
         return self.link_to(other)
 
     def tell(self) -> None:
@@ -158,7 +158,7 @@ class _Handlers:
     def told_time(self, device: DeviceId, time_ms: int) -> None:
         return
 
-    async def serve(self, link: Link) -> None:
+    async def serve(self, link: Connection) -> None:
         party = self._party
         party.heard.served.append(link)
         party.tell()
@@ -169,7 +169,7 @@ class _Handlers:
         finally:
             party.heard.cancelled.append("serve")
 
-    async def message(self, link: Link, message: m.Message) -> None:
+    async def message(self, link: Connection, message: m.Message) -> None:
         party = self._party
         if party.on_message is not None:
             await party.on_message(link, message)
@@ -178,22 +178,22 @@ class _Handlers:
             party.heard.wanting.append(link)
         party.tell()
 
-    def request(self, link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    def request(self, link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         return self._party.answer(link, message)
 
-    async def block(self, link: Link, cid: Cid) -> bytes | None:
+    async def block(self, link: Connection, cid: Cid) -> bytes | None:
         self._party.heard.blocks.append(cid)
         if cid in self._party.stalled:
             await asyncio.Event().wait()
         return self._party.blocks.get(cid)
 
-    def violated(self, peer: PeerAuthenticated, end: LinkEnd) -> None:
+    def violated(self, peer: PeerAuthenticated, end: ConnectionEnd) -> None:
         self._party.heard.violations.append(end)
 
-    def ended(self, link: Link) -> None:
+    def ended(self, link: Connection) -> None:
         self._party.heard.ended.append(link)
         self._party.tell()
 
 
-async def _unsupported(link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+async def _unsupported(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
     yield m.Unsupported(type(message).__name__.lower())

@@ -89,7 +89,7 @@ class StatusReport:
             records=held.records,
             items=held.items,
             authors=held.authors,
-            peers_online=len(self._network.links),
+            peers_online=len(self._network.connections),
             listen=self._directory.listening(),
             author_secret_on_disk=await self._identity.secret_on_disk(),
             own_bytes=used.own,

@@ -29,7 +29,7 @@ from pknd.library.search.responder import Responder
 from pknd.library.search.service import Queries
 from pknd.library.search.shared_items import SharedItems
 from pknd.library.sources.duplicates import DuplicateItems
-from pknd.network.channel.peer_link import PeerLink
+from pknd.network.channel.peer_connection import PeerConnection
 from pknd.network.handlers import PeerHandlers
 from pknd.network.sync.intake import Taken
 from pknd.network.wiring import NetworkWing
@@ -109,9 +109,9 @@ class LibraryWing:
         for part in (self.index_media, self.media, self.web_page_fetcher):
             await asyncio.to_thread(part.close)
 
-    def _fetch_shared(self, taken: Taken, link: PeerLink | None) -> None:
-        if link is not None:
-            self._network.late_writes.begin(self.shared.arrived(taken.cited, link))
+    def _fetch_shared(self, taken: Taken, connection: PeerConnection | None) -> None:
+        if connection is not None:
+            self._network.late_writes.begin(self.shared.arrived(taken.cited, connection))
 
     async def _rename(self, config: Config) -> None:
         if config.name is not None:

@@ -195,25 +195,27 @@ class NetworkWing:
 
     async def caught_up_with_devices(self, seconds: float) -> None:
         """Wait for the records of all connected peers, and of the own devices that are being dialled."""
-        store, me, links = self._env.store, self._env.keys.author, self.channel.links
+        store, me, connections = self._env.store, self._env.keys.author, self.channel.connections
 
         def have_own_state() -> bool:
-            return all(self.exchange.has_state_of(one) for one in links.values() if one.peer.author == me)
+            return all(
+                self.exchange.has_state_of(one) for one in connections.values() if one.peer.author == me
+            )
 
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await self.dialer.dials_ended(await store.read(lambda db: devices_of(db, me)))
-                own = {device for device, link in links.items() if link.peer.author == me}
+                own = {device for device, connection in connections.items() if connection.peer.author == me}
                 while True:
                     # The own state has the keys of private items.
                     await store.changes.until(have_own_state, Topic.SYNC, seconds=seconds)
                     await self.sync.people_changed()
                     await self.sync.caught_up(seconds, compared=True)
-                    if own <= links.keys() and have_own_state():
+                    if own <= connections.keys() and have_own_state():
                         return
                     # New keys can end a connection, which is then dialled again.
                     if not await store.changes.until(
-                        lambda: own <= links.keys(), Topic.CONNECTIONS, seconds=_REDIAL_SECONDS
+                        lambda: own <= connections.keys(), Topic.CONNECTIONS, seconds=_REDIAL_SECONDS
                     ):
                         return
 

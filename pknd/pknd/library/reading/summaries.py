@@ -34,7 +34,7 @@ class Holders:
 def online_holders(network: Network, me: DeviceId) -> Holders:
     """Collect the ids of the connected devices, which may be able to serve their owners' items."""
     online: dict[AuthorId, tuple[str, ...]] = {}
-    for device, link in network.links.items():
+    for device, link in network.connections.items():
         online[link.peer.author] = (*online.get(link.peer.author, ()), device.hex())
     return Holders(me.hex(), online)
 

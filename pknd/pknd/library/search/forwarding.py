@@ -17,7 +17,7 @@ from pkn_protocol.search.fanout import FORWARDED_MS
 from pknd.library.search.peer_query import PeerHit, ask_peer, query_of, seen_hash
 from pknd.library.search.query_filters import taken_back
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_link import LinkClosed, PeerLink
+from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 
@@ -51,9 +51,9 @@ class Forwarder:
         """Return the blocks of a record that was a recent answer, and of its author's `device` record."""
         return self._passed_on.get(cid)
 
-    async def forward(self, link: PeerLink, ask: m.Ask) -> tuple[list[m.AnswerHit], int]:
+    async def forward(self, connection: PeerConnection, ask: m.Ask) -> tuple[list[m.AnswerHit], int]:
         """Return the answers of further peers, and how many were asked."""
-        others = self._others(link, ask)
+        others = self._others(connection, ask)
         if not others or not self._seen.is_new(ask.query_id):
             return [], 0
         budget = Budget(ask.nodes, ask.most_bytes, ask.hops).capped().divided(len(others))
@@ -82,7 +82,7 @@ class Forwarder:
         ordered = sorted(hits.values(), key=lambda hit: (-hit.score, hit.id))
         return ordered[: ask.limit], len(others)
 
-    async def _heard(self, others: Sequence[PeerLink], message: m.Ask) -> list[PeerHit]:
+    async def _heard(self, others: Sequence[PeerConnection], message: m.Ask) -> list[PeerHit]:
         """Collect answers. After the first one, slow peers are waited for only a short while."""
         began = self._env.monotonic()
         waiting = {asyncio.create_task(self._ask(other, message)) for other in others}
@@ -101,23 +101,25 @@ class Forwarder:
             await asyncio.gather(*waiting, return_exceptions=True)
         return heard
 
-    def _others(self, link: PeerLink, ask: m.Ask) -> Sequence[PeerLink]:
+    def _others(self, connection: PeerConnection, ask: m.Ask) -> Sequence[PeerConnection]:
         if ask.hops <= 0 or ask.nodes <= 0:
             return ()
         near, asked = self._people.view.near, set(ask.seen)
         others = [
             other
-            for device, other in self._network.links.items()
-            if device != link.peer.device
+            for device, other in self._network.connections.items()
+            if device != connection.peer.device
             and other.peer.author in near
             and seen_hash(device, ask.query_id) not in asked
         ]
         return sorted(others, key=lambda other: other.rtt_ms or 0.0)[: ask.nodes]
 
-    async def _ask(self, link: PeerLink, message: m.Ask) -> list[PeerHit]:
+    async def _ask(self, connection: PeerConnection, message: m.Ask) -> list[PeerHit]:
         found: list[PeerHit] = []
-        with suppress(LinkClosed, TimeoutError):
-            async for part, _ in ask_peer(self._env, link, message, timeout_s=message.timeout_ms / 1000):
+        with suppress(ConnectionClosed, TimeoutError):
+            async for part, _ in ask_peer(
+                self._env, connection, message, timeout_s=message.timeout_ms / 1000
+            ):
                 found += part
         return found
 

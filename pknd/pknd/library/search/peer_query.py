@@ -21,7 +21,7 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.whole import heard
 from pkn_protocol.values import value_class
 from pknd.network.channel.fetching import fetch_records
-from pknd.network.channel.peer_link import PeerLink
+from pknd.network.channel.peer_connection import PeerConnection
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Filter, get
 from pknd.storage.store.records.removed_devices import is_void
@@ -97,7 +97,7 @@ def query_of(ask: m.Ask) -> tuple[Query, Statistics]:
 
 
 async def ask_peer(
-    env: Environment, link: PeerLink, message: m.Ask, *, timeout_s: float
+    env: Environment, connection: PeerConnection, message: m.Ask, *, timeout_s: float
 ) -> AsyncGenerator[tuple[list[PeerHit], bool], None]:
     """Give a peer's answer in up to two parts, each with whether another may follow.
 
@@ -105,16 +105,16 @@ async def ask_peer(
     from it and verified.
 
     Raises:
-        LinkClosed, TimeoutError: the peer did not answer.
+        ConnectionClosed, TimeoutError: the peer did not answer.
     """
     # The peer need not send more parts than are read.
-    async with aclosing(link.stream(message, timeout_s=timeout_s)) as replies:
+    async with aclosing(connection.stream(message, timeout_s=timeout_s)) as replies:
         for part in range(1, MOST_PARTS + 1):
             reply = await anext(replies, None)
             if not isinstance(reply, m.Answers):
                 return
             more = reply.more and part < MOST_PARTS
-            yield await _found(env, link, within_budget(reply.hits, message), timeout_s), more
+            yield await _found(env, connection, within_budget(reply.hits, message), timeout_s), more
             if not more:
                 return
 
@@ -135,13 +135,13 @@ def within_budget(hits: Sequence[m.AnswerHit], ask: m.Ask) -> list[m.AnswerHit]:
 
 
 async def _found(
-    env: Environment, link: PeerLink, hits: Sequence[m.AnswerHit], timeout_s: float
+    env: Environment, connection: PeerConnection, hits: Sequence[m.AnswerHit], timeout_s: float
 ) -> list[PeerHit]:
     held = await env.store.read(
         lambda db: {hit.id: found.record for hit in hits if (found := get(db, hit.id)) is not None}
     )
     lacking = [hit.id for hit in hits if hit.id not in held]
-    fetched = await _fetch_hits(link, lacking, timeout_s) if lacking else {}
+    fetched = await _fetch_hits(connection, lacking, timeout_s) if lacking else {}
     if fetched:
         # The peer may not know that a device was removed.
         sent = fetched.items()
@@ -155,12 +155,12 @@ async def _found(
 
 
 async def _fetch_hits(
-    link: PeerLink, ids: Sequence[Cid], timeout_s: float
+    connection: PeerConnection, ids: Sequence[Cid], timeout_s: float
 ) -> dict[Cid, tuple[Record, bytes]]:
     blocks: list[bytes] = []
     for start in range(0, len(ids), m.MOST_FETCHED):
         part = tuple(ids[start : start + m.MOST_FETCHED])
-        async for reply in fetch_records(link, m.Fetch(part, devices=True), timeout_s=timeout_s):
+        async for reply in fetch_records(connection, m.Fetch(part, devices=True), timeout_s=timeout_s):
             blocks += reply.blocks
     return await asyncio.to_thread(_verified, blocks, set(ids))
 

@@ -11,7 +11,7 @@ from pknd.library.search.local import LocalHit, search
 from pknd.library.search.peer_query import query_of, within_budget
 from pknd.library.search.texts import Texts
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_link import PeerLink
+from pknd.network.channel.peer_connection import PeerConnection
 from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView
@@ -39,21 +39,21 @@ class Responder:
         self._texts = Texts(env.store.files, for_peers=True)
         self.forwarder = Forwarder(env, people, network)
 
-    async def answer(self, link: PeerLink, ask: m.Ask) -> AsyncIterator[m.Answers]:
+    async def answer(self, connection: PeerConnection, ask: m.Ask) -> AsyncIterator[m.Answers]:
         """Answer from the records here that the peer may see, then from further peers.
 
         Queries of strangers are not forwarded. Otherwise each of them would go to everybody around.
         """
-        hits = await self._env.store.read(lambda db: self._own(db, link, ask))
-        forwards = ask.hops > 0 and ask.nodes > 0 and link.peer.author in self._people.view.distances
+        hits = await self._env.store.read(lambda db: self._own(db, connection, ask))
+        forwards = ask.hops > 0 and ask.nodes > 0 and connection.peer.author in self._people.view.distances
         yield m.Answers(tuple(hits), asked=1, more=forwards)
         if forwards:
-            more, asked = await self.forwarder.forward(link, ask)
+            more, asked = await self.forwarder.forward(connection, ask)
             known = {hit.id for hit in hits}
             new = within_budget([hit for hit in more if hit.id not in known], ask)
             yield m.Answers(tuple(new), asked)
 
-    def _own(self, db: sqlite3.Connection, link: PeerLink, ask: m.Ask) -> list[m.AnswerHit]:
+    def _own(self, db: sqlite3.Connection, connection: PeerConnection, ask: m.Ask) -> list[m.AnswerHit]:
         query, statistics = query_of(ask)
         view = self._people.view
         wanted = Filter(ask.tags, ask.author, ask.kind, ask.since, None, self._env.now(), authors_tags=True)
@@ -66,8 +66,8 @@ class Responder:
             text_of=self._texts.of,
             withheld=self._withheld.records,
             admit=lambda held: (
-                self._sync.may_see(link, held.scope)
-                and (held.record.author in view.distances or held.record.author == link.peer.author)
+                self._sync.may_see(connection, held.scope)
+                and (held.record.author in view.distances or held.record.author == connection.peer.author)
             ),
         )
         return within_budget([_answer_hit(hit) for hit in found], ask)

@@ -42,7 +42,7 @@ from pknd.library.search.texts import Texts, once_read
 from pknd.library.search.understanding import understand
 from pknd.library.search.unread_documents import has_unread
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -102,7 +102,7 @@ class Queries:
 
     async def _ask_once(self, request: QueryRequest) -> AsyncGenerator[QueryUpdate, None]:
         began = self._env.monotonic()
-        alone = request.scope is Scope.LOCAL or not self._network.links
+        alone = request.scope is Scope.LOCAL or not self._network.connections
         state, first = await self._local(request, alone=alone)
         if state.question is not None or state.meaning_problem:
             # Loading the model must not use up the time of the peers.
@@ -296,8 +296,8 @@ class Queries:
             author = state.held[cid].record.author
             promise[author] = promise.get(author, 0.0) + ranked.score
         found = []
-        for device, link in self._network.links.items():
-            author = link.peer.author
+        for device, connection in self._network.connections.items():
+            author = connection.peer.author
             if scope is Scope.HORIZON and author not in view.distances:
                 continue
             found.append(
@@ -307,7 +307,7 @@ class Queries:
                     view.distances.get(author),
                     promise.get(author, 0.0),
                     unknown=author not in view.distances or not self._is_in_step(device),
-                    rtt_ms=link.rtt_ms,
+                    rtt_ms=connection.rtt_ms,
                     silences=self._silences.counts[device],
                     confirms=author in confirming,
                     slow=device in self._slow,
@@ -324,9 +324,9 @@ class Queries:
         query_id: bytes,
     ) -> AsyncGenerator[tuple[list[PeerHit] | None, bool], None]:
         """Give each part of a peer's answer, and whether more may follow. None means that it failed."""
-        link = self._network.links.get(device)
-        if link is not None and state.sent is not None:
-            everybody = (self._env.keys.device, *self._network.links)
+        connection = self._network.connections.get(device)
+        if connection is not None and state.sent is not None:
+            everybody = (self._env.keys.device, *self._network.connections)
             message = ask_message(
                 *state.sent,
                 state.wanted,
@@ -337,12 +337,12 @@ class Queries:
                 seen=tuple(sorted(seen_hash(one, query_id) for one in everybody)),
             )
             try:
-                answer = ask_peer(self._env, link, message, timeout_s=request.timeout_ms / 1000)
+                answer = ask_peer(self._env, connection, message, timeout_s=request.timeout_ms / 1000)
                 async with aclosing(answer):
                     async for part in answer:
                         yield part
                 return
-            except (LinkClosed, TimeoutError) as error:
+            except (ConnectionClosed, TimeoutError) as error:
                 log.event("query.unanswered", LogLevel.DEBUG, device=device.hex()[:16], error=str(error))
         yield None, False
 
@@ -390,7 +390,7 @@ class Queries:
         return QueryResult(
             query=request.query,
             complete=complete and (bool(shown.hits) or not found.arriving),
-            peers_known=len(self._network.links),
+            peers_known=len(self._network.connections),
             peers_asked=fan.asked,
             peers_answered=fan.answers,
             elapsed_ms=(self._env.monotonic() - began) * 1000,

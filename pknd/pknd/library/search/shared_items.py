@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Device, Record, Retraction, Share
 from pkn_protocol.trust.quotas import SMALL_CAP_BYTES, Caps
 from pknd.network.channel.fetching import fetch_records
-from pknd.network.channel.peer_link import LinkClosed, PeerLink
+from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.batch import Arrival, ingest_many
@@ -40,26 +40,26 @@ class SharedItems:
         self._env = env
         self._people = people
 
-    async def arrived(self, records: Sequence[Record], link: PeerLink) -> None:
+    async def arrived(self, records: Sequence[Record], connection: PeerConnection) -> None:
         """Fetch items that were shared just now and are missing."""
         if any(record.kind == "share" for record in records):
-            await self._fetch(link, await self._env.store.read(_missing))
+            await self._fetch(connection, await self._env.store.read(_missing))
 
-    async def met(self, link: PeerLink) -> None:
+    async def met(self, connection: PeerConnection) -> None:
         """Fetch what a person shared, or learn that it was retracted."""
-        author = link.peer.author
+        author = connection.peer.author
         if author in self._people.view.neighbours:
-            await self._fetch(link, await self._env.store.read(lambda db: _shared_by(db, author)))
+            await self._fetch(connection, await self._env.store.read(lambda db: _shared_by(db, author)))
 
-    async def _fetch(self, link: PeerLink, shares: Sequence[Share]) -> None:
+    async def _fetch(self, connection: PeerConnection, shares: Sequence[Share]) -> None:
         wanted = tuple(dict.fromkeys(share.about for share in shares))
         if not wanted:
             return
         blocks: list[bytes] = []
         try:
-            async for reply in fetch_records(link, m.Fetch(wanted, devices=True), timeout_s=_TIMEOUT_S):
+            async for reply in fetch_records(connection, m.Fetch(wanted, devices=True), timeout_s=_TIMEOUT_S):
                 blocks += reply.blocks
-        except (LinkClosed, TimeoutError):
+        except (ConnectionClosed, TimeoutError):
             return
         arrivals = await asyncio.to_thread(self._checked, blocks, frozenset(wanted))
         if arrivals:

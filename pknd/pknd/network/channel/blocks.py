@@ -15,8 +15,8 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.ids import AuthorId, BadId, Cid, parse_cid
 from pknd.base import log
 from pknd.network.channel.budgets import BulkBudget
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.limits import PIECE_BYTES, Limits
-from pknd.network.channel.link import Link
 from pknd.network.channel.listener import BLOCKS_PATH, Guest, plain
 from pknd.network.channel.registry import Registry
 
@@ -46,7 +46,7 @@ class BlockServer:
     def __init__(
         self,
         registry: Registry,
-        read: Callable[[Link, Cid], Awaitable[bytes | None]],
+        read: Callable[[Connection, Cid], Awaitable[bytes | None]],
         is_near: Callable[[AuthorId], bool],
         limits: Limits,
         clock: Callable[[], float],
@@ -61,50 +61,52 @@ class BlockServer:
     async def answer(self, request: web.BaseRequest, guest: Guest) -> web.StreamResponse:
         """One request for a block, or for a part of it."""
         token = parse_token(request.headers.get("Authorization", ""))
-        link = self._registry.by_token(token) if token is not None else None
-        if link is None:
+        connection = self._registry.by_token(token) if token is not None else None
+        if connection is None:
             guest.refused("a request for a block without the token of a connection", LogLevel.DEBUG)
             response = plain(401)
             response.force_close()
             return response
         guest.settle()
-        is_near = self._is_near(link.peer.author)
-        reason = self._budget.enter(link.address, is_near=is_near, given=link.blocks_being_given)
+        is_near = self._is_near(connection.peer.author)
+        reason = self._budget.enter(connection.address, is_near=is_near, given=connection.blocks_being_given)
         if reason is not None:
-            return await self._refused(link, reason)
-        link.blocks_refused = 0
-        link.blocks_being_given += 1
+            return await self._refused(connection, reason)
+        connection.blocks_refused = 0
+        connection.blocks_being_given += 1
         try:
-            block = await self._block(request, link)
-            return plain(404) if block is None else await self._give(request, link, block, is_near)
+            block = await self._block(request, connection)
+            return plain(404) if block is None else await self._give(request, connection, block, is_near)
         finally:
-            link.blocks_being_given -= 1
-            self._budget.leave(link.address, is_near=is_near)
+            connection.blocks_being_given -= 1
+            self._budget.leave(connection.address, is_near=is_near)
 
-    async def _refused(self, link: Link, reason: str) -> web.StreamResponse:
-        log.event("channel.block_refused", LogLevel.DEBUG, device=link.peer.device.hex()[:16], reason=reason)
-        if link.blocks_being_given >= self._limits.bulk_at_once:
+    async def _refused(self, connection: Connection, reason: str) -> web.StreamResponse:
+        log.event(
+            "channel.block_refused", LogLevel.DEBUG, device=connection.peer.device.hex()[:16], reason=reason
+        )
+        if connection.blocks_being_given >= self._limits.bulk_at_once:
             # Its own doing. That others take all places is not.
-            link.blocks_refused += 1
-            if link.blocks_refused > self._limits.bulk_refusals:
-                await link.close(CloseCode.OVER_BUDGET, reason)
+            connection.blocks_refused += 1
+            if connection.blocks_refused > self._limits.bulk_refusals:
+                await connection.close(CloseCode.OVER_BUDGET, reason)
         response = plain(429)
         response.headers["Retry-After"] = "1"
         return response
 
-    async def _block(self, request: web.BaseRequest, link: Link) -> bytes | None:
+    async def _block(self, request: web.BaseRequest, connection: Connection) -> bytes | None:
         try:
             cid = parse_cid(request.rel_url.raw_path.removeprefix(BLOCKS_PATH))
         except BadId:
             return None
         try:
-            return await self._read(link, cid)
+            return await self._read(connection, cid)
         except Exception as error:
             log.failure("channel.block_failed", error)
             return None
 
     async def _give(
-        self, request: web.BaseRequest, link: Link, block: bytes, is_near: bool
+        self, request: web.BaseRequest, connection: Connection, block: bytes, is_near: bool
     ) -> web.StreamResponse:
         try:
             wanted = request.http_range
@@ -131,7 +133,7 @@ class BlockServer:
                     await asyncio.sleep(wait)
                 patience.reschedule(loop.time() + self._limits.bulk_write_seconds)
                 await response.write(piece)
-                link.bytes_out += len(piece)
+                connection.bytes_out += len(piece)
         await response.write_eof()
         return response
 

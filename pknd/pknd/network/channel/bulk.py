@@ -21,7 +21,7 @@ from pknd.base import log
 from pknd.network.channel.blocks import token_text
 from pknd.network.channel.lanes import Lanes
 from pknd.network.channel.limits import PIECE_BYTES, Limits
-from pknd.network.channel.peer_link import LinkClosed, SourceBusy
+from pknd.network.channel.peer_connection import ConnectionClosed, SourceBusy
 from pknd.network.channel.pinned import BlockSource, Idle, PinnedConnection, WrongCertificate
 from pknd.network.channel.receiving import InMemory, Receiving
 from pknd.network.channel.tls import client_context
@@ -66,7 +66,7 @@ class BulkClient:
         it stopped while the connection to the peer is `alive`.
 
         Raises:
-            LinkClosed: it cannot be had there now. BadBlock: longer than announced, or not the block.
+            ConnectionClosed: it cannot be had there now. BadBlock: longer than announced, or not the block.
         """
         into = InMemory()
         tries = self._limits.bulk_tries
@@ -77,7 +77,7 @@ class BulkClient:
             except _BrokenOff as error:
                 tries -= 1
                 if tries <= 0 or not alive():
-                    raise LinkClosed(f"the transfer broke off: {error}") from error
+                    raise ConnectionClosed(f"the transfer broke off: {error}") from error
                 log.event("channel.transfer_resumed", LogLevel.DEBUG, at=into.length, reason=str(error))
 
     async def receive(
@@ -96,12 +96,13 @@ class BulkClient:
         thread). `is_close`: the way there takes next to no time, so that few requests keep it busy.
 
         Raises:
-            LinkClosed: broken off, or not to be had there now. BadBlock: not the block. OSError: of `into`.
+            ConnectionClosed: broken off, or not available there now.
+            BadBlock: not the block. OSError: of `into`.
         """
         try:
             return await self._receive(source, cid, into, BLOCK_BYTES, alive, is_close)
         except _BrokenOff as error:
-            raise LinkClosed(f"the transfer broke off: {error}") from error
+            raise ConnectionClosed(f"the transfer broke off: {error}") from error
 
     async def _receive(
         self,
@@ -162,7 +163,7 @@ class _Transfer:
         while True:
             if not self._alive():
                 # It may have ended while this waited for its turn.
-                raise LinkClosed("the connection is gone")
+                raise ConnectionClosed("the connection is gone")
             if not self._request():
                 return False
             if into.is_block(self._cid):
@@ -190,7 +191,7 @@ class _Transfer:
     def _taken(self, *, fresh: bool) -> PinnedConnection:
         with self._lock:
             if self._aborted:
-                raise LinkClosed("given up")
+                raise ConnectionClosed("given up")
             connection = None if fresh else self._idle.take(self._source)
             if connection is None:
                 connection = PinnedConnection(self._source, self._context, self._limits)
@@ -254,7 +255,7 @@ class _Transfer:
                 into.clear()
             length = answer.length or 0
         else:
-            raise LinkClosed(f"blocks cannot be had: HTTP {status}")
+            raise ConnectionClosed(f"blocks cannot be had: HTTP {status}")
         if length > self._most_bytes:
             raise BadBlock(f"a block of {length} bytes where {self._most_bytes} were announced")
         return length
@@ -266,19 +267,19 @@ def _failures(*, reused: bool = False) -> Iterator[None]:
     try:
         yield
     except WrongCertificate as error:
-        raise LinkClosed("another certificate is shown where blocks were promised") from error
+        raise ConnectionClosed("another certificate is shown where blocks were promised") from error
     except TimeoutError as error:
         raise _BrokenOff("nothing came for too long") from error
     except ConnectionRefusedError as error:
-        raise LinkClosed("blocks cannot be had: connection refused") from error
+        raise ConnectionClosed("blocks cannot be had: connection refused") from error
     except (ConnectionError, ssl.SSLError) as error:
         if reused:
             raise _Stale from error
         raise _BrokenOff(type(error).__name__) from error
     except BadReply as error:
-        raise LinkClosed(f"blocks cannot be had: {error}") from error
+        raise ConnectionClosed(f"blocks cannot be had: {error}") from error
     except OSError as error:
-        raise LinkClosed(f"blocks cannot be had: {error.strerror or error}") from error
+        raise ConnectionClosed(f"blocks cannot be had: {error.strerror or error}") from error
 
 
 _local = threading.local()

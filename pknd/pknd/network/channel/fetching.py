@@ -8,22 +8,22 @@ from contextlib import aclosing
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.limits import RECORD_BYTES
 from pknd.network.channel.limits import KIB
-from pknd.network.channel.peer_link import PeerLink
+from pknd.network.channel.peer_connection import PeerConnection
 
 BYTES_A_RECORD = 2 * RECORD_BYTES
 """Room for each record that is asked for, and for the devices of its author."""
 
 
 async def fetch_records(
-    link: PeerLink, fetch: m.Fetch, *, timeout_s: float
+    connection: PeerConnection, fetch: m.Fetch, *, timeout_s: float
 ) -> AsyncGenerator[m.Records, None]:
     """Give the parts of a peer's answer. The last one has `more` if the answer was longer than it may be.
 
     Raises:
-        LinkClosed, TimeoutError: the peer did not answer.
+        ConnectionClosed, TimeoutError: the peer did not answer.
     """
     left = BYTES_A_RECORD * (len(fetch.ids) + sum(len(part.shorts) for part in fetch.shorts))
-    async with aclosing(link.stream(fetch, timeout_s=timeout_s)) as replies:
+    async with aclosing(connection.stream(fetch, timeout_s=timeout_s)) as replies:
         async for reply in replies:
             if not isinstance(reply, m.Records):
                 return

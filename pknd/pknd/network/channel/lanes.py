@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from pknd.base.threads import background_threads, over
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.peer_connection import ConnectionClosed
 
 
 class Transfer(Protocol):
@@ -69,7 +69,7 @@ class Lanes:
         raises, cancelled or not, no thread works on it any more.
 
         Raises:
-            LinkClosed: it took longer than `seconds` once it had begun. Whatever the transfer raises.
+            ConnectionClosed: it took longer than `seconds` once it had begun. Whatever the transfer raises.
         """
         loop = asyncio.get_running_loop()
         job = _Job(transfer, loop.create_future())
@@ -99,7 +99,7 @@ class Lanes:
     def _put(self, source: Hashable, job: _Job, at_once: int) -> None:
         with self._lock:
             if self._closed:
-                raise LinkClosed("stopping")
+                raise ConnectionClosed("stopping")
             queue = self._queues.setdefault(source, _Queue())
             queue.waiting.append(job)
             if queue.threads < at_once:
@@ -179,7 +179,7 @@ class Lanes:
             if isinstance(job.result, bool):
                 job.ended.set_result(job.result)
             elif job.is_late:
-                job.ended.set_exception(LinkClosed("blocks cannot be had: too slow"))
+                job.ended.set_exception(ConnectionClosed("blocks cannot be had: too slow"))
             else:
                 job.ended.set_exception(job.result)
 

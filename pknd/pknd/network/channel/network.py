@@ -31,13 +31,13 @@ from pknd.base.tasks import Tasks
 from pknd.network.channel.blocks import BlockServer
 from pknd.network.channel.budgets import Bucket, Meter
 from pknd.network.channel.bulk import BulkClient
+from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.channel.dial import NONCE_BYTES, DialClient
 from pknd.network.channel.frames import MOST_FRAME_BYTES, FrameSocket, SocketEnded
 from pknd.network.channel.greeting import greet_client, refuse
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.link import Link, LinkEnd
 from pknd.network.channel.listener import Guest, Listener
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.channel.pinned import BlockSource
 from pknd.network.channel.ports import PortInUse as PortInUse
 from pknd.network.channel.ports import listening_sockets
@@ -67,23 +67,23 @@ class Handlers(Protocol):
     def told_time(self, device: DeviceId, time_ms: int) -> None:
         """Note the time (ms since 1970) that a dialled listener has told."""
 
-    async def serve(self, link: Link) -> None:
+    async def serve(self, connection: Connection) -> None:
         """Work on a connection as long as it lives; cancelled with it."""
 
-    async def message(self, link: Link, message: m.Message) -> None:
+    async def message(self, connection: Connection, message: m.Message) -> None:
         """Take a message that is no request. The next one waits until this returns."""
 
-    def request(self, link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    def request(self, connection: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         """Answer a request."""
         ...
 
-    async def block(self, link: Link, cid: Cid) -> bytes | None:
+    async def block(self, connection: Connection, cid: Cid) -> bytes | None:
         """Return a block that the peer may see."""
 
-    def violated(self, peer: PeerAuthenticated, end: LinkEnd) -> None:
+    def violated(self, peer: PeerAuthenticated, end: ConnectionEnd) -> None:
         """Note that a peer broke the protocol."""
 
-    def ended(self, link: Link) -> None:
+    def ended(self, connection: Connection) -> None:
         """Note the end of a connection."""
 
 
@@ -123,13 +123,13 @@ class Network:
         self._registry = Registry(self._device, self._limits)
         self._blocks = BlockServer(
             self._registry,
-            lambda link, cid: self._handlers.block(link, cid),
+            lambda connection, cid: self._handlers.block(connection, cid),
             lambda author: self._handlers.is_near(author),
             self._limits,
             clock,
         )
         self.tickets = Tickets(random_bytes, self._limits.ticket_seconds)
-        self.open_socket: Callable[[Link], asyncio.Task[socket.socket]] | None = None
+        self.open_socket: Callable[[Connection], asyncio.Task[socket.socket]] | None = None
         """Opens a connection for blocks to a peer that may be behind a router."""
         self._listener = Listener(
             server_context(self._certificate, random_bytes=random_bytes),
@@ -143,16 +143,16 @@ class Network:
         self._running: _Running | None = None
 
     @property
-    def links(self) -> dict[DeviceId, Link]:
+    def connections(self) -> dict[DeviceId, Connection]:
         """The connections in use, one a device."""
-        return self._registry.links
+        return self._registry.connections
 
     def is_connected(self, device: DeviceId) -> bool:
-        return device in self._registry.links
+        return device in self._registry.connections
 
     def authors(self) -> frozenset[AuthorId]:
         """Return the authors of all connected devices."""
-        return frozenset(link.peer.author for link in self.links.values())
+        return frozenset(connection.peer.author for connection in self.connections.values())
 
     async def start(self, listen: Listen, handlers: Handlers) -> None:
         """Listen, and let `handlers` react to peers.
@@ -174,8 +174,8 @@ class Network:
         """End all connections, telling the peers, and stop listening."""
         running, self._running = self._running, None
         self._listener.stop_listening()
-        for link in self._registry:
-            await link.close(CloseCode.GOING_AWAY, "stopping")
+        for connection in self._registry:
+            await connection.close(CloseCode.GOING_AWAY, "stopping")
         await self._tasks.stop(grace=self._limits.close_seconds)
         await self._listener.stop()
         if running is not None:
@@ -184,7 +184,7 @@ class Network:
 
     async def dial(
         self, host: str, port: int, *, expected: DeviceId | None = None, person: AuthorId | None = None
-    ) -> Link:
+    ) -> Connection:
         """Connect to a device and authenticate it. Return the present connection if there is one.
 
         Raises:
@@ -192,7 +192,7 @@ class Network:
         """
         return await self._dial(host, port, expected, DIALLED, None, person)
 
-    async def dial_over(self, connection: socket.socket, route: Route) -> Link:
+    async def dial_over(self, connection: socket.socket, route: Route) -> Connection:
         """Do as `dial` over a connected socket, which belongs to the network from now on."""
         with connection:
             host, port = connection.getpeername()[:2]
@@ -211,7 +211,7 @@ class Network:
         route: Route,
         over: socket.socket | None,
         person: AuthorId | None = None,
-    ) -> Link:
+    ) -> Connection:
         if self._running is None:
             raise ChannelError(CloseCode.GOING_AWAY, "not running")
         token = self._random_bytes(_TOKEN_BYTES)
@@ -228,7 +228,7 @@ class Network:
         )
         if dialled.time_ms is not None:
             self._handlers.told_time(dialled.peer.device, dialled.time_ms)
-        link = self._link(
+        connection = self._connection(
             dialled.socket,
             dialled.peer,
             dialled.address,
@@ -237,20 +237,20 @@ class Network:
             remote=(host, port),
             token=token,
         )
-        entered: asyncio.Future[Link] = asyncio.get_running_loop().create_future()
-        self._tasks.begin(self._attend(link, entered))
+        entered: asyncio.Future[Connection] = asyncio.get_running_loop().create_future()
+        self._tasks.begin(self._attend(connection, entered))
         return await entered
 
     async def drop(self, device: DeviceId, reason: str) -> None:
         """Close the connection to a device, as one that is too many."""
-        link = self.links.get(device)
-        if link is not None:
-            await link.close(CloseCode.TOO_MANY, reason)
+        connection = self.connections.get(device)
+        if connection is not None:
+            await connection.close(CloseCode.TOO_MANY, reason)
 
     def check_all(self) -> None:
         """Check soon which connections still live, after waking or when the network has changed."""
-        for link in self._registry:
-            link.check()
+        for connection in self._registry:
+            connection.check()
 
     async def _accept(self, request: web.BaseRequest, guest: Guest) -> web.StreamResponse:
         websocket = web.WebSocketResponse(
@@ -272,38 +272,38 @@ class Network:
             return websocket
         guest.settle()
         remote = (guest.address, guest.port)
-        link = self._link(
+        connection = self._connection(
             frames, peer, guest.address, guest.route, outbound=False, remote=remote, token=token
         )
         # A task of its own, so that the end of the request does not cut the connection's last words short.
-        task = self._tasks.begin(self._attend(link, None))
+        task = self._tasks.begin(self._attend(connection, None))
         await asyncio.wait((task,))
         return websocket
 
-    async def _attend(self, link: Link, entered: asyncio.Future[Link] | None) -> None:
+    async def _attend(self, connection: Connection, entered: asyncio.Future[Connection] | None) -> None:
         """Serve a connection until it ends, if it is the one that stays."""
         try:
-            kept = await self._registry.enter(link, now=self._clock())
+            kept = await self._registry.enter(connection, now=self._clock())
         except BaseException:
             if entered is not None:
                 entered.cancel()
             raise
         if entered is not None and not entered.done():
             entered.set_result(kept)
-        if kept is not link:
-            log.event("peer.duplicate", LogLevel.DEBUG, device=link.peer.device.hex()[:16])
+        if kept is not connection:
+            log.event("peer.duplicate", LogLevel.DEBUG, device=connection.peer.device.hex()[:16])
             return
-        device = link.peer.device.hex()[:16]
+        device = connection.peer.device.hex()[:16]
         log.event(
             "peer.connected",
             device=device,
-            address=link.remote[0],
-            outbound=link.outbound,
-            way=link.route.way.value,
+            address=connection.remote[0],
+            outbound=connection.outbound,
+            way=connection.route.way.value,
         )
         handlers = self._handlers
-        end = await link.run(
-            handlers.serve, handlers.request, handlers.message, lambda: self._on_end(link, handlers)
+        end = await connection.run(
+            handlers.serve, handlers.request, handlers.message, lambda: self._on_end(connection, handlers)
         )
         log.event(
             "peer.disconnected",
@@ -314,18 +314,19 @@ class Network:
             by_peer=end.by_peer,
         )
 
-    def _on_end(self, link: Link, handlers: Handlers) -> None:
-        self._registry.leave(link)
-        if link.ended is not None and link.ended.is_violation:
-            handlers.violated(link.peer, link.ended)
-        handlers.ended(link)
+    def _on_end(self, connection: Connection, handlers: Handlers) -> None:
+        self._registry.leave(connection)
+        if connection.ended is not None and connection.ended.is_violation:
+            handlers.violated(connection.peer, connection.ended)
+        handlers.ended(connection)
 
     def _check_guest(self, route: Route, peer: PeerAuthenticated) -> None:
         self._check_welcome(route, peer)
-        if self._handlers.is_near(peer.author) or peer.device in self.links:
+        if self._handlers.is_near(peer.author) or peer.device in self.connections:
             return
         strangers = sum(
-            not link.outbound and not self._handlers.is_near(link.peer.author) for link in self._registry
+            not connection.outbound and not self._handlers.is_near(connection.peer.author)
+            for connection in self._registry
         )
         if strangers >= self._limits.strangers:
             raise ChannelError(CloseCode.TOO_MANY, "too many strangers are connected; try later")
@@ -338,7 +339,7 @@ class Network:
         if reason is not None:
             raise ChannelError(CloseCode.BLOCKED, reason)
 
-    def _link(
+    def _connection(
         self,
         frames: FrameSocket,
         peer: PeerAuthenticated,
@@ -348,9 +349,9 @@ class Network:
         outbound: bool,
         remote: tuple[str, int],
         token: bytes,
-    ) -> Link:
+    ) -> Connection:
         shared = None if self._handlers.is_near(peer.author) else self._strangers
-        return Link(
+        return Connection(
             frames,
             peer,
             outbound=outbound,
@@ -365,25 +366,27 @@ class Network:
             limits=self._limits,
         )
 
-    async def _fetch(self, link: Link, cid: Cid, most_bytes: int) -> bytes | None:
-        bulk, source = self._bulk_of(link)
-        is_close, alive = link.is_close, lambda: not link.closed
+    async def _fetch(self, connection: Connection, cid: Cid, most_bytes: int) -> bytes | None:
+        bulk, source = self._bulk_of(connection)
+        is_close, alive = connection.is_close, lambda: not connection.closed
         return await bulk.fetch(source, cid, most_bytes=most_bytes, alive=alive, is_close=is_close)
 
-    async def _receive(self, link: Link, cid: Cid, into: Receiving) -> bool:
-        bulk, source = self._bulk_of(link)
-        is_close, alive = link.is_close, lambda: not link.closed
+    async def _receive(self, connection: Connection, cid: Cid, into: Receiving) -> bool:
+        bulk, source = self._bulk_of(connection)
+        is_close, alive = connection.is_close, lambda: not connection.closed
         return await bulk.receive(source, cid, into, alive=alive, is_close=is_close)
 
-    def _bulk_of(self, link: Link) -> tuple[BulkClient, BlockSource]:
-        port = link.remote[1] if link.outbound else link.peer.port
+    def _bulk_of(self, connection: Connection) -> tuple[BulkClient, BlockSource]:
+        port = connection.remote[1] if connection.outbound else connection.peer.port
         if self._running is None or port == 0:
-            raise LinkClosed("blocks cannot be had there")
-        source = BlockSource(link.address, port, link.peer.certificate, link.peer.token)
-        can_be_dialled = link.route.way is Way.DIALLED and (link.outbound or is_loopback(link.address))
+            raise ConnectionClosed("blocks cannot be had there")
+        source = BlockSource(connection.address, port, connection.peer.certificate, connection.peer.token)
+        can_be_dialled = connection.route.way is Way.DIALLED and (
+            connection.outbound or is_loopback(connection.address)
+        )
         if self.open_socket is not None and not can_be_dialled:
-            opener = partial(_from_thread, asyncio.get_running_loop(), partial(self.open_socket, link))
-            source = replace(source, opener=opener, is_relayed=link.is_relayed)
+            opener = partial(_from_thread, asyncio.get_running_loop(), partial(self.open_socket, connection))
+            source = replace(source, opener=opener, is_relayed=connection.is_relayed)
         return self._running.bulk, source
 
 

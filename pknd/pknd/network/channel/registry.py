@@ -15,10 +15,10 @@ from weakref import WeakValueDictionary
 
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.records.ids import DeviceId
+from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.link import Link, LinkEnd
 
-_DUPLICATE = LinkEnd(CloseCode.DUPLICATE, "connected already")
+_DUPLICATE = ConnectionEnd(CloseCode.DUPLICATE, "connected already")
 
 
 class Verdict(Enum):
@@ -62,68 +62,71 @@ class Registry:
     """The connections in use: at most one a device."""
 
     def __init__(self, me: DeviceId, limits: Limits) -> None:
-        self.links: dict[DeviceId, Link] = {}
+        self.connections: dict[DeviceId, Connection] = {}
         self._me = me
         self._limits = limits
-        self._tokens: dict[bytes, Link] = {}
+        self._tokens: dict[bytes, Connection] = {}
         self._locks: WeakValueDictionary[DeviceId, asyncio.Lock] = WeakValueDictionary()
 
-    def __iter__(self) -> Iterator[Link]:
-        return iter(list(self.links.values()))
+    def __iter__(self) -> Iterator[Connection]:
+        return iter(list(self.connections.values()))
 
-    async def enter(self, link: Link, *, now: float) -> Link:
+    async def enter(self, connection: Connection, *, now: float) -> Connection:
         """Enter an authenticated connection; the one that stays, which may be another.
 
         What does not stay is closed. Returns when the connection before is over, so that the two never work
         at the same time.
         """
-        device = link.peer.device
+        device = connection.peer.device
         lock = self._locks.setdefault(device, asyncio.Lock())
         async with lock:
-            old = self.links.get(device)
+            old = self.connections.get(device)
             if old is not None and not old.closed:
                 verdict = judge(
                     mine=self._me,
                     theirs=device,
                     old_outbound=old.outbound,
                     old_seconds=now - old.since,
-                    new_outbound=link.outbound,
+                    new_outbound=connection.outbound,
                     limits=self._limits,
                     old_relayed=old.is_relayed,
-                    new_relayed=link.is_relayed,
+                    new_relayed=connection.is_relayed,
                 )
                 if verdict is Verdict.KEEP_OLD:
                     old.check()
-                    await link.refuse(_DUPLICATE)
+                    await connection.refuse(_DUPLICATE)
                     return old
-                if verdict is Verdict.OTHER_SIDE_DECIDES and (end := await self._decided(link)) is not None:
-                    await link.refuse(end)
+                if (
+                    verdict is Verdict.OTHER_SIDE_DECIDES
+                    and (end := await self._decided(connection)) is not None
+                ):
+                    await connection.refuse(end)
                     return old
                 await old.close(CloseCode.DUPLICATE, "connected anew")
             if old is not None:
                 await old.wait_over()
-            self.links[device] = link
-            self._tokens[_digest(link.own_token)] = link
-            return link
+            self.connections[device] = connection
+            self._tokens[_digest(connection.own_token)] = connection
+            return connection
 
-    def leave(self, link: Link) -> None:
+    def leave(self, connection: Connection) -> None:
         """A connection is over."""
-        if self.links.get(link.peer.device) is link:
-            del self.links[link.peer.device]
-        self._tokens.pop(_digest(link.own_token), None)
+        if self.connections.get(connection.peer.device) is connection:
+            del self.connections[connection.peer.device]
+        self._tokens.pop(_digest(connection.own_token), None)
 
-    def by_token(self, token: bytes) -> Link | None:
+    def by_token(self, token: bytes) -> Connection | None:
         """The connection that a token belongs to, while it lives."""
-        link = self._tokens.get(_digest(token))
-        return None if link is None or link.closed else link
+        connection = self._tokens.get(_digest(token))
+        return None if connection is None or connection.closed else connection
 
-    async def _decided(self, link: Link) -> LinkEnd | None:
+    async def _decided(self, connection: Connection) -> ConnectionEnd | None:
         """None when the other side chose the new connection; else how it ended."""
         try:
             async with asyncio.timeout(self._limits.settle_seconds):
-                return await link.hold()
+                return await connection.hold()
         except TimeoutError:
-            return LinkEnd(CloseCode.TOO_SLOW, "nothing was said")
+            return ConnectionEnd(CloseCode.TOO_SLOW, "nothing was said")
 
 
 def _digest(token: bytes) -> bytes:

@@ -12,7 +12,7 @@ from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.mailbox import Mailbox
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.peer_connection import ConnectionClosed
 
 Put = Callable[[m.Envelope], Awaitable[None]]
 PutFirst = Callable[[m.Envelope], bool]
@@ -28,13 +28,13 @@ class OwnRequests:
         self._places = asyncio.Semaphore(limits.outstanding)
         self._waiting: dict[int, Mailbox[m.Message]] = {}
         self._number = 0
-        self._ended: LinkClosed | None = None
+        self._ended: ConnectionClosed | None = None
 
     async def stream(self, message: m.Message, timeout_s: float) -> AsyncGenerator[m.Message, None]:
         """The replies to a request; each may take `timeout_s`. Left early, the request is cancelled.
 
         Raises:
-            LinkClosed, TimeoutError.
+            ConnectionClosed, TimeoutError.
         """
         async with asyncio.timeout(timeout_s):
             await self._places.acquire()
@@ -62,7 +62,7 @@ class OwnRequests:
         """Until a ping was answered. It needs no place among the requests, and overtakes what waits.
 
         Raises:
-            LinkClosed, TimeoutError.
+            ConnectionClosed, TimeoutError.
         """
         self._number += 1
         number = self._number
@@ -88,11 +88,11 @@ class OwnRequests:
         except TimeoutError:
             # The others who wait on this connection must not wait for one who does not read.
             del self._waiting[number]
-            replies.end(LinkClosed("the replies were not read in time"))
+            replies.end(ConnectionClosed("the replies were not read in time"))
             self._put_first(m.Envelope(m.Cancel(number)))
         return True
 
-    def end(self, error: LinkClosed) -> None:
+    def end(self, error: ConnectionClosed) -> None:
         """The connection is gone: everybody who waits learns it."""
         self._ended = error
         for replies in self._waiting.values():
@@ -141,7 +141,7 @@ class PeerRequests:
                         answered = True
             except ChannelError:
                 raise
-            except LinkClosed as error:
+            except ConnectionClosed as error:
                 # Of this connection, or of another that the answer would have come from.
                 log.event("channel.answer_lost", LogLevel.DEBUG, reason=str(error))
             except Exception as error:

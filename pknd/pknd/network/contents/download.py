@@ -16,7 +16,7 @@ from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import BLOCK_BYTES, BadManifest, stored_size
 from pkn_protocol.records.walk import BadBlock, WantedBlock, check_length, check_place
 from pknd.base import log
-from pknd.network.channel.peer_link import LinkClosed, PeerLink, SourceBusy
+from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection, SourceBusy
 from pknd.network.contents.block_writer import BlockWriter, ReceivedBlock
 from pknd.network.contents.missing_blocks import MissingBlocks
 from pknd.storage.environment import Environment
@@ -68,7 +68,7 @@ class ContentDownload:
     def __init__(
         self,
         env: Environment,
-        links: Callable[[], Sequence[PeerLink]],
+        connections: Callable[[], Sequence[PeerConnection]],
         record: int,
         author: AuthorId,
         signer: DeviceId,
@@ -83,20 +83,20 @@ class ContentDownload:
         self.is_abandoned = False
         """Nobody waits for it any more: it ends as soon as something would have to be fetched."""
         self._env = env
-        self._links = links
+        self._connections = connections
         self._record = record
         self._author = author
         self._signer = signer
         self._payload = payload
         self._absent = absent
         self._missing = MissingBlocks(env, record, payload)
-        self._schedule: Schedule[PeerLink] = Schedule()
+        self._schedule: Schedule[PeerConnection] = Schedule()
         self._writer = BlockWriter(env, record, self._on_kept)
-        self._met: set[PeerLink] = set()
-        self._fetching: dict[tuple[PeerLink, Cid], _BlockFetch] = {}
+        self._met: set[PeerConnection] = set()
+        self._fetching: dict[tuple[PeerConnection, Cid], _BlockFetch] = {}
         self._asking: set[asyncio.Task[None]] = set()
         self._wake = env.store.changes.wakeup(Topic.CONNECTIONS)
-        self._connections = 0
+        self._connects = 0
         self._fetched = 0
         self._has_chunks = False
         self._look_round_at = 0.0
@@ -153,9 +153,9 @@ class ContentDownload:
                 continue
             if self.is_abandoned and self._missing.window:
                 return False
-            now, connections = self._env.monotonic(), self._env.store.changes.count(Topic.CONNECTIONS)
-            if now >= self._look_round_at or connections != self._connections:
-                self._look_round_at, self._connections = now + _TICK_S, connections
+            now, connects = self._env.monotonic(), self._env.store.changes.count(Topic.CONNECTIONS)
+            if now >= self._look_round_at or connects != self._connects:
+                self._look_round_at, self._connects = now + _TICK_S, connects
                 self._meet()
                 self._tell_progress(now)
             if not self._writer.is_full:
@@ -177,26 +177,28 @@ class ContentDownload:
         return now - self._stuck_since >= patience
 
     def _meet(self) -> None:
-        links = set(self._links())
-        for link in self._met - links:
-            self._schedule.leave(link)
-        self._met &= links
+        connections = set(self._connections())
+        for connection in self._met - connections:
+            self._schedule.leave(connection)
+        self._met &= connections
         # Up to one block it is cheaper to try than to ask.
         assumed = self.total <= BLOCK_BYTES
-        for link in links - self._met:
-            first = _AUTHOR_FIRST if link.peer.author == self._author else _OTHERS
+        for connection in connections - self._met:
+            first = _AUTHOR_FIRST if connection.peer.author == self._author else _OTHERS
             self._schedule.join(
-                link, preference=first + min(link.rtt_ms or 0.0, 5000.0) / 10_000, assumed=assumed
+                connection, preference=first + min(connection.rtt_ms or 0.0, 5000.0) / 10_000, assumed=assumed
             )
-            self._met.add(link)
+            self._met.add(connection)
 
     def _tell_progress(self, now: float) -> None:
-        for (link, cid), fetching in self._fetching.items():
+        for (connection, cid), fetching in self._fetching.items():
             if fetching.into is not None:
-                self._schedule.moved(link, cid, max(0, fetching.into.length - fetching.into.had), now)
+                self._schedule.moved(connection, cid, max(0, fetching.into.length - fetching.into.had), now)
 
     def _do(
-        self, effect: AskHolder[PeerLink] | FetchFrom[PeerLink] | GiveUp[PeerLink], tasks: asyncio.TaskGroup
+        self,
+        effect: AskHolder[PeerConnection] | FetchFrom[PeerConnection] | GiveUp[PeerConnection],
+        tasks: asyncio.TaskGroup,
     ) -> None:
         match effect:
             case AskHolder():
@@ -213,71 +215,71 @@ class ContentDownload:
                     fetching.given_up = True
                     fetching.task.cancel()
 
-    async def _ask(self, link: PeerLink, cids: tuple[Cid, ...]) -> None:
+    async def _ask(self, connection: PeerConnection, cids: tuple[Cid, ...]) -> None:
         held: Sequence[bool] = ()
         try:
-            reply = await link.request(m.Have(cids), timeout_s=_HAVE_S)
+            reply = await connection.request(m.Have(cids), timeout_s=_HAVE_S)
             if isinstance(reply, m.Holds):
                 held = [bool(one) for one in reply.held]
-                self.author_lacks |= link.peer.device == self._signer and not all(held)
-        except (LinkClosed, TimeoutError) as error:
-            log.event("fetch.unanswered", LogLevel.DEBUG, device=_name(link), error=str(error))
-        self._schedule.told(link, cids, held, self._env.monotonic())
+                self.author_lacks |= connection.peer.device == self._signer and not all(held)
+        except (ConnectionClosed, TimeoutError) as error:
+            log.event("fetch.unanswered", LogLevel.DEBUG, device=_name(connection), error=str(error))
+        self._schedule.told(connection, cids, held, self._env.monotonic())
         self._wake.set()
 
-    async def _fetch(self, link: PeerLink, wanted: WantedBlock) -> None:
+    async def _fetch(self, connection: PeerConnection, wanted: WantedBlock) -> None:
         """Fetch one block, and tell the schedule what became of it."""
-        key = link, wanted.cid
+        key = connection, wanted.cid
         loss: Loss | None = Loss.BROKEN
         try:
-            loss = await self._from(link, wanted)
+            loss = await self._from(connection, wanted)
             if loss is Loss.ABSENT and wanted.cid == self._payload.cid:
-                self._absent(link.peer.device)
+                self._absent(connection.peer.device)
         except asyncio.CancelledError:
             if not self._fetching[key].given_up:
                 raise
             loss = Loss.GIVEN_UP
         except SourceBusy:
             loss = Loss.BUSY
-        except LinkClosed as error:
+        except ConnectionClosed as error:
             # The connection may be gone with it.
             self._look_round_at = 0.0
-            log.event("fetch.broken", LogLevel.DEBUG, device=_name(link), error=str(error))
+            log.event("fetch.broken", LogLevel.DEBUG, device=_name(connection), error=str(error))
         except BadBlock as error:
-            await link.close(CloseCode.BAD_RECORD, str(error))
-            self._schedule.leave(link)
+            await connection.close(CloseCode.BAD_RECORD, str(error))
+            self._schedule.leave(connection)
         except OSError as error:
             self._failure = translated(error, self._env.store.path)
         finally:
             del self._fetching[key]
         if loss is not None:
-            self.author_lacks |= link.peer.device == self._signer and loss is Loss.ABSENT
-            self._schedule.lost(link, wanted.cid, loss, self._env.monotonic())
+            self.author_lacks |= connection.peer.device == self._signer and loss is Loss.ABSENT
+            self._schedule.lost(connection, wanted.cid, loss, self._env.monotonic())
         self._wake.set()
 
-    def _on_ended(self, link: PeerLink, cid: Cid, task: asyncio.Task[None]) -> None:
+    def _on_ended(self, connection: PeerConnection, cid: Cid, task: asyncio.Task[None]) -> None:
         """A fetch that was given up before its task began never came to tell the schedule so."""
-        fetching = self._fetching.get((link, cid))
+        fetching = self._fetching.get((connection, cid))
         if fetching is None or fetching.task is not task:
             return
-        del self._fetching[link, cid]
-        self._schedule.lost(link, cid, Loss.GIVEN_UP, self._env.monotonic())
+        del self._fetching[connection, cid]
+        self._schedule.lost(connection, cid, Loss.GIVEN_UP, self._env.monotonic())
         self._wake.set()
 
-    async def _from(self, link: PeerLink, wanted: WantedBlock) -> Loss | None:
+    async def _from(self, connection: PeerConnection, wanted: WantedBlock) -> Loss | None:
         """None: it came, and can stand in its place."""
         if wanted.most_bytes <= IN_ROW_BYTES:
-            block = await link.fetch_block(wanted.cid, most_bytes=BLOCK_BYTES)
+            block = await connection.fetch_block(wanted.cid, most_bytes=BLOCK_BYTES)
             if block is None:
                 return Loss.ABSENT
             check_place(wanted, block)
-            self._came(link, ReceivedBlock(wanted.cid, block), len(block))
+            self._came(connection, ReceivedBlock(wanted.cid, block), len(block))
             return None
         partials = self._env.store.files.partials
         into = partials.open(wanted.cid, most_bytes=BLOCK_BYTES)
-        self._fetching[link, wanted.cid].into = into
+        self._fetching[connection, wanted.cid].into = into
         try:
-            if not await link.receive_block(wanted.cid, into):
+            if not await connection.receive_block(wanted.cid, into):
                 into.close()
                 return Loss.ABSENT
             check_length(wanted, into.length)
@@ -287,11 +289,11 @@ class ContentDownload:
         except BaseException:
             into.close(keep=not self._writer.is_gone)
             raise
-        self._came(link, ReceivedBlock(wanted.cid, into), max(0, into.length - into.had))
+        self._came(connection, ReceivedBlock(wanted.cid, into), max(0, into.length - into.had))
         return None
 
-    def _came(self, link: PeerLink, arrival: ReceivedBlock, fetched: int) -> None:
-        self._schedule.came(link, arrival.cid, fetched, self._env.monotonic())
+    def _came(self, connection: PeerConnection, arrival: ReceivedBlock, fetched: int) -> None:
+        self._schedule.came(connection, arrival.cid, fetched, self._env.monotonic())
         self._fetched += fetched
         wanted = self._missing.window.pop(arrival.cid, None)
         self._has_chunks = self._has_chunks or (wanted is not None and wanted.level == 0)
@@ -314,5 +316,5 @@ def _first(group: BaseExceptionGroup[Exception]) -> BaseException:
     return _first(error) if isinstance(error, BaseExceptionGroup) else error
 
 
-def _name(link: PeerLink) -> str:
-    return link.peer.device.hex()[:16]
+def _name(connection: PeerConnection) -> str:
+    return connection.peer.device.hex()[:16]

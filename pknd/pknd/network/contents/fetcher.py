@@ -21,7 +21,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_link import PeerLink
+from pknd.network.channel.peer_connection import PeerConnection
 from pknd.network.contents.block_writer import ItemGone
 from pknd.network.contents.download import ContentDownload
 from pknd.network.contents.small_contents import SmallContent, SmallContents, in_requests
@@ -134,8 +134,8 @@ class Fetcher:
         self._is_at_new = False
         self.withheld = WithheldTexts(BACKGROUND_EVERY_S)
 
-    def _links(self) -> Sequence[PeerLink]:
-        return list(self._network.links.values())
+    def _connections(self) -> Sequence[PeerConnection]:
+        return list(self._network.connections.values())
 
     @property
     def _news(self) -> int:
@@ -144,7 +144,9 @@ class Fetcher:
     @property
     def is_fetching_new(self) -> bool:
         """Whether the background fetch is at contents that it has not tried before, or may soon be."""
-        return self._is_at_new or (self._last_arrival > self._last_listing and bool(self._network.links))
+        return self._is_at_new or (
+            self._last_arrival > self._last_listing and bool(self._network.connections)
+        )
 
     def records_came(self, records: Sequence[Record]) -> None:
         """Note that the texts of received records will be fetched soon, if their authors are near."""
@@ -162,7 +164,7 @@ class Fetcher:
                 self._not_had[1].clear()
             await self._records_come_first()
             try:
-                tried = await self._background(before) if self._links() else set()
+                tried = await self._background(before) if self._connections() else set()
             finally:
                 self._is_at_new = False
             if tried - before:
@@ -224,7 +226,7 @@ class Fetcher:
                 self.withheld.absent(record.id, row, self._env.monotonic())
 
         download = ContentDownload(
-            self._env, self._links, row, record.author, record.by, item.payload, absent
+            self._env, self._connections, row, record.author, record.by, item.payload, absent
         )
         task = self._tasks.begin(self._run(download, held, item.payload.size, dial=dial))
         fetching = SharedDownload(download, task)
@@ -268,7 +270,7 @@ class Fetcher:
             self.withheld.forget(await self._env.store.read(lambda db: gone_of(db, records)))
         if len(self._passed) > _MOST_PASSED:
             self._passed.clear()
-        devices = frozenset(link.peer.device for link in self._links())
+        devices = frozenset(connection.peer.device for connection in self._connections())
         if devices != self._not_had[0]:
             self._not_had = (devices, set())
         tried: set[Cid] = set()
@@ -329,7 +331,8 @@ class Fetcher:
         neighbours = self._people.view.neighbours
         try:
             return await self._small.fetch(
-                wanted, [link for link in self._links() if link.peer.author in neighbours]
+                wanted,
+                [connection for connection in self._connections() if connection.peer.author in neighbours],
             )
         except DomainError as error:
             log.event("fetch.failed", LogLevel.WARNING, error=error.message)

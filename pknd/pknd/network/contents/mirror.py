@@ -17,7 +17,7 @@ from pkn_protocol.records.model import Record
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_link import LinkClosed, PeerLink
+from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
 from pknd.network.contents.fetcher import BACKGROUND_BYTES, Fetcher, Room
 from pknd.network.contents.mirror_plan import LIFETIME_MS, Duty, MirrorPlan, plan_mirror
 from pknd.network.contents.small_contents import in_requests
@@ -108,7 +108,7 @@ class ContentMirror:
         """Texts that did not fit, each with its circle."""
         self._pause = _PAUSE_SECONDS
         self._settings = config.config
-        self._neighbours: WeakSet[PeerLink] = WeakSet()
+        self._neighbours: WeakSet[PeerConnection] = WeakSet()
         self._wake = env.store.changes.wakeup(
             Topic.ITEMS, Topic.REMARKS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS
         )
@@ -125,14 +125,16 @@ class ContentMirror:
     async def run(self) -> None:
         while True:
             has_work = self._config.config.helper or self._people.view.circles
-            wait = await self._turn() if has_work and self._network.links else None
+            wait = await self._turn() if has_work and self._network.connections else None
             await self._wake.wait(wait)
             await asyncio.sleep(self._pause)
 
     async def _turn(self) -> float:
         """Do some of the work that is due, and return the seconds until there is more."""
         near = {
-            one for one in self._network.links.values() if one.peer.author in self._people.view.neighbours
+            one
+            for one in self._network.connections.values()
+            if one.peer.author in self._people.view.neighbours
         }
         if self._settings is not self._config.config or near.difference(self._neighbours):
             self._retries.hurry()
@@ -253,13 +255,13 @@ class ContentMirror:
         """Ask members whether they have own texts."""
         copied: set[Cid] = set()
         view = self._people.view
-        for link in list(self._network.links.values()) if texts else ():
-            shared = {circle for circle in view.circles if link.peer.author in view.members(circle)}
+        for connection in list(self._network.connections.values()) if texts else ():
+            shared = {circle for circle in view.circles if connection.peer.author in view.members(circle)}
             asked = [one for one in texts if one.circle in shared and one.id not in copied]
             # The next turn asks again.
-            with suppress(LinkClosed, TimeoutError):
+            with suppress(ConnectionClosed, TimeoutError):
                 for part in parts(asked, m.MOST_HAVE):
-                    reply = await link.request(
+                    reply = await connection.request(
                         m.Have(tuple(one.payload for one in part)), timeout_s=_HAVE_SECONDS
                     )
                     if not isinstance(reply, m.Holds) or not any(reply.held):

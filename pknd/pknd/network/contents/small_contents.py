@@ -11,7 +11,7 @@ from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.records.ids import Cid, is_raw_cid, raw_cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.payload import stored_size
-from pknd.network.channel.peer_link import LinkClosed, PeerLink
+from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
 from pknd.storage.store.contents.blocks import put_payloads
 from pknd.storage.store.store import Store
 
@@ -51,24 +51,24 @@ class SmallContents:
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._unable: WeakSet[PeerLink] = WeakSet()
+        self._unable: WeakSet[PeerConnection] = WeakSet()
         """Connections that do not know the request, or did not answer it in time."""
 
-    async def fetch(self, wanted: Sequence[SmallContent], links: Sequence[PeerLink]) -> list[int]:
+    async def fetch(self, wanted: Sequence[SmallContent], connections: Sequence[PeerConnection]) -> list[int]:
         """Fetch a part of `in_requests`, and return the rows of the records whose content is here now.
 
         Raises:
             DiskFull.
         """
         blocks: dict[Cid, bytes] = {}
-        for link in links:
-            cids = {one.cid for one in wanted if one.record.author == link.peer.author}
-            blocks |= await self._ask(link, cids - blocks.keys())
+        for connection in connections:
+            cids = {one.cid for one in wanted if one.record.author == connection.peer.author}
+            blocks |= await self._ask(connection, cids - blocks.keys())
         # What a connected author left out mostly comes over HTTP, and must not wait for every other peer.
-        connected = {link.peer.author for link in links}
+        connected = {connection.peer.author for connection in connections}
         of_absent = {one.cid for one in wanted if one.record.author not in connected}
-        for link in links:
-            blocks |= await self._ask(link, of_absent - blocks.keys())
+        for connection in connections:
+            blocks |= await self._ask(connection, of_absent - blocks.keys())
         payloads = {
             record.id: blocks[cid]
             for record, cid, size in wanted
@@ -78,18 +78,18 @@ class SmallContents:
             return []
         return await self._store.write(lambda db: put_payloads(db, self._store.files, payloads))
 
-    async def _ask(self, link: PeerLink, cids: Set[Cid]) -> dict[Cid, bytes]:
-        if not cids or link in self._unable:
+    async def _ask(self, connection: PeerConnection, cids: Set[Cid]) -> dict[Cid, bytes]:
+        if not cids or connection in self._unable:
             return {}
         try:
-            reply = await link.request(m.Get(tuple(cids)), timeout_s=_PATIENCE_S)
-        except (LinkClosed, TimeoutError):
+            reply = await connection.request(m.Get(tuple(cids)), timeout_s=_PATIENCE_S)
+        except (ConnectionClosed, TimeoutError):
             reply = None
         if not isinstance(reply, m.Blocks):
-            self._unable.add(link)
+            self._unable.add(connection)
             return {}
         blocks = {raw_cid(block): block for block in reply.blocks}
         if not blocks.keys() <= cids:
-            await link.close(CloseCode.BAD_RECORD, "a block that was not asked for")
+            await connection.close(CloseCode.BAD_RECORD, "a block that was not asked for")
             return {}
         return blocks

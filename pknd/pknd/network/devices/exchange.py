@@ -17,8 +17,8 @@ from pkn_protocol.records.model import Record
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
-from pknd.network.channel.link import Link
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.connection import Connection
+from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.devices.own_state import OwnState
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -55,7 +55,7 @@ class StateExchange:
         self._env = env
         self._config = config
         self._changed = changed
-        self._siblings: WeakKeyDictionary[Link, _Sibling] = WeakKeyDictionary()
+        self._siblings: WeakKeyDictionary[Connection, _Sibling] = WeakKeyDictionary()
         self._topics: set[str] = set()
         self._due = env.store.changes.wakeup(Topic.OWN_STATE, Topic.SETTINGS)
         self._lock = asyncio.Lock()
@@ -68,9 +68,9 @@ class StateExchange:
                 await self._settle()
             await self._due.wait()
 
-    def has_state_of(self, link: Link) -> bool:
+    def has_state_of(self, connection: Connection) -> bool:
         """Tell whether the first batch of a connected own device is stored."""
-        return link in self._siblings and self._siblings[link].is_heard
+        return connection in self._siblings and self._siblings[connection].is_heard
 
     async def begin_sharing(self) -> None:
         """Sign the whole state before a device joins."""
@@ -78,42 +78,42 @@ class StateExchange:
             self._note(await self._env.store.write(lambda db: self._state(db).sign_changes(is_source=True)))
 
     @contextlib.asynccontextmanager
-    async def serving(self, link: Link) -> AsyncIterator[None]:
+    async def serving(self, connection: Connection) -> AsyncIterator[None]:
         """Tell a peer what it lacks while the block runs, if it is a device of the user."""
-        if link.peer.author != self._env.keys.author:
+        if connection.peer.author != self._env.keys.author:
             yield
             return
         async with asyncio.TaskGroup() as tasks:
-            telling = tasks.create_task(self._tell(link))
+            telling = tasks.create_task(self._tell(connection))
             yield
             telling.cancel()
 
-    async def _tell(self, link: Link) -> None:
-        sibling = self._siblings.setdefault(link, _Sibling())
+    async def _tell(self, connection: Connection) -> None:
+        sibling = self._siblings.setdefault(connection, _Sibling())
 
         def work(db: sqlite3.Connection) -> tuple[set[str], list[bytes]]:
             state = self._state(db)
-            return (state.sign_changes(), state.blocks()) if self._is_own(db, link) else (set(), [])
+            return (state.sign_changes(), state.blocks()) if self._is_own(db, connection) else (set(), [])
 
-        with contextlib.suppress(LinkClosed):
+        with contextlib.suppress(ConnectionClosed):
             while True:
                 async with self._lock:
                     topics, blocks = await self._env.store.write(work)
                     new, sibling.known = [one for one in blocks if one not in sibling.known], set(blocks)
                 self._note(topics)
                 for message in _messages(new):
-                    await link.send(message)
+                    await connection.send(message)
                 await sibling.due.wait()
 
-    async def receive(self, link: Link, message: m.Own) -> None:
+    async def receive(self, connection: Connection, message: m.Own) -> None:
         """Take a batch once it is whole: a new key must not be here before the loss of trust that caused it.
 
         Raises:
             ChannelError: the batch is too large, has an invalid record, or could not be stored.
         """
-        if link.peer.author != self._env.keys.author:
+        if connection.peer.author != self._env.keys.author:
             return
-        sibling = self._siblings.setdefault(link, _Sibling())
+        sibling = self._siblings.setdefault(connection, _Sibling())
         if any(len(block) < _LEAST_RECORD_BYTES for block in message.blocks):
             raise ChannelError(CloseCode.BAD_RECORD, "a block is too short to be a record")
         sibling.batch += message.blocks
@@ -127,16 +127,16 @@ class StateExchange:
         records = await asyncio.to_thread(_verified, (one for one in blocks if one not in held))
         try:
             # The daemon must hear of what was stored, also if the connection ends meanwhile.
-            await asyncio.shield(self._take(link, records))
+            await asyncio.shield(self._take(connection, records))
         except DomainError as error:
             # Later batches build on this one. The next connection brings all again.
             raise ChannelError(CloseCode.GOING_AWAY, "the own state could not be stored") from error
         sibling.is_heard = True
         self._env.store.changes.tell(Topic.SYNC)
 
-    async def _take(self, link: Link, records: Sequence[Record]) -> None:
+    async def _take(self, connection: Connection, records: Sequence[Record]) -> None:
         def work(db: sqlite3.Connection) -> set[str]:
-            if not self._is_own(db, link):
+            if not self._is_own(db, connection):
                 return set()
             state_is_back(db, now=self._env.now(), by_words=is_recovering(self._env.home / "keys"))
             return self._state(db).take(records)
@@ -174,10 +174,10 @@ class StateExchange:
     def _state(self, db: sqlite3.Connection) -> OwnState:
         return OwnState(db, self._env, self._config.personal())
 
-    def _is_own(self, db: sqlite3.Connection, link: Link) -> bool:
+    def _is_own(self, db: sqlite3.Connection, connection: Connection) -> bool:
         """Tell whether the peer still belongs to the user. It may have joined through a third device."""
-        ingest(db, link.peer.device_record, now=self._env.now())
-        return link.peer.device in devices_of(db, self._env.keys.author)
+        ingest(db, connection.peer.device_record, now=self._env.now())
+        return connection.peer.device in devices_of(db, self._env.keys.author)
 
 
 def _messages(blocks: Sequence[bytes]) -> Iterator[m.Own]:

@@ -22,9 +22,9 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.network.channel.link import Link, LinkEnd
+from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.invitations.accepting import checked_invitation
 from pknd.network.invitations.introducers import dial_through
 from pknd.network.invitations.joining import ANSWER_SECONDS, CLOCKS_DIFFER_MS, EXPIRED
@@ -100,16 +100,16 @@ class DeviceJoin:
                 f"{home.folder} already has another identity",
                 "name a new home with --home",
             )
-        link, records = await self._admission(joining_seed(home.keys) or self.random_bytes(SEED_BYTES))
-        finish_joining(home.keys, link.peer.author, records[0].block)
+        connection, records = await self._admission(joining_seed(home.keys) or self.random_bytes(SEED_BYTES))
+        finish_joining(home.keys, connection.peer.author, records[0].block)
 
         def work(db: sqlite3.Connection) -> None:
             for record in records:
                 ingest(db, record, now=max(self.now, record.time))
-            if link.route.relay is not None:
-                note_introducer(db, link.peer.author, link.route.relay.author)
-            dialled = link.route.relay or link.peer
-            add_address(db, dialled.device, dialled.author, join_address(*link.remote), Found.MANUAL)
+            if connection.route.relay is not None:
+                note_introducer(db, connection.peer.author, connection.route.relay.author)
+            dialled = connection.route.relay or connection.peer
+            add_address(db, dialled.device, dialled.author, join_address(*connection.remote), Found.MANUAL)
             if is_new:
                 # Else friends would get an empty state to keep, in place of the person's.
                 begin_recovery(db, self.now)
@@ -123,12 +123,12 @@ class DeviceJoin:
         finally:
             await store.close()
 
-    async def _admission(self, seed: bytes) -> tuple[Link, list[Record]]:
+    async def _admission(self, seed: bytes) -> tuple[Connection, list[Record]]:
         network = self._guest_network(seed)
         await network.start(Listen("127.0.0.1", 0), _GuestHandlers())
         try:
-            link = await dial_inviter(network, partial(dial_through, network), self.invitation)
-            return link, await self._ask(link, seed)
+            connection = await dial_inviter(network, partial(dial_through, network), self.invitation)
+            return connection, await self._ask(connection, seed)
         except InviterNotReached as error:
             problems = "; ".join(f"{one.address}: {one.problem}" for one in error.problems)
             raise DomainError(
@@ -136,23 +136,25 @@ class DeviceJoin:
                 f"the other machine was not reached ({problems})",
                 "check that pknd runs there, and try again",
             ) from None
-        except (LinkClosed, TimeoutError):
+        except (ConnectionClosed, TimeoutError):
             raise DomainError(ErrorCode.UNREACHABLE, "the connection ended too early", "try again") from None
         finally:
             await network.stop()
 
-    async def _ask(self, link: Link, seed: bytes) -> list[Record]:
-        consent = Consent.of(link.peer.author, Ed25519Key.from_seed(seed), self.now)
-        proof = proof_of(Kind.DEVICE, self.invitation.secret, link.peer.transcript)
+    async def _ask(self, connection: Connection, seed: bytes) -> list[Record]:
+        consent = Consent.of(connection.peer.author, Ed25519Key.from_seed(seed), self.now)
+        proof = proof_of(Kind.DEVICE, self.invitation.secret, connection.peer.transcript)
         # If the answer is lost, the next try is by the same guest and gets it again.
         keep_joining_seed(self.home.keys, seed)
-        reply = await link.request(m.Join(proof, host_name(), consent.encode()), timeout_s=ANSWER_SECONDS)
+        reply = await connection.request(
+            m.Join(proof, host_name(), consent.encode()), timeout_s=ANSWER_SECONDS
+        )
         if isinstance(reply, m.Joined) and reply.state in _REFUSALS:
             keep_joining_seed(self.home.keys, None)
             raise DomainError(ErrorCode.CONFLICT, _REFUSALS[reply.state], NextStep(Step.INVITE_DEVICE))
         try:
             data = reply.data if isinstance(reply, m.Joined) else b""
-            return read_admission(data, link.peer.author, consent.device)
+            return read_admission(data, connection.peer.author, consent.device)
         except ValueError:
             raise DomainError(
                 ErrorCode.UNREACHABLE,
@@ -192,20 +194,20 @@ class _GuestHandlers:
     def told_time(self, device: DeviceId, time_ms: int) -> None:
         pass
 
-    async def serve(self, link: Link) -> None:
+    async def serve(self, connection: Connection) -> None:
         await asyncio.Event().wait()
 
-    async def message(self, link: Link, message: m.Message) -> None:
+    async def message(self, connection: Connection, message: m.Message) -> None:
         pass
 
-    async def request(self, link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def request(self, connection: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         yield m.Unsupported(type(message).__name__.lower())
 
-    async def block(self, link: Link, cid: Cid) -> bytes | None:
+    async def block(self, connection: Connection, cid: Cid) -> bytes | None:
         return None
 
-    def violated(self, peer: PeerAuthenticated, end: LinkEnd) -> None:
+    def violated(self, peer: PeerAuthenticated, end: ConnectionEnd) -> None:
         pass
 
-    def ended(self, link: Link) -> None:
+    def ended(self, connection: Connection) -> None:
         pass

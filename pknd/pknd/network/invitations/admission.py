@@ -18,8 +18,8 @@ from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
+from pknd.network.invitations.circles import CircleAdmission, proved_circle
 from pknd.network.invitations.leaving import answer_member
-from pknd.network.invitations.links import LinkHost, proved_circle
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import SavedInvitation, note_joined, saved_invitations
@@ -69,7 +69,7 @@ class Host:
         self._people = people
         self._admissions = admissions
         self._tasks = Tasks()
-        self._links = LinkHost(env, people)
+        self._circles = CircleAdmission(env, people)
         self._turn = asyncio.Lock()
         """Two requests at once would both count as the first use of an invitation."""
 
@@ -87,7 +87,7 @@ class Host:
                     lambda db: proved_circle(db, self._env.keys.author, peer.transcript, message)
                 )
                 if circle is not None:
-                    return await self._links.answer(circle, peer, message)
+                    return await self._circles.answer(circle, peer, message)
             async with self._turn:
                 if isinstance(message, m.Seat):
                     return await answer_member(self._env, self._people, peer.author, message)

@@ -9,7 +9,7 @@ from pkn_protocol.invitations.invitation import Address, Invitation
 from pkn_protocol.reach.addresses import is_public
 from pkn_protocol.reach.hashes import handle_proof, invitation_handle
 from pkn_protocol.values import value_class
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import Route, Way, contact_of
 from pknd.network.reach.requests import Declined, granted
@@ -23,15 +23,15 @@ class Introducers:
 
     network: Network
     reach: Reach
-    reached: Callable[[Link], Awaitable[None]]
+    reached: Callable[[Connection], Awaitable[None]]
 
     def available(self, circle: str | None) -> Iterator[Address]:
         """List connected friends whom a guest can dial, helpers first. A circle's members count too."""
-        for link, told in self.reach.friends.reports():
-            if not (told.trusts and self.reach.friends.may_bring_guests(link, circle)):
+        for connection, told in self.reach.friends.reports():
+            if not (told.trusts and self.reach.friends.may_bring_guests(connection, circle)):
                 continue
-            if link.outbound and link.route.way is Way.DIALLED and is_public(link.address):
-                yield Address(*link.remote)
+            if connection.outbound and connection.route.way is Way.DIALLED and is_public(connection.address):
+                yield Address(*connection.remote)
             elif told.listeners and is_public(told.listeners[0][0]):
                 yield Address(*told.listeners[0])
 
@@ -43,25 +43,29 @@ class Introducers:
         """Tell the introducers which invitations hold now."""
         await self.reach.consent_changed()
 
-    async def dial_through(self, address: Address, invitation: Invitation) -> Link:
+    async def dial_through(self, address: Address, invitation: Invitation) -> Connection:
         """Connect through an introducer, and remember it for later meetings; raises ChannelError, OSError."""
         if self.reach.friends.is_off:
             raise ConnectionError("not asked, because the setting reach is off")
-        link = await dial_through(self.network, address, invitation)
-        if (relay := link.route.relay) is not None and invitation.is_by(link.peer.author):
-            memory, pair = self.reach.memory, (link.peer.author, relay.author)
+        connection = await dial_through(self.network, address, invitation)
+        if (relay := connection.route.relay) is not None and invitation.is_by(connection.peer.author):
+            memory, pair = self.reach.memory, (connection.peer.author, relay.author)
             if pair not in memory.inviters:
                 memory.inviters.append(pair)
             await memory.save()
-            if (friend := self.network.links.get(relay.device)) is not None:
+            if (friend := self.network.connections.get(relay.device)) is not None:
                 await self.reached(friend)
-        return link
+        return connection
 
 
-async def dial_through(network: Network, address: Address, invitation: Invitation) -> Link:
+async def dial_through(network: Network, address: Address, invitation: Invitation) -> Connection:
     """Connect to the inviter through an introducer's pipe; raises ChannelError, OSError."""
     remote = (address.host, address.port)
-    known = (link for link in network.links.values() if link.remote == remote and not link.is_relayed)
+    known = (
+        connection
+        for connection in network.connections.values()
+        if connection.remote == remote and not connection.is_relayed
+    )
     friend = next(known, None) or await network.dial(*remote)
     proof = handle_proof(invitation_handle(invitation.secret), friend.peer.transcript)
     try:

@@ -27,12 +27,12 @@ from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.invitations.admission import Spend, trust_by_invitation
+from pknd.network.invitations.circles import enter_circle, referred_to
 from pknd.network.invitations.introducers import Introducers
-from pknd.network.invitations.links import enter_circle, referred_to
 from pknd.network.invitations.reaching import (
     ENDED_EARLY,
     InviterNotReached,
@@ -125,7 +125,7 @@ class Attempt:
     inviter: AuthorId | None = None
     circle: str | None = None
     admins: tuple[Address, ...] = ()
-    """Addresses that members have named for a link."""
+    """Addresses that members have named for an invitation."""
     round_over: asyncio.Event = field(default_factory=asyncio.Event)
 
     def hurry(self, now: float) -> None:
@@ -154,7 +154,7 @@ class Joining:
         changes: ChangeExchange,
         acceptances: Mapping[Kind, Acceptance],
         *,
-        reached: Callable[[Link], Awaitable[None]],
+        reached: Callable[[Connection], Awaitable[None]],
     ) -> None:
         self._env = env
         self._people = people
@@ -182,12 +182,12 @@ class Joining:
         await self._env.store.write(lambda db: remove_invitation(db, number))
         self.attempts.pop(number, None)
 
-    def met(self, link: Link) -> None:
+    def met(self, connection: Connection) -> None:
         """Note a new connection, which may be to an inviter."""
         for attempt in self.attempts.values():
             # A try notices its own connection by itself.
-            own = attempt.trying and link.outbound
-            may_admit = attempt.content.kind is Kind.CIRCLE or attempt.content.is_by(link.peer.author)
+            own = attempt.trying and connection.outbound
+            may_admit = attempt.content.kind is Kind.CIRCLE or attempt.content.is_by(connection.peer.author)
             if may_admit and not own and not attempt.is_over:
                 attempt.hurry(self._env.monotonic())
                 self._wake.set()
@@ -240,7 +240,7 @@ class Joining:
             await self._end(attempt, EXPIRED)
             return
         try:
-            link, reply = await self._answer(attempt)
+            connection, reply = await self._answer(attempt)
         except InviterNotReached:
             if content.kind is Kind.CIRCLE and await self._ask_other_hosts(attempt):
                 return
@@ -249,23 +249,23 @@ class Joining:
             await self._end(attempt, _REASONS[reply.state])
             return
         if content.kind is Kind.CIRCLE:
-            if not await self._enter(attempt, link, reply):
+            if not await self._enter(attempt, connection, reply):
                 await self._end(attempt, "the inviter did not add you to the circle that this link names")
             return
-        inviter = link.peer.author
+        inviter = connection.peer.author
 
         def joined(db: sqlite3.Connection) -> None:
             note_joined(db, saved.number, inviter, reply.name, now)
 
-        found = Inviter(link.peer, reply.name, saved.petname, reply.data)
+        found = Inviter(connection.peer, reply.name, saved.petname, reply.data)
         await self._acceptances[content.kind].accept(found, joined)
         attempt.problems, attempt.inviter = (), inviter
-        log.event("invitation.accepted", number=saved.number, device=link.peer.device.hex()[:16])
+        log.event("invitation.accepted", number=saved.number, device=connection.peer.device.hex()[:16])
 
     async def _ask_other_hosts(self, attempt: Attempt) -> bool:
         """Ask all connected machines, and then the admins whom they name. Return whether the tries are over.
 
-        Any of them may be an admin: one at an address of the link, or one found on the local network.
+        Any of them may be an admin: one at an address of the invitation, or one found on the local network.
         """
         content, asked, refusals = (
             attempt.content,
@@ -273,19 +273,19 @@ class Joining:
             [],
         )
 
-        async def ask(link: Link) -> None:
+        async def ask(connection: Connection) -> None:
             with contextlib.suppress(InviterNotReached):
-                reply = await self._ask(attempt, link)
+                reply = await self._ask(attempt, connection)
                 if reply.state is not m.JoinState.ADMITTED:
-                    if referred_to(content, link, reply) is not None:
+                    if referred_to(content, connection, reply) is not None:
                         refusals.append(_REASONS[reply.state])
-                elif not attempt.is_over and await self._enter(attempt, link, reply):
-                    await self._reached(link)
+                elif not attempt.is_over and await self._enter(attempt, connection, reply):
+                    await self._reached(connection)
 
         async def ask_all() -> None:
-            links = set(self._network.links.values()) - asked
-            asked.update(links)
-            await asyncio.gather(*map(ask, links))
+            connections = set(self._network.connections.values()) - asked
+            asked.update(connections)
+            await asyncio.gather(*map(ask, connections))
 
         await ask_all()
         if attempt.admins and not attempt.is_over:
@@ -297,60 +297,63 @@ class Joining:
             await self._end(attempt, refusals[0])
         return attempt.is_over
 
-    async def _enter(self, attempt: Attempt, link: Link, reply: m.Joined) -> bool:
+    async def _enter(self, attempt: Attempt, connection: Connection, reply: m.Joined) -> bool:
         try:
             circle = await enter_circle(
-                self._env, self._people, self._changes, attempt.saved, link, reply.data
+                self._env, self._people, self._changes, attempt.saved, connection, reply.data
             )
-        except (LinkClosed, TimeoutError):
-            raise InviterNotReached((Unreached(join_address(*link.remote), ENDED_EARLY),)) from None
+        except (ConnectionClosed, TimeoutError):
+            raise InviterNotReached((Unreached(join_address(*connection.remote), ENDED_EARLY),)) from None
         attempt.circle = attempt.circle or circle
         if attempt.circle is not None:
-            attempt.problems, attempt.inviter = (), link.peer.author
+            attempt.problems, attempt.inviter = (), connection.peer.author
         return attempt.circle is not None
 
-    async def _answer(self, attempt: Attempt) -> tuple[Link, m.Joined]:
+    async def _answer(self, attempt: Attempt) -> tuple[Connection, m.Joined]:
         """Ask the inviter's connected machines, and then the one that made the invitation."""
-        for link in connected_inviters(self._network, attempt.content):
-            made_it = is_at(link, attempt.content)
+        for connection in connected_inviters(self._network, attempt.content):
+            made_it = is_at(connection, attempt.content)
             try:
-                reply = await self._ask(attempt, link)
+                reply = await self._ask(attempt, connection)
             except InviterNotReached:
                 if made_it:
                     raise
                 continue
             if made_it or reply.state is not m.JoinState.UNKNOWN:
-                return link, reply
-        link = await dial_inviter(self._network, self._introducers.dial_through, attempt.content)
-        await self._reached(link)
-        return link, await self._ask(attempt, link)
+                return connection, reply
+        connection = await dial_inviter(self._network, self._introducers.dial_through, attempt.content)
+        await self._reached(connection)
+        return connection, await self._ask(attempt, connection)
 
-    async def _ask(self, attempt: Attempt, link: Link) -> m.Joined:
+    async def _ask(self, attempt: Attempt, connection: Connection) -> m.Joined:
         content, number, view = attempt.content, attempt.saved.number, self._people.view
         if self.attempts.get(number) is not attempt:
             raise _GivenUp
         if content.kind is Kind.CIRCLE:
-            proof, data = link_proof(content.secret, link.peer.transcript)
+            proof, data = link_proof(content.secret, connection.peer.transcript)
         else:
-            proof = proof_of(content.kind, content.secret, link.peer.transcript)
-            data = await self._acceptances[content.kind].data(link.peer)
+            proof = proof_of(content.kind, content.secret, connection.peer.transcript)
+            data = await self._acceptances[content.kind].data(connection.peer)
         # From now on the inviter may have admitted us, even if no answer comes.
         await self._env.store.write(lambda db: note_proved(db, number))
         attempt.saved = replace(attempt.saved, proved=True)
         request = m.Join(proof, view.names.get(view.me, ""), data)
         try:
-            reply = await link.request(request, timeout_s=ANSWER_SECONDS)
-        except (LinkClosed, TimeoutError):
+            reply = await connection.request(request, timeout_s=ANSWER_SECONDS)
+        except (ConnectionClosed, TimeoutError):
             problem = ENDED_EARLY
         else:
             if isinstance(reply, m.Joined) and reply.state is not m.JoinState.NOT_NOW:
                 return reply
             old = not isinstance(reply, m.Joined)
             problem = _TOO_OLD if old else "pknd there has a fault or is paused, as its log shows"
-            if isinstance(reply, m.Joined) and (admins := referred_to(content, link, reply)) is not None:
+            if (
+                isinstance(reply, m.Joined)
+                and (admins := referred_to(content, connection, reply)) is not None
+            ):
                 attempt.admins = tuple(dict.fromkeys((*admins, *attempt.admins)))[:MOST_ADDRESSES]
                 problem = "pknd there cannot admit you now, and no other admin was reached"
-        raise InviterNotReached((Unreached(join_address(*link.remote), problem),))
+        raise InviterNotReached((Unreached(join_address(*connection.remote), problem),))
 
     async def _end(self, attempt: Attempt, reason: str) -> None:
         await self._env.store.write(lambda db: note_ended(db, attempt.saved.number, reason))

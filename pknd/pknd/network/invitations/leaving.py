@@ -9,9 +9,9 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.invitations.links import pin_of
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.team import AnyCircle
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.social.circles.membership import membership
 from pknd.social.circles.seats import change_seat
 from pknd.social.people.service import People
@@ -49,14 +49,14 @@ class SeatRequests:
     def __init__(self, env: Environment, network: Network) -> None:
         self._env = env
         self._network = network
-        self._asked: WeakKeyDictionary[Link, dict[str, object]] = WeakKeyDictionary()
+        self._asked: WeakKeyDictionary[Connection, dict[str, object]] = WeakKeyDictionary()
         self._changed = env.store.changes.wakeup(Topic.CONNECTIONS, Topic.PEOPLE)
 
     async def tell(self, circle: AnyCircle, request: m.Seat) -> m.JoinState:
         """Tell the connected admins of a choice that the user makes now, until one has agreed."""
         states = []
-        for link in self._links_to_admins(circle):
-            states.append(await _ask(link, request))
+        for connection in self._connections_to_admins(circle):
+            states.append(await _ask(connection, request))
             if states[-1] is m.JoinState.ADMITTED:
                 return m.JoinState.ADMITTED
         return states[0] if states and m.JoinState.NOT_NOW not in states else m.JoinState.NOT_NOW
@@ -68,35 +68,40 @@ class SeatRequests:
             await self._env.store.pause.wait()
             for circle, back in await self._env.store.read(self._due):
                 question = membership(circle).version(), back
-                asked = [self._asked.setdefault(link, {}) for link in self._links_to_admins(circle)]
+                asked = [
+                    self._asked.setdefault(connection, {})
+                    for connection in self._connections_to_admins(circle)
+                ]
                 if any(one.get(circle.id) != question for one in asked):
                     for one in asked:
                         one[circle.id] = question
                     await self.tell(circle, m.Seat(circle.id, back))
 
-    def _links_to_admins(self, circle: AnyCircle) -> list[Link]:
+    def _connections_to_admins(self, circle: AnyCircle) -> list[Connection]:
         admins = membership(circle).approvers() - {self._env.keys.author}
-        return [one for one in self._network.links.values() if one.peer.author in admins]
+        return [one for one in self._network.connections.values() if one.peer.author in admins]
 
     def _due(self, db: sqlite3.Connection) -> list[tuple[AnyCircle, bool]]:
         choices, me = choices_of_circles(db), self._env.keys.author
         if not choices:
             return []
-        # A leaver who uses a link is on the roster a moment before their choice changes.
-        links = [one.content for one in saved_invitations(db, own=False) if not (one.joined or one.ended)]
+        # A leaver who uses an invitation is on the roster a moment before their choice changes.
+        invitations = [
+            one.content for one in saved_invitations(db, own=False) if not (one.joined or one.ended)
+        ]
         return [
             (circle, choices[audience])
             for audience, circle in known_circles(db).items()
             if audience in choices
             and membership(circle).is_request_due(db, me, back=choices[audience])
-            and all(one.pin != pin_of(one.secret, audience) for one in links)
+            and all(one.pin != pin_of(one.secret, audience) for one in invitations)
         ]
 
 
-async def _ask(link: Link, request: m.Seat) -> m.JoinState:
+async def _ask(connection: Connection, request: m.Seat) -> m.JoinState:
     try:
-        reply = await link.request(request, timeout_s=_ANSWER_SECONDS)
-    except (LinkClosed, TimeoutError):
+        reply = await connection.request(request, timeout_s=_ANSWER_SECONDS)
+    except (ConnectionClosed, TimeoutError):
         return m.JoinState.NOT_NOW
     # An earlier program keeps leavers on its roster.
     return reply.state if isinstance(reply, m.Joined) else m.JoinState.NOT_NOW

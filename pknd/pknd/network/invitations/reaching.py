@@ -9,8 +9,8 @@ from functools import partial
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.invitations import Unreached
 from pkn_protocol.invitations.invitation import Address, Invitation
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.dial import CLOSED, RESET, SLOW
-from pknd.network.channel.link import Link
 from pknd.network.channel.network import Network
 from pknd.network.peers.service import join_address
 
@@ -40,26 +40,30 @@ class InviterNotReached(Exception):
         self.problems = problems
 
 
-def connected_inviters(network: Network, invitation: Invitation) -> list[Link]:
+def connected_inviters(network: Network, invitation: Invitation) -> list[Connection]:
     """List the connections to machines of the inviter. Only one of them made the invitation."""
-    return [link for link in network.links.values() if invitation.is_by(link.peer.author)]
+    return [
+        connection for connection in network.connections.values() if invitation.is_by(connection.peer.author)
+    ]
 
 
-def is_at(link: Link, invitation: Invitation) -> bool:
+def is_at(connection: Connection, invitation: Invitation) -> bool:
     """Tell whether a connected machine listens at an address of the invitation."""
-    port = link.remote[1] if link.outbound else link.peer.port
-    return any(Address(host, port) in invitation.addresses for host in (link.remote[0], link.address))
+    port = connection.remote[1] if connection.outbound else connection.peer.port
+    return any(
+        Address(host, port) in invitation.addresses for host in (connection.remote[0], connection.address)
+    )
 
 
 async def dial_inviter(
-    network: Network, through: Callable[[Address, Invitation], Awaitable[Link]], invitation: Invitation
-) -> Link:
+    network: Network, through: Callable[[Address, Invitation], Awaitable[Connection]], invitation: Invitation
+) -> Connection:
     """Connect to the inviter at the addresses of the invitation, or else through its introducers.
 
     Raises:
         InviterNotReached: with the problem at each address.
     """
-    ways: dict[str, Callable[[], Awaitable[Link]]] = {
+    ways: dict[str, Callable[[], Awaitable[Connection]]] = {
         join_address(one.host, one.port): partial(network.dial, one.host, one.port)
         for one in invitation.addresses
     }
@@ -85,12 +89,12 @@ async def dial_inviter(
 
 
 async def _dial(
-    name: str, way: Callable[[], Awaitable[Link]], invitation: Invitation, delay: float
-) -> Link | Unreached:
+    name: str, way: Callable[[], Awaitable[Connection]], invitation: Invitation, delay: float
+) -> Connection | Unreached:
     await asyncio.sleep(delay)
     try:
         async with asyncio.timeout(DIAL_SECONDS):
-            link = await way()
+            connection = await way()
     except ChannelError as error:
         own = error.code is CloseCode.SELF
         problem = "this machine itself answers: you may be on another network" if own else error.reason
@@ -101,7 +105,7 @@ async def _dial(
     except OSError as error:
         problem = _WORDS.get(str(error), str(error))
     else:
-        if invitation.is_by(link.peer.author):
-            return link
+        if invitation.is_by(connection.peer.author):
+            return connection
         problem = ANOTHER_PERSON
     return Unreached(name, problem)

@@ -25,8 +25,8 @@ from pkn_protocol.invitations.text import write_invitation
 from pkn_protocol.records.ids import did_key
 from pknd.base.errors import DomainError
 from pknd.network.invitations.addresses import is_local
+from pknd.network.invitations.circles import admin_addresses
 from pknd.network.invitations.introducers import Introducers
-from pknd.network.invitations.links import admin_addresses
 from pknd.network.peers.service import join_address, parse_address
 from pknd.network.port_mapping.mapper import PortMapper
 from pknd.social.circles.membership import find_own_circle, stored_membership
@@ -48,7 +48,7 @@ from pknd.storage.store.social.invitations import (
 DEFAULT_MINUTES = 7 * 24 * 60
 MOST_MINUTES = 366 * 24 * 60
 _ADMINS_FIRST = 2
-"""Other admins whose addresses go into a link before the further ones of this machine."""
+"""Other admins whose addresses go into an invitation before the further ones of this machine."""
 MOST_SAVED = 256
 """Invitations, used and expired ones included. Each guest's proof is compared with all."""
 

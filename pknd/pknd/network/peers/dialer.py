@@ -13,7 +13,7 @@ from pkn_protocol.gossip.neighbourhood import NeighbourCandidate, Neighbourhood,
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.base import log
 from pknd.base.wakeup import Wakeup
-from pknd.network.channel.peer_link import PeerLink
+from pknd.network.channel.peer_connection import PeerConnection
 from pknd.network.peers.dial_outcome import DialOutcome, outcome_of
 from pknd.network.peers.dial_plan import Address, Dial, DialPlan, Key
 from pknd.network.peers.mdns import MOST_FOUND, FoundInstance, blinded_id
@@ -29,7 +29,7 @@ class Connections(Protocol):
 
     def is_connected(self, device: DeviceId) -> bool: ...
 
-    async def dial(self, host: str, port: int, *, expected: DeviceId | None) -> PeerLink:
+    async def dial(self, host: str, port: int, *, expected: DeviceId | None) -> PeerConnection:
         """Connect to a device; raises ChannelError, OSError, TimeoutError."""
         ...
 
@@ -229,7 +229,7 @@ class Dialer:
 
     async def _try(self, dial: Dial, address: Address) -> tuple[DialOutcome, str | None, DeviceId | None]:
         try:
-            link = await self._connections.dial(*address, expected=dial.expected)
+            connection = await self._connections.dial(*address, expected=dial.expected)
         except ChannelError as error:
             outcome, problem = outcome_of(error.code), error.reason
         except (OSError, TimeoutError) as error:
@@ -238,7 +238,7 @@ class Dialer:
             log.failure("peer.dial_fault", error, address=address[0])
             return DialOutcome.FAILED, "an error on this side", None
         else:
-            return DialOutcome.CONNECTED, None, link.peer.device
+            return DialOutcome.CONNECTED, None, connection.peer.device
         refused = outcome is DialOutcome.REFUSED
         log.event(
             "peer.refused" if refused else "peer.not_reached",

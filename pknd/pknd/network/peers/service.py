@@ -18,7 +18,7 @@ from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.records.ids import AuthorId, BadId, DeviceId, did_key, parse_did_key
 from pkn_protocol.sync.facts import Progress
 from pknd.base.errors import DomainError
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import Way
 from pknd.network.peers.dialer import Dialer
@@ -100,7 +100,7 @@ class PeerDirectory:
         device, author = await self._expected(request.id)
         try:
             async with asyncio.timeout(CONNECT_SECONDS):
-                link = await self._network.dial(host, port, expected=device, person=author)
+                connection = await self._network.dial(host, port, expected=device, person=author)
         except ChannelError as error:
             code = ErrorCode.NOT_THIS_HOST if error.code is CloseCode.WRONG_DEVICE else ErrorCode.UNREACHABLE
             hint = (
@@ -115,18 +115,18 @@ class PeerDirectory:
                 f"there is no answer from {host}:{port}",
                 "check the address, that pknd runs there, and that its firewall allows this port",
             ) from error
-        await self.reached(link, (host, port))
-        return await self.peer(link.peer.device.hex())
+        await self.reached(connection, (host, port))
+        return await self.peer(connection.peer.device.hex())
 
-    async def reached(self, link: Link, address: tuple[str, int] | None = None) -> None:
+    async def reached(self, connection: Connection, address: tuple[str, int] | None = None) -> None:
         """Remember a device that answered at an address from the user.
 
         The connection that stays may be one that the device opened. Then only `address` names the place.
         """
-        if address is not None or (link.outbound and link.route.way is Way.DIALLED):
-            self._dialer.found_by[link.peer.device] = "manual"
-            self._dialer.remember(link.peer.device, (address or link.remote,), "manual")
-        await self.remember(link)
+        if address is not None or (connection.outbound and connection.route.way is Way.DIALLED):
+            self._dialer.found_by[connection.peer.device] = "manual"
+            self._dialer.remember(connection.peer.device, (address or connection.remote,), "manual")
+        await self.remember(connection)
 
     async def recall(self, candidates: NeighbourCandidates) -> None:
         """Dial the devices of earlier runs again."""
@@ -136,37 +136,38 @@ class PeerDirectory:
         for row in rows:
             self._dialer.remember(row.device, map(parse_address, row.addresses), row.found)
 
-    async def remember(self, link: Link) -> None:
+    async def remember(self, connection: Connection) -> None:
         """Remember an authenticated connection."""
-        port = link.remote[1] if link.outbound else link.peer.port
-        listener = (link.remote[0], port) if port and link.route.way is Way.DIALLED else None
+        port = connection.remote[1] if connection.outbound else connection.peer.port
+        listener = (connection.remote[0], port) if port and connection.route.way is Way.DIALLED else None
         address = None if listener is None else join_address(*listener)
-        introduced = link.is_relayed or link.route.contact is not None
+        introduced = connection.is_relayed or connection.route.contact is not None
         found = (
-            self._dialer.origin(link.peer.device) or (Found.INTRODUCED if introduced else Found.INBOUND).value
+            self._dialer.origin(connection.peer.device)
+            or (Found.INTRODUCED if introduced else Found.INBOUND).value
         )
-        peer, now = link.peer, self._env.now()
+        peer, now = connection.peer, self._env.now()
 
         def work(db: sqlite3.Connection) -> None:
             met(db, peer.device, peer.author, address=address, found=found, version=peer.agent, now=now)
 
         await self._env.store.write(work)
-        if listener is not None and (introduced or not link.outbound):
+        if listener is not None and (introduced or not connection.outbound):
             # Whoever dialled us is dialled when the connection is lost, also if they have forgotten us.
             self._dialer.remember(peer.device, (listener,), found)
 
-    async def note_end(self, link: Link) -> None:
+    async def note_end(self, connection: Connection) -> None:
         """Note the end of a connection."""
         now = self._env.now()
 
         def work(db: sqlite3.Connection) -> None:
             left(
                 db,
-                link.peer.device,
+                connection.peer.device,
                 now=now,
-                rtt_ms=link.rtt_ms,
-                bytes_in=link.bytes_in,
-                bytes_out=link.bytes_out,
+                rtt_ms=connection.rtt_ms,
+                bytes_in=connection.bytes_in,
+                bytes_out=connection.bytes_out,
             )
 
         await self._env.store.write(work)
@@ -202,13 +203,15 @@ class PeerDirectory:
     ) -> tuple[Peer, ...]:
         counts = notes_by_author(db)
         rows = {row.device: row for row in peers(db)}
-        links = self._network.links
+        connections = self._network.connections
         names = device_names(db)
         found = []
-        for device in {**rows, **links}:
-            link, row = links.get(device), rows.get(device)
-            author = link.peer.author if link is not None else row.author if row is not None else None
-            peer = self._shape(device, author, link, row, view, counts)
+        for device in {**rows, **connections}:
+            connection, row = connections.get(device), rows.get(device)
+            author = (
+                connection.peer.author if connection is not None else row.author if row is not None else None
+            )
+            peer = self._shape(device, author, connection, row, view, counts)
             if author == view.me:
                 peer = replace(peer, petname=names.get(device))
             found.append(replace(peer, fetching=fetching_of(progress.get(device, Progress()))))
@@ -220,17 +223,17 @@ class PeerDirectory:
         self,
         device: DeviceId,
         author: AuthorId | None,
-        link: Link | None,
+        connection: Connection | None,
         row: PeerRow | None,
         view: PeopleView,
         counts: dict[AuthorId, int],
     ) -> Peer:
         trust = Trust.NONE if author is None else view.trust(author)
         addresses = row.addresses if row is not None else ()
-        if link is not None and not link.is_relayed and not addresses:
-            addresses = (join_address(*link.remote),)
+        if connection is not None and not connection.is_relayed and not addresses:
+            addresses = (join_address(*connection.remote),)
         found = self._dialer.origin(device) or (row.found if row is not None else Found.INBOUND.value)
-        relay = None if link is None else link.route.relay
+        relay = None if connection is None else connection.route.relay
         return Peer(
             device=device.hex(),
             author=None if author is None else did_key(author),
@@ -240,19 +243,27 @@ class PeerDirectory:
             distance=None if author is None else view.distances.get(author),
             circles=view.circles_with(author),
             former_circles=view.circles_left_by(author),
-            state=PeerState.ONLINE if link is not None else PeerState.OFFLINE,
+            state=PeerState.ONLINE if connection is not None else PeerState.OFFLINE,
             found=Found(found),
             addresses=addresses,
-            last_seen=self._env.now() if link is not None else row.last_seen if row is not None else None,
-            rtt_ms=link.rtt_ms if link is not None else row.rtt_ms if row is not None else None,
-            version=link.peer.agent if link is not None else row.version if row is not None else None,
+            last_seen=self._env.now()
+            if connection is not None
+            else row.last_seen
+            if row is not None
+            else None,
+            rtt_ms=connection.rtt_ms if connection is not None else row.rtt_ms if row is not None else None,
+            version=connection.peer.agent
+            if connection is not None
+            else row.version
+            if row is not None
+            else None,
             items=0 if author is None else counts.get(author, 0),
-            bytes_in=link.bytes_in if link is not None else 0,
-            bytes_out=link.bytes_out if link is not None else 0,
+            bytes_in=connection.bytes_in if connection is not None else 0,
+            bytes_out=connection.bytes_out if connection is not None else 0,
             problem=None
-            if link is not None
+            if connection is not None
             else self._meeting_problem(device) or self._dialer.problem(device),
-            way=None if link is None else "relayed" if link.is_relayed else "direct",
+            way=None if connection is None else "relayed" if connection.is_relayed else "direct",
             through=None if relay is None else view.name(relay.author)[0],
         )
 

@@ -7,7 +7,7 @@ from pkn_protocol.control.people import Found
 from pkn_protocol.reach.addresses import is_beside
 from pkn_protocol.reach.hashes import sought_hash
 from pkn_protocol.records.ids import AuthorId
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.route import Way, contact_of
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates
@@ -42,8 +42,8 @@ class ColleagueAddresses:
         self._taken: dict[AuthorId, set[tuple[m.Contact, m.Endpoint]]] = {}
         self._waiting: list[tuple[m.Contact, m.Endpoint]] = []
         self._since: float | None = None
-        self._agreed: dict[Link, bool] = {}
-        self._heard: dict[Link, m.Present] = {}
+        self._agreed: dict[Connection, bool] = {}
+        self._heard: dict[Connection, m.Present] = {}
 
     def recall(self) -> None:
         """Dial the colleagues that were named in earlier runs."""
@@ -51,50 +51,55 @@ class ColleagueAddresses:
             if self._people.view.circles_with(contact.author):
                 self._dial(contact, listener)
 
-    def shares_with(self, link: Link) -> bool:
+    def shares_with(self, connection: Connection) -> bool:
         """Tell whether a peer may name this machine's address to colleagues, and theirs to this machine."""
-        is_direct = self._config.config.reach == "direct" and link.route.way is Way.DIALLED
-        return is_direct and bool(self._common(link))
+        is_direct = self._config.config.reach == "direct" and connection.route.way is Way.DIALLED
+        return is_direct and bool(self._common(connection))
 
-    def _common(self, link: Link) -> list[frozenset[AuthorId]]:
+    def _common(self, connection: Connection) -> list[frozenset[AuthorId]]:
         circles = (one.people for one in self._people.view.circles.values())
-        return [people for people in circles if link.peer.author in people]
+        return [people for people in circles if connection.peer.author in people]
 
-    def note(self, link: Link, message: m.Seek | m.Present) -> None:
+    def note(self, connection: Connection, message: m.Seek | m.Present) -> None:
         """Keep a peer's message, which may come before the news of a new member."""
         if isinstance(message, m.Seek):
-            self._agreed[link] = message.listed
+            self._agreed[connection] = message.listed
         else:
-            self._heard[link] = message
+            self._heard[connection] = message
 
-    def forget(self, link: Link) -> None:
+    def forget(self, connection: Connection) -> None:
         """Act on the last messages of a connection that has ended."""
-        if link in self._agreed:
-            self._list(link, agreed=self._agreed.pop(link))
-        self._take(link, self._heard.pop(link, m.Present()))
+        if connection in self._agreed:
+            self._list(connection, agreed=self._agreed.pop(connection))
+        self._take(connection, self._heard.pop(connection, m.Present()))
 
     def review(self) -> None:
         """Act on the last messages: note the named colleagues, and list the connected ones who agree."""
-        for link, present in self._heard.items():
-            self._take(link, present)
-        for link, agreed in self._agreed.items():
-            self._list(link, agreed=agreed)
+        for connection, present in self._heard.items():
+            self._take(connection, present)
+        for connection, agreed in self._agreed.items():
+            self._list(connection, agreed=agreed)
 
-    def _list(self, link: Link, *, agreed: bool) -> None:
-        listener = link.address, (link.remote[1] if link.outbound else link.peer.port) or 0
-        if agreed and self.shares_with(link) and is_beside(listener, link.address):
-            keep_newest(self._memory.listed, contact_of(link.peer), listener)
+    def _list(self, connection: Connection, *, agreed: bool) -> None:
+        listener = (
+            connection.address,
+            (connection.remote[1] if connection.outbound else connection.peer.port) or 0,
+        )
+        if agreed and self.shares_with(connection) and is_beside(listener, connection.address):
+            keep_newest(self._memory.listed, contact_of(connection.peer), listener)
         else:
-            self._memory.listed.pop(contact_of(link.peer), None)
+            self._memory.listed.pop(contact_of(connection.peer), None)
 
     def dial_due(self, now: float) -> float | None:
         """Give the dialer the next named colleague, and return the seconds until another is due."""
-        connected = {link.peer.device for link in self._agreed}
+        connected = {connection.peer.device for connection in self._agreed}
         self._waiting = [one for one in self._waiting if one[0].device not in connected]
         if not self._waiting or sum(map(self.shares_with, self._agreed)) >= _ENOUGH:
             self._since = None
             return None
-        members = max((len(people) for link in self._agreed for people in self._common(link)), default=1)
+        members = max(
+            (len(people) for connection in self._agreed for people in self._common(connection)), default=1
+        )
         pause = _TURN_SECONDS * min(members, _MOST_TURNS)
         if self._since is None:
             self._since = now
@@ -103,37 +108,37 @@ class ColleagueAddresses:
             self._dial(*self._waiting.pop(0))
         return self._since + pause - now
 
-    def for_peer(self, link: Link) -> tuple[tuple[m.Contact, m.Endpoint], ...]:
+    def for_peer(self, connection: Connection) -> tuple[tuple[m.Contact, m.Endpoint], ...]:
         """Choose addresses for a peer. Each connection gets other ones, so no member is dialled by all."""
-        if not self._agreed.get(link):
+        if not self._agreed.get(connection):
             return ()
-        found = self._fitting(link, tuple(self._memory.listed.items()))
-        found.sort(key=lambda one: sought_hash(one[0].author, link.peer.transcript))
+        found = self._fitting(connection, tuple(self._memory.listed.items()))
+        found.sort(key=lambda one: sought_hash(one[0].author, connection.peer.transcript))
         return tuple(found[: m.MOST_COLLEAGUES])
 
-    def _take(self, link: Link, present: m.Present) -> None:
-        for named in self._fitting(link, present.colleagues):
-            taken = self._taken.setdefault(link.peer.author, set())
+    def _take(self, connection: Connection, present: m.Present) -> None:
+        for named in self._fitting(connection, present.colleagues):
+            taken = self._taken.setdefault(connection.peer.author, set())
             if named not in taken and len(taken) < _MOST_TAKEN:
                 taken.add(named)
                 keep_newest(self._memory.named, *named)
                 self._waiting.append(named)
 
     def _fitting(
-        self, link: Link, named: tuple[tuple[m.Contact, m.Endpoint], ...]
+        self, connection: Connection, named: tuple[tuple[m.Contact, m.Endpoint], ...]
     ) -> list[tuple[m.Contact, m.Endpoint]]:
-        if not (named and self.shares_with(link)):
+        if not (named and self.shares_with(connection)):
             return []
         view = self._people.view
-        common = self._common(link)
+        common = self._common(connection)
         return [
             (contact, listener)
             for contact, listener in named
-            if contact.device != link.peer.device
+            if contact.device != connection.peer.device
             and (contact.author, contact.device) not in view.removed
             and contact.author not in view.blocked
             and any(contact.author in people for people in common)
-            and is_beside(listener, link.address)
+            and is_beside(listener, connection.address)
         ]
 
     def _dial(self, contact: m.Contact, listener: m.Endpoint) -> None:

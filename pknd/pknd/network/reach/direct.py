@@ -15,7 +15,7 @@ from pkn_protocol.reach.addresses import as_observed, dial_targets, is_ipv6, is_
 from pkn_protocol.records.ids import DeviceId
 from pknd.base import log
 from pknd.base.tasks import Tasks
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import Route, Way, contact_of
 from pknd.network.reach.friends import Friends
@@ -61,23 +61,28 @@ class Direct:
         self._callers = RateLimit(CALLER_BURST, CALLER_RATE, clock)
 
     def is_direct(self, device: DeviceId) -> bool:
-        link = self._network.links.get(device)
-        return link is not None and not link.is_relayed
+        connection = self._network.connections.get(device)
+        return connection is not None and not connection.is_relayed
 
     async def call(
-        self, link: Link, contact: m.Contact, *, punching: bool, slow: Callable[[], None] = lambda: None
+        self,
+        connection: Connection,
+        contact: m.Contact,
+        *,
+        punching: bool,
+        slow: Callable[[], None] = lambda: None,
     ) -> None:
         """Try for a direct connection, through an introducer or over a relayed connection to the device.
 
         `slow` is called if none has begun after `PATIENCE_SECONDS`. Raises OSError.
         """
-        itself, interfaces = link.peer.device == contact.device, self._addresses.interfaces
-        self._check_consent(link, None if itself else contact)
-        self._offers.take(link.peer.author)
+        itself, interfaces = connection.peer.device == contact.device, self._addresses.interfaces
+        self._check_consent(connection, None if itself else contact)
+        self._offers.take(connection.peer.author)
         with reserve_port() as reserved:
             mine = self._addresses.offer(reserved.getsockname()[1] if punching else 0, local=itself)
             request = m.Meet(mine) if itself else m.Introduce(contact.device, mine)
-            theirs = (await self._requests.ask(link, request)).offer
+            theirs = (await self._requests.ask(connection, request)).offer
             targets = punch_targets(mine, theirs)
             punches = [(Way.PUNCHED, partial(_punch, mine, target, CALLER_TRIES)) for target in targets]
             timer = asyncio.get_running_loop().call_later(PATIENCE_SECONDS, slow)
@@ -86,48 +91,48 @@ class Direct:
         if targets and interfaces == self._addresses.interfaces:
             self._memory.note_punch(contact.device, worked=self.is_direct(contact.device))
 
-    async def another(self, link: Link) -> socket.socket:
+    async def another(self, connection: Connection) -> socket.socket:
         """Punch a further connection beside a punched one; raises OSError."""
         with reserve_port() as reserved:
             mine = self._addresses.offer(reserved.getsockname()[1], local=False)
-            theirs = (await self._requests.ask(link, m.Meet(mine))).offer
-            return await _punch(mine, self._target_beside(link, mine, theirs), CALLER_TRIES)
+            theirs = (await self._requests.ask(connection, m.Meet(mine))).offer
+            return await _punch(mine, self._target_beside(connection, mine, theirs), CALLER_TRIES)
 
-    def answer(self, link: Link, meet: m.Meet) -> m.Arranged:
+    def answer(self, connection: Connection, meet: m.Meet) -> m.Arranged:
         """Answer an offer with one's own, and begin when the caller has it; raises Declined."""
-        self._check_consent(link, meet.caller)
-        contact, itself = meet.caller or contact_of(link.peer), meet.caller is None
+        self._check_consent(connection, meet.caller)
+        contact, itself = meet.caller or contact_of(connection.peer), meet.caller is None
         with contextlib.ExitStack() as stack:
             reserved = stack.enter_context(reserve_port())
-            mine = self._addresses.offer(reserved.getsockname()[1], local=link.is_relayed)
-            if itself and not link.is_relayed:
-                targets, dials = [self._target_beside(link, mine, meet.offer)], []
+            mine = self._addresses.offer(reserved.getsockname()[1], local=connection.is_relayed)
+            if itself and not connection.is_relayed:
+                targets, dials = [self._target_beside(connection, mine, meet.offer)], []
             else:
-                self._callers.take((link.peer.author, contact.author))
-                self._offers.take(link.peer.author)
+                self._callers.take((connection.peer.author, contact.author))
+                self._offers.take(connection.peer.author)
                 targets, dials = punch_targets(mine, meet.offer), self._dials(mine, meet.offer, local=itself)
-            wait = min(m.MOST_WAIT_MS, meet.wait_ms + (link.rtt_ms or 0) / 2) / 1000
+            wait = min(m.MOST_WAIT_MS, meet.wait_ms + (connection.rtt_ms or 0) / 2) / 1000
             task = self._tasks.begin(self._be_met(contact, mine, targets, dials, wait))
             task.add_done_callback(lambda _: reserved.close())
             stack.pop_all()
         return m.Arranged(offer=mine)
 
-    def _check_consent(self, link: Link, introduced: m.Contact | None) -> None:
+    def _check_consent(self, connection: Connection, introduced: m.Contact | None) -> None:
         """Raise Declined unless addresses may be exchanged over this connection."""
         friends = self._friends
         if introduced is None:
-            agreed = link.peer.author in friends.wanted()
+            agreed = connection.peer.author in friends.wanted()
         else:
-            agreed = friends.relies_on(link) and friends.may_introduce(link, introduced)
+            agreed = friends.relies_on(connection) and friends.may_introduce(connection, introduced)
         if not (agreed and friends.goes_direct):
             raise Declined
 
-    def _target_beside(self, link: Link, mine: m.Offer, theirs: m.Offer) -> m.Endpoint:
-        if link.route.way is Way.PUNCHED:
-            for host, port in punch_targets(mine, as_observed(theirs, link.address)):
-                if is_ipv6(host) == is_ipv6(link.address):
-                    if host != link.address:
-                        self._offers.take(link.peer.author)
+    def _target_beside(self, connection: Connection, mine: m.Offer, theirs: m.Offer) -> m.Endpoint:
+        if connection.route.way is Way.PUNCHED:
+            for host, port in punch_targets(mine, as_observed(theirs, connection.address)):
+                if is_ipv6(host) == is_ipv6(connection.address):
+                    if host != connection.address:
+                        self._offers.take(connection.peer.author)
                     return host, port
         raise Declined
 

@@ -7,7 +7,7 @@ from pkn_protocol.control.people import Trust
 from pkn_protocol.reach.addresses import is_loopback
 from pkn_protocol.reach.hashes import invitation_handle, sought_hash
 from pkn_protocol.records.ids import AuthorId
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.network.reach.memory import Memory
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
@@ -30,8 +30,8 @@ class Friends:
         self._handles: dict[bytes, tuple[int, str | None]] = {}
         """Invitations with introducers, until when (ms) each admits a guest, and into which circle."""
         self._wanted: tuple[PeopleView | None, frozenset[AuthorId]] = (None, frozenset())
-        self._reports: dict[Link, m.Present] = {}
-        self._sought: dict[Link, tuple[frozenset[AuthorId], tuple[bytes, ...]]] = {}
+        self._reports: dict[Connection, m.Present] = {}
+        self._sought: dict[Connection, tuple[frozenset[AuthorId], tuple[bytes, ...]]] = {}
         """The people sought at each peer, and their hashes. Each event asks for those of all peers."""
 
     @property
@@ -58,12 +58,12 @@ class Friends:
                     self._memory.guests.append(saved.person)
         self._handles = handles
 
-    def trusts(self, link: Link) -> bool:
-        return self._people.view.trust(link.peer.author) in (Trust.SELF, Trust.TRUSTED)
+    def trusts(self, connection: Connection) -> bool:
+        return self._people.view.trust(connection.peer.author) in (Trust.SELF, Trust.TRUSTED)
 
-    def relies_on(self, link: Link) -> bool:
+    def relies_on(self, connection: Connection) -> bool:
         """Tell whether a peer is trusted or a colleague."""
-        return self.trusts(link) or bool(self._people.view.circles_with(link.peer.author))
+        return self.trusts(connection) or bool(self._people.view.circles_with(connection.peer.author))
 
     def wanted(self) -> frozenset[AuthorId]:
         """Return the people to meet: the user, trusted people, and those in a circle with the user."""
@@ -75,74 +75,82 @@ class Friends:
             self._wanted = view, people - view.blocked
         return self._wanted[1]
 
-    def wanted_through(self, link: Link) -> frozenset[AuthorId]:
+    def wanted_through(self, connection: Connection) -> frozenset[AuthorId]:
         """Return the people whom a peer may introduce.
 
         A colleague introduces only the members of common circles, so that one team learns nothing of another.
         An inviter's friend introduces only the inviter.
         """
-        if link.is_relayed:
+        if connection.is_relayed:
             return frozenset()
-        if self.trusts(link):
+        if self.trusts(connection):
             return self.wanted()
-        inviters = frozenset(one for one, friend in self._memory.inviters if friend == link.peer.author)
+        inviters = frozenset(one for one, friend in self._memory.inviters if friend == connection.peer.author)
         circles = (one.people for one in self._people.view.circles.values())
-        return inviters.union(*(people for people in circles if link.peer.author in people)) & self.wanted()
+        return (
+            inviters.union(*(people for people in circles if connection.peer.author in people))
+            & self.wanted()
+        )
 
-    def may_introduce(self, link: Link, contact: m.Contact) -> bool:
-        return bool(self._introducible(link, {contact}))
+    def may_introduce(self, connection: Connection, contact: m.Contact) -> bool:
+        return bool(self._introducible(connection, {contact}))
 
-    def _introducible(self, link: Link, contacts: set[m.Contact]) -> list[m.Contact]:
+    def _introducible(self, connection: Connection, contacts: set[m.Contact]) -> list[m.Contact]:
         """Select the devices that a peer may bring. A stolen one must not learn this machine's address."""
-        wanted, removed = self.wanted_through(link), self._people.view.removed
+        wanted, removed = self.wanted_through(connection), self._people.view.removed
         return [one for one in contacts if one.author in wanted and (one.author, one.device) not in removed]
 
-    def may_bring_guests(self, link: Link, circle: str | None) -> bool:
-        return self.trusts(link) or link.peer.author in self._people.view.members(circle or "")
+    def may_bring_guests(self, connection: Connection, circle: str | None) -> bool:
+        return self.trusts(connection) or connection.peer.author in self._people.view.members(circle or "")
 
-    def handles_at(self, link: Link) -> tuple[bytes, ...]:
+    def handles_at(self, connection: Connection) -> tuple[bytes, ...]:
         """List the invitations whose guests a peer may bring."""
-        if link.is_relayed or not self.takes_part:
+        if connection.is_relayed or not self.takes_part:
             return ()
         now = self._env.now()
         return tuple(
             handle
             for handle, (until, circle) in self._handles.items()
-            if now < until and self.may_bring_guests(link, circle)
+            if now < until and self.may_bring_guests(connection, circle)
         )[-m.MOST_GUESTS :]
 
-    def seek_at(self, link: Link) -> m.Seek:
+    def seek_at(self, connection: Connection) -> m.Seek:
         """Say what this machine asks of a peer."""
-        wanted, transcript = self.wanted_through(link), link.peer.transcript
-        if link not in self._sought or self._sought[link][0] != wanted:
-            self._sought[link] = wanted, tuple(sorted(sought_hash(author, transcript) for author in wanted))
+        wanted, transcript = self.wanted_through(connection), connection.peer.transcript
+        if connection not in self._sought or self._sought[connection][0] != wanted:
+            self._sought[connection] = (
+                wanted,
+                tuple(sorted(sought_hash(author, transcript) for author in wanted)),
+            )
         guests = tuple(sought_hash(guest, transcript) for guest in self._memory.guests if guest in wanted)
-        people = self._sought[link][1]
-        return m.Seek(people[: m.MOST_SOUGHT], guests[-m.MOST_GUESTS :], self.handles_at(link))
+        people = self._sought[connection][1]
+        return m.Seek(people[: m.MOST_SOUGHT], guests[-m.MOST_GUESTS :], self.handles_at(connection))
 
-    def note(self, link: Link, present: m.Present) -> None:
-        self._reports[link] = present
+    def note(self, connection: Connection, present: m.Present) -> None:
+        self._reports[connection] = present
 
-    def forget(self, link: Link) -> None:
-        self._reports.pop(link, None)
-        self._sought.pop(link, None)
+    def forget(self, connection: Connection) -> None:
+        self._reports.pop(connection, None)
+        self._sought.pop(connection, None)
 
-    def reports(self) -> list[tuple[Link, m.Present]]:
+    def reports(self) -> list[tuple[Connection, m.Present]]:
         """List what introducers have last said, helpers first and then the nearest."""
-        heeded = [(link, told) for link, told in self._reports.items() if self._is_heeded(link)]
+        heeded = [
+            (connection, told) for connection, told in self._reports.items() if self._is_heeded(connection)
+        ]
         return sorted(heeded, key=lambda report: (not report[1].helper, report[0].rtt_ms or 0))
 
-    def _is_heeded(self, link: Link) -> bool:
+    def _is_heeded(self, connection: Connection) -> bool:
         """Tell whether a peer may introduce anybody, without listing the members of a large circle."""
-        if link.is_relayed or not self.takes_part:
+        if connection.is_relayed or not self.takes_part:
             return False
-        return self.relies_on(link) or bool(self.wanted_through(link))
+        return self.relies_on(connection) or bool(self.wanted_through(connection))
 
-    def present(self) -> dict[m.Contact, list[Link]]:
+    def present(self) -> dict[m.Contact, list[Connection]]:
         """Return the devices that can be met now, each with its introducers."""
-        found: dict[m.Contact, list[Link]] = {}
-        for link, told in self.reports():
-            for contact in self._introducible(link, set(told.contacts)):
+        found: dict[m.Contact, list[Connection]] = {}
+        for connection, told in self.reports():
+            for contact in self._introducible(connection, set(told.contacts)):
                 if contact.device != self._env.keys.device:
-                    found.setdefault(contact, []).append(link)
+                    found.setdefault(contact, []).append(connection)
         return found

@@ -11,7 +11,7 @@ from pkn_protocol.reach.hashes import handle_proof, sought_hash
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.values import value_class
 from pknd.base.tasks import Tasks
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import contact_of
 from pknd.network.reach.own_addresses import OwnAddresses
@@ -53,47 +53,49 @@ class Introducer:
         self._requests = requests
         self._tasks = tasks
         self._served: tuple[PeopleView | None, frozenset[AuthorId]] = None, frozenset()
-        self._wishes: dict[Link, _Wishes] = {}
+        self._wishes: dict[Connection, _Wishes] = {}
         self._pairs = RateLimit(PAIR_BURST, PAIR_RATE, env.monotonic)
 
-    def note(self, link: Link, seek: m.Seek) -> None:
+    def note(self, connection: Connection, seek: m.Seek) -> None:
         """Keep what a peer seeks, also that of a stranger whom the user may trust later."""
-        if not link.is_relayed:
-            self._wishes[link] = _Wishes(frozenset(seek.people), frozenset(seek.guests), seek.handles)
+        if not connection.is_relayed:
+            self._wishes[connection] = _Wishes(frozenset(seek.people), frozenset(seek.guests), seek.handles)
 
-    def forget(self, link: Link) -> None:
-        self._wishes.pop(link, None)
+    def forget(self, connection: Connection) -> None:
+        self._wishes.pop(connection, None)
 
-    def present_for(self, link: Link) -> m.Present:
+    def present_for(self, connection: Connection) -> m.Present:
         """Say whom a peer can meet through this machine now."""
-        if link not in self._wishes:
+        if connection not in self._wishes:
             return m.Present()
-        contacts = tuple(contact_of(other.peer) for other in self._wishes if self._may_meet(link, other))
-        trusts = self._serves(link)
+        contacts = tuple(
+            contact_of(other.peer) for other in self._wishes if self._may_meet(connection, other)
+        )
+        trusts = self._serves(connection)
         if not (trusts or contacts):
             return m.Present()
         # A peer on the local network is behind the same router as this machine.
-        seen = link.address if is_public(link.address) else self._addresses.router()
+        seen = connection.address if is_public(connection.address) else self._addresses.router()
         listeners = self._addresses.open_listeners() if trusts else ()
         return m.Present(contacts[: m.MOST_PRESENT], seen, listeners, trusts, self._config.config.helper)
 
-    async def introduce(self, link: Link, request: m.Introduce) -> m.Arranged:
+    async def introduce(self, connection: Connection, request: m.Introduce) -> m.Arranged:
         """Pass an offer on, and return the other side's; raises Declined."""
-        other = self._network.links.get(request.device)
-        if other is None or not self._may_meet(link, other):
+        other = self._network.connections.get(request.device)
+        if other is None or not self._may_meet(connection, other):
             raise Declined
-        self._pairs.take((link.peer.author, request.device))
-        wait_ms = min(m.MOST_WAIT_MS, round((link.rtt_ms or 0) / 2))
-        meet = m.Meet(as_observed(request.offer, link.address), contact_of(link.peer), wait_ms)
+        self._pairs.take((connection.peer.author, request.device))
+        wait_ms = min(m.MOST_WAIT_MS, round((connection.rtt_ms or 0) / 2))
+        meet = m.Meet(as_observed(request.offer, connection.address), contact_of(connection.peer), wait_ms)
         reply = await self._requests.ask(other, meet)
         return m.Arranged(offer=as_observed(reply.offer, other.address))
 
-    async def relay(self, link: Link, request: m.Relay) -> m.Arranged:
+    async def relay(self, connection: Connection, request: m.Relay) -> m.Arranged:
         """Grant a pipe, and return the asker's ticket; raises Declined."""
-        other, handle = self._other_end(link, request)
-        self._pairs.take((handle or link.peer.author, other.peer.device))
+        other, handle = self._other_end(connection, request)
+        self._pairs.take((handle or connection.peer.author, other.peer.device))
         granted: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
-        piping = self._tasks.begin(self._pipe(link, other, handle, granted))
+        piping = self._tasks.begin(self._pipe(connection, other, handle, granted))
         await asyncio.wait((granted, piping), return_when=asyncio.FIRST_COMPLETED)
         if granted.done():
             return m.Arranged(ticket=granted.result())
@@ -101,51 +103,51 @@ class Introducer:
         raise error or Declined
 
     async def _pipe(
-        self, link: Link, other: Link, handle: bytes | None, granted: asyncio.Future[bytes]
+        self, connection: Connection, other: Connection, handle: bytes | None, granted: asyncio.Future[bytes]
     ) -> None:
-        served = [end for end in (link, other) if self._serves(end)]
+        served = [end for end in (connection, other) if self._serves(end)]
         if not served:
             raise Declined
 
         def is_allowed() -> bool:
             blocked = self._people.view.blocked
             return all(map(self._serves, served)) and blocked.isdisjoint(
-                (link.peer.author, other.peer.author)
+                (connection.peer.author, other.peer.author)
             )
 
-        guest = None if served[0] is link else handle or link.peer.author
+        guest = None if served[0] is connection else handle or connection.peer.author
         pipe, tickets = Pipe(served[0].peer.author, guest, is_allowed), self._network.tickets
         with self.pipes.place(pipe), tickets.issue() as (first, asker), tickets.issue() as (second, asked):
-            await self._requests.ask(other, m.Come(second, contact_of(link.peer), handle))
+            await self._requests.ask(other, m.Come(second, contact_of(connection.peer), handle))
             granted.set_result(first)
             await self.pipes.join(pipe, await asker, await asked)
 
-    def _other_end(self, link: Link, request: m.Relay) -> tuple[Link, bytes | None]:
+    def _other_end(self, connection: Connection, request: m.Relay) -> tuple[Connection, bytes | None]:
         for other, wishes in self._wishes.items():
-            if other.peer.device == request.device and self._may_meet(link, other):
+            if other.peer.device == request.device and self._may_meet(connection, other):
                 return other, None
-            if request.proof is not None and other is not link and self._serves(other):
+            if request.proof is not None and other is not connection and self._serves(other):
                 for handle in wishes.handles:
-                    if compare_digest(handle_proof(handle, link.peer.transcript), request.proof):
+                    if compare_digest(handle_proof(handle, connection.peer.transcript), request.proof):
                         return other, handle
         raise Declined
 
-    def _serves(self, link: Link) -> bool:
-        if (link.peer.author, link.peer.device) in self._people.view.removed:
+    def _serves(self, connection: Connection) -> bool:
+        if (connection.peer.author, connection.peer.device) in self._people.view.removed:
             return False
         view = self._people.view
         if self._served[0] is not view:
             self._served = view, view.trusted.union({view.me}, *view.colleagues.values())
-        return self._config.config.reach != "off" and link.peer.author in self._served[1]
+        return self._config.config.reach != "off" and connection.peer.author in self._served[1]
 
-    def _may_meet(self, one: Link, other: Link) -> bool:
+    def _may_meet(self, one: Connection, other: Connection) -> bool:
         if one is other or not (self._serves(one) or self._serves(other)):
             return False
         return self._asks_for(one, other) and self._asks_for(other, one)
 
-    def _asks_for(self, link: Link, other: Link) -> bool:
-        wishes = self._wishes.get(link)
+    def _asks_for(self, connection: Connection, other: Connection) -> bool:
+        wishes = self._wishes.get(connection)
         if wishes is None:
             return False
         named = wishes.people if self._serves(other) else wishes.guests
-        return sought_hash(other.peer.author, link.peer.transcript) in named
+        return sought_hash(other.peer.author, connection.peer.transcript) in named

@@ -14,7 +14,7 @@ from pkn_protocol.gossip.neighbourhood import ViewLimits
 from pkn_protocol.records.ids import DeviceId
 from pknd.base import log
 from pknd.base.tasks import Tasks
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import contact_of
 from pknd.network.peers.dial_outcome import delay_seconds, is_refusal
@@ -44,7 +44,7 @@ class _Plan:
     upgrades: int = 0
     running: bool = False
     problem: str | None = None
-    introducers: list[Link] = field(default_factory=list)
+    introducers: list[Connection] = field(default_factory=list)
 
 
 @dataclass(slots=True)
@@ -65,15 +65,17 @@ class Meetings:
 
     def begin_due(self) -> float | None:
         """Begin the tries that are due, and return the seconds until the next one."""
-        now, present, links = self.env.monotonic(), self.friends.present(), self.network.links
+        now, present, connections = self.env.monotonic(), self.friends.present(), self.network.connections
         wanted = self.friends.wanted()
-        connected = [link for link in links.values() if link.peer.author in wanted]
-        contacts = present.keys() | {contact_of(link.peer) for link in connected if link.is_relayed}
+        connected = [connection for connection in connections.values() if connection.peer.author in wanted]
+        contacts = present.keys() | {
+            contact_of(connection.peer) for connection in connected if connection.is_relayed
+        }
         self._plans = {one: plan for one, plan in self._plans.items() if one in contacts or plan.running}
         running = sum(plan.running for plan in self._plans.values())
         limits, view = ViewLimits(), self.people.view
         # If all members filled all their places, each meeting would evict one, who would then call another.
-        is_crowded = len(contacts | {contact_of(link.peer) for link in connected}) > limits.full
+        is_crowded = len(contacts | {contact_of(connection.peer) for connection in connected}) > limits.full
         pauses = []
         for contact in contacts:
             first = now + self._first_pause(contact.device)
@@ -84,7 +86,7 @@ class Meetings:
             plan.introducers = introducers
             is_close = view.trust(contact.author) in (Trust.SELF, Trust.TRUSTED)
             places = limits.target if is_crowded and not is_close else limits.most
-            is_surplus = contact.device not in links and len(connected) + running >= places
+            is_surplus = contact.device not in connections and len(connected) + running >= places
             if plan.running or is_surplus or self.direct.is_direct(contact.device):
                 continue
             if plan.due > now:
@@ -98,15 +100,15 @@ class Meetings:
         """Meet a device that is present, even if there are enough neighbours."""
         await self._meet(contact, _Plan(0, introducers=self.friends.present().get(contact, [])))
 
-    def lost(self, link: Link) -> None:
+    def lost(self, connection: Connection) -> None:
         """Note the end of a connection. One that was refused or short is not repeated at once."""
-        plan, now = self._plans.get(contact_of(link.peer)), self.env.monotonic()
+        plan, now = self._plans.get(contact_of(connection.peer)), self.env.monotonic()
         if plan is None:
             return
-        plan.failures = plan.failures + 1 if now - link.since < SHORT_SECONDS else 0
-        refused = link.ended is not None and is_refusal(link.ended.code)
+        plan.failures = plan.failures + 1 if now - connection.since < SHORT_SECONDS else 0
+        refused = connection.ended is not None and is_refusal(connection.ended.code)
         pause = REFUSED_SECONDS if refused else delay_seconds(plan.failures, self.env.chance())
-        plan.due, plan.upgrades = now + pause + self._first_pause(link.peer.device), 0
+        plan.due, plan.upgrades = now + pause + self._first_pause(connection.peer.device), 0
 
     def retry_all(self) -> None:
         """Try everybody soon, after this machine's addresses or settings have changed."""
@@ -128,14 +130,14 @@ class Meetings:
         try:
             if not self.network.is_connected(contact.device):
                 await self._meet(contact, plan)
-            link = self.network.links.get(contact.device)
-            if link is None:
+            connection = self.network.connections.get(contact.device)
+            if connection is None:
                 plan.failures += 1
-            elif link.is_relayed:
+            elif connection.is_relayed:
                 pause = UPGRADE_SECONDS[min(plan.upgrades, len(UPGRADE_SECONDS) - 1)]
                 punching = plan.upgrades > 0 or not self.memory.is_unpunchable(contact.device)
                 plan.upgrades += 1
-                await self._upgrade(link, punching=punching)
+                await self._upgrade(connection, punching=punching)
         finally:
             # An event during the try may have set another time.
             if plan.due == due:
@@ -158,7 +160,7 @@ class Meetings:
                 plan.problem = None
                 return
 
-    async def _meet_through(self, friend: Link, contact: m.Contact) -> None:
+    async def _meet_through(self, friend: Connection, contact: m.Contact) -> None:
         """Race a direct connection against the pipe. A direct one that comes late replaces the pipe."""
         began, pipe_is_due = self.env.monotonic(), asyncio.Event()
         punching = not self.memory.is_unpunchable(contact.device)
@@ -167,22 +169,24 @@ class Meetings:
         if punching:
             await pipe_is_due.wait()
         try:
-            link = self.network.links.get(contact.device)
-            link = link or await self.connections.relayed(friend, contact)
+            connection = self.network.connections.get(contact.device)
+            connection = connection or await self.connections.relayed(friend, contact)
             took_ms = round((self.env.monotonic() - began) * 1000)
-            log.event("reach.met", device=contact.device.hex()[:16], way=link.route.way.value, ms=took_ms)
+            log.event(
+                "reach.met", device=contact.device.hex()[:16], way=connection.route.way.value, ms=took_ms
+            )
         finally:
             await asyncio.wait((call,))
 
-    async def _upgrade(self, link: Link, *, punching: bool) -> None:
-        device = link.peer.device
+    async def _upgrade(self, connection: Connection, *, punching: bool) -> None:
+        device = connection.peer.device
 
         async def dial_known() -> None:
             for host, port in self.dialer.addresses(device):
-                if not link.closed:
+                if not connection.closed:
                     with contextlib.suppress(OSError, ChannelError):
                         await self.network.dial(host, port, expected=device)
 
         self.tasks.begin(dial_known())
         with contextlib.suppress(OSError):
-            await self.direct.call(link, contact_of(link.peer), punching=punching)
+            await self.direct.call(connection, contact_of(connection.peer), punching=punching)

@@ -74,8 +74,8 @@ class OwnAddresses:
     def _seen(self, *, from_outside: bool) -> str | None:
         votes = Counter(
             told.seen
-            for link, told in self._friends.reports()
+            for connection, told in self._friends.reports()
             if told.seen and is_public(told.seen) and not is_ipv6(told.seen)
-            if is_public(link.address) == from_outside
+            if is_public(connection.address) == from_outside
         )
         return votes.most_common(1)[0][0] if votes else None

@@ -33,9 +33,9 @@ class ReachReport:
         config, pipes = self.config.config, self.reach.introducer.pipes
         names = tuple(
             dict.fromkeys(
-                self.people.view.name(link.peer.author)[0]
-                for link, told in self.reach.friends.reports()
-                if (told.trusts or told.contacts) and (is_public(link.address) or told.seen)
+                self.people.view.name(connection.peer.author)[0]
+                for connection, told in self.reach.friends.reports()
+                if (told.trusts or told.contacts) and (is_public(connection.address) or told.seen)
             )
         )
         return replace(
@@ -67,7 +67,9 @@ class ReachReport:
         if introducers:
             more = len(introducers) - _MOST_NAMED
             names = ", ".join(introducers[:_MOST_NAMED]) + (f" and {more} more" if more > 0 else "")
-            is_slow = friends.goes_direct and any(link.is_relayed for link in self.network.links.values())
+            is_slow = friends.goes_direct and any(
+                connection.is_relayed for connection in self.network.connections.values()
+            )
             advice = f"for direct connections, {forward}" if is_slow else ""
             return Reachability("introduced", f"reachable through {names}", advice)
         if problem == NOT_ASKED:

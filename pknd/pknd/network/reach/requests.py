@@ -9,8 +9,8 @@ from typing import TypeAlias
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pknd.network.channel.budgets import Bucket
-from pknd.network.channel.link import Link
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.connection import Connection
+from pknd.network.channel.peer_connection import ConnectionClosed
 
 Request: TypeAlias = m.Introduce | m.Meet | m.Relay | m.Come
 
@@ -61,26 +61,26 @@ class Requests:
         self._sent = RateLimit(BURST / 2, RATE / 2, clock)
         self._received = RateLimit(BURST, RATE, clock)
 
-    async def ask(self, link: Link, request: Request) -> m.Arranged:
+    async def ask(self, connection: Connection, request: Request) -> m.Arranged:
         """Make a request within this side's budget; raises Declined."""
-        self._sent.take(link.peer.device)
-        return await granted(link, request)
+        self._sent.take(connection.peer.device)
+        return await granted(connection, request)
 
-    def count(self, link: Link) -> None:
+    def count(self, connection: Connection) -> None:
         """Count a request of a peer; raises ChannelError if it is one too many."""
         try:
-            self._received.take(link.peer.device)
+            self._received.take(connection.peer.device)
         except Declined:
             raise ChannelError(CloseCode.OVER_BUDGET, "too many requests for connections") from None
 
 
-async def granted(link: Link, request: Request) -> m.Arranged:
+async def granted(connection: Connection, request: Request) -> m.Arranged:
     """Return the reply that grants a request; raises Declined."""
     hops = 2 if isinstance(request, m.Introduce | m.Relay) else 1
     try:
-        reply = await link.request(request, timeout_s=hops * ANSWER_SECONDS)
-    except (LinkClosed, TimeoutError) as error:
-        link.check()
+        reply = await connection.request(request, timeout_s=hops * ANSWER_SECONDS)
+    except (ConnectionClosed, TimeoutError) as error:
+        connection.check()
         raise Declined from error
     if not isinstance(reply, m.Arranged):
         raise Declined

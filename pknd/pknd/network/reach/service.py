@@ -12,9 +12,9 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.reach.addresses import is_ipv6, is_public
 from pknd.base import log
 from pknd.base.tasks import Tasks
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.channel.route import Way
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates
@@ -66,7 +66,7 @@ class Reach:
         self._config = config
         self._network = network
         self._wake = env.store.changes.wakeup(Topic.PEOPLE, Topic.PORT)
-        self._told: dict[Link, _Told] = {}
+        self._told: dict[Connection, _Told] = {}
         self._offer = m.Offer()
         self._tasks = tasks = Tasks(_failed)
         self._requests = requests = Requests(env.monotonic)
@@ -81,7 +81,7 @@ class Reach:
         self.meetings = Meetings(
             env, people, network, dialer, friends, memory, direct, connections, tasks, self._wake.set
         )
-        network.open_socket = lambda link: tasks.begin(connections.for_blocks(link))
+        network.open_socket = lambda connection: tasks.begin(connections.for_blocks(connection))
 
     async def run(self) -> None:
         """Keep peers informed and meet friends, as long as the daemon runs."""
@@ -108,48 +108,48 @@ class Reach:
         # As a task, so that a full disk is logged and the daemon goes on closing.
         await asyncio.wait([self._tasks.begin(self.memory.save())])
 
-    def met(self, link: Link) -> None:
+    def met(self, connection: Connection) -> None:
         """Note a new connection."""
-        self._told[link] = _Told()
+        self._told[connection] = _Told()
         # Neighbours on the local network have public addresses too in IPv6, which therefore proves nothing.
-        from_outside = is_public(link.address) and not is_ipv6(link.address)
-        if from_outside and not link.outbound and link.route.way is Way.DIALLED:
+        from_outside = is_public(connection.address) and not is_ipv6(connection.address)
+        if from_outside and not connection.outbound and connection.route.way is Way.DIALLED:
             self.addresses.was_dialled = True
         self._wake.set()
 
-    def ended(self, link: Link) -> None:
+    def ended(self, connection: Connection) -> None:
         """Note the end of a connection."""
-        self._told.pop(link, None)
-        self.friends.forget(link)
-        self._colleagues.forget(link)
-        self.introducer.forget(link)
-        self.meetings.lost(link)
+        self._told.pop(connection, None)
+        self.friends.forget(connection)
+        self._colleagues.forget(connection)
+        self.introducer.forget(connection)
+        self.meetings.lost(connection)
         self._wake.set()
 
-    def receive(self, link: Link, message: m.Seek | m.Present) -> None:
-        self._colleagues.note(link, message)
+    def receive(self, connection: Connection, message: m.Seek | m.Present) -> None:
+        self._colleagues.note(connection, message)
         if isinstance(message, m.Seek):
-            self.introducer.note(link, message)
+            self.introducer.note(connection, message)
         else:
-            self.friends.note(link, message)
+            self.friends.note(connection, message)
         with contextlib.suppress(Declined):
-            if not self.friends.relies_on(link):
-                self._strangers.take(link.peer.device)
+            if not self.friends.relies_on(connection):
+                self._strangers.take(connection.peer.device)
             self._wake.set()
 
-    async def answer(self, link: Link, request: Request) -> m.Arranged:
+    async def answer(self, connection: Connection, request: Request) -> m.Arranged:
         """Answer a request; raises ChannelError if the peer makes too many."""
-        self._requests.count(link)
+        self._requests.count(connection)
         try:
             match request:
                 case m.Introduce():
-                    return await self.introducer.introduce(link, request)
+                    return await self.introducer.introduce(connection, request)
                 case m.Relay():
-                    return await self.introducer.relay(link, request)
+                    return await self.introducer.relay(connection, request)
                 case m.Meet():
-                    return self._direct.answer(link, request)
+                    return self._direct.answer(connection, request)
                 case m.Come():
-                    return self.connections.answer(link, request)
+                    return self.connections.answer(connection, request)
         except Declined as declined:
             return m.Arranged(declined.state)
 
@@ -157,9 +157,9 @@ class Reach:
         """Act upon changed trust, settings or invitations."""
         self.introducer.pipes.review()
         forbidden = {"off": (Way.PUNCHED, Way.RELAYED), "relayed": (Way.PUNCHED,)}
-        for link in list(self._network.links.values()):
-            if link.route.way in forbidden.get(self._config.config.reach, ()):
-                await link.close(CloseCode.GOING_AWAY, "the setting reach has changed")
+        for connection in list(self._network.connections.values()):
+            if connection.route.way in forbidden.get(self._config.config.reach, ()):
+                await connection.close(CloseCode.GOING_AWAY, "the setting reach has changed")
         await self.friends.read_invitations()
         self.meetings.retry_all()
         self._wake.set()
@@ -173,21 +173,23 @@ class Reach:
         self._wake.set()
 
     def _tell_all(self) -> None:
-        for link, told in self._told.items():
+        for connection, told in self._told.items():
             messages = (
-                replace(self.friends.seek_at(link), listed=self._colleagues.shares_with(link)),
-                replace(self.introducer.present_for(link), colleagues=self._colleagues.for_peer(link)),
+                replace(self.friends.seek_at(connection), listed=self._colleagues.shares_with(connection)),
+                replace(
+                    self.introducer.present_for(connection), colleagues=self._colleagues.for_peer(connection)
+                ),
             )
             if messages != told.messages and not told.sending:
                 changed = [message for message in messages if message not in told.messages]
                 told.messages, told.sending = messages, True
                 # A task of its own, since a peer that reads slowly must not hold up the others.
-                self._tasks.begin(self._tell(link, told, changed))
+                self._tasks.begin(self._tell(connection, told, changed))
 
-    async def _tell(self, link: Link, told: _Told, messages: list[m.Seek | m.Present]) -> None:
-        with contextlib.suppress(LinkClosed):
+    async def _tell(self, connection: Connection, told: _Told, messages: list[m.Seek | m.Present]) -> None:
+        with contextlib.suppress(ConnectionClosed):
             for message in messages:
-                await link.send(message)
+                await connection.send(message)
         told.sending = False
         self._wake.set()
 

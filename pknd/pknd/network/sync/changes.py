@@ -21,7 +21,7 @@ from pkn_protocol.teams.team import Team
 from pknd.base import log
 from pknd.base.tasks import Tasks
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_link import LinkClosed, PeerLink
+from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
 from pknd.social.circles.team_pulls import Pulled, answer_pull, take_pulled
 from pknd.social.circles.team_rosters import knows_only_rosters
 from pknd.social.circles.team_upkeep import keep_up, upkeep_due
@@ -50,7 +50,7 @@ class ChangeExchange:
         self._env = env
         self._people = people
         self._network = network
-        self._turns: WeakKeyDictionary[PeerLink, asyncio.Lock] = WeakKeyDictionary()
+        self._turns: WeakKeyDictionary[PeerConnection, asyncio.Lock] = WeakKeyDictionary()
         self._strangers = asyncio.Semaphore(2)
         """Their answers wait in memory until the last change shows whether they are members."""
         self._upkeep = env.store.changes.wakeup(Topic.PEOPLE)
@@ -74,10 +74,10 @@ class ChangeExchange:
                 )
 
     @asynccontextmanager
-    async def serving(self, link: PeerLink) -> AsyncIterator[None]:
+    async def serving(self, connection: PeerConnection) -> AsyncIterator[None]:
         """Tell a peer of changes while the block runs."""
         async with asyncio.TaskGroup() as tasks:
-            telling = tasks.create_task(self._keep_telling(link))
+            telling = tasks.create_task(self._keep_telling(connection))
             yield
             telling.cancel()
 
@@ -85,25 +85,31 @@ class ChangeExchange:
         """Exchange changes with the connected members, and return those with whom that is done."""
         team, done = self._people.view.teams.get(circle), set()
 
-        async def exchange(link: PeerLink) -> None:
-            with suppress(LinkClosed, TimeoutError):
+        async def exchange(connection: PeerConnection) -> None:
+            with suppress(ConnectionClosed, TimeoutError):
                 async with asyncio.timeout(_COMPARE_SECONDS):
-                    if await self._tell(link, circle) and await self.pull(link, circle):
-                        done.add(link.peer.author)
+                    if await self._tell(connection, circle) and await self.pull(connection, circle):
+                        done.add(connection.peer.author)
 
-        links = [one for one in self._network.links.values() if team and one.peer.author in team.people]
-        await asyncio.gather(*(exchange(one) for one in links if not knows_only_rosters(one.peer.agent)))
+        connections = [
+            one for one in self._network.connections.values() if team and one.peer.author in team.people
+        ]
+        await asyncio.gather(
+            *(exchange(one) for one in connections if not knows_only_rosters(one.peer.agent))
+        )
         return done
 
-    async def answer(self, link: PeerLink, request: m.Changed | m.Pull) -> AsyncIterator[m.Changes]:
+    async def answer(
+        self, connection: PeerConnection, request: m.Changed | m.Pull
+    ) -> AsyncIterator[m.Changes]:
         if isinstance(request, m.Changed):
             with suppress(TimeoutError):
-                await self.pull(link, request.circle)
+                await self.pull(connection, request.circle)
                 yield m.Changes()
             return
-        with_keys = self._people.may_get_key(request.circle, link.peer.author)
+        with_keys = self._people.may_get_key(request.circle, connection.peer.author)
         whole = await self._env.store.read(
-            lambda db: answer_pull(db, self._env, link.peer, request, with_keys=with_keys)
+            lambda db: answer_pull(db, self._env, connection.peer, request, with_keys=with_keys)
         )
         for blocks in in_parts(whole.blocks):
             yield m.Changes(blocks, more=True)
@@ -111,31 +117,33 @@ class ChangeExchange:
             yield m.Changes(keys=whole.keys[at : at + m.MOST_FETCHED], more=True)
         yield m.Changes(member=whole.member)
 
-    async def pull(self, link: PeerLink, circle: str, *, wanted: bool = False) -> bool:
+    async def pull(self, connection: PeerConnection, circle: str, *, wanted: bool = False) -> bool:
         """Take what a peer has of a circle, and return whether this was a comparison with a member.
 
         Raises:
-            LinkClosed, TimeoutError.
+            ConnectionClosed, TimeoutError.
         """
-        view, author = self._people.view, link.peer.author
+        view, author = self._people.view, connection.peer.author
         place = nullcontext() if wanted or author in view.neighbours else self._strangers
-        async with asyncio.timeout(_PULL_SECONDS), self._turns.setdefault(link, asyncio.Lock()), place:
+        async with asyncio.timeout(_PULL_SECONDS), self._turns.setdefault(connection, asyncio.Lock()), place:
             team, request = await self._env.store.read(lambda db: team_of(db, circle)), m.Pull(circle)
             if team is not None and author in team.people:
                 request = m.Pull(circle, team.log.summary(), tuple(team.epochs)[-m.MOST_PROOFS :])
             try:
-                pulled = await asyncio.to_thread(self._verified, circle, team, await _replies(link, request))
+                pulled = await asyncio.to_thread(
+                    self._verified, circle, team, await _replies(connection, request)
+                )
             except (RecordError, BadEncoding) as error:
                 log.event(
-                    "sync.bad_change", LogLevel.WARNING, device=link.peer.device.hex(), error=str(error)
+                    "sync.bad_change", LogLevel.WARNING, device=connection.peer.device.hex(), error=str(error)
                 )
-                await link.close(CloseCode.BAD_RECORD, "a change that is not valid")
-                raise LinkClosed(str(error)) from error
+                await connection.close(CloseCode.BAD_RECORD, "a change that is not valid")
+                raise ConnectionClosed(str(error)) from error
             if not (pulled.changes or pulled.member or pulled.secrets):
                 return False
             wanted = wanted or circle in view.circles or author == view.me or author in view.trusted
             # The daemon must hear of what was stored, also if the connection ends meanwhile.
-            return await asyncio.shield(self._tasks.begin(self._take(link, pulled, wanted=wanted)))
+            return await asyncio.shield(self._tasks.begin(self._take(connection, pulled, wanted=wanted)))
 
     def _verified(self, circle: str, team: Team | None, replies: Sequence[m.Changes]) -> Pulled:
         changes = verified_changes(
@@ -147,27 +155,27 @@ class ChangeExchange:
         }
         return Pulled(circle, changes, opened, any(one.member for one in replies))
 
-    async def _take(self, link: PeerLink, pulled: Pulled, *, wanted: bool) -> bool:
+    async def _take(self, connection: PeerConnection, pulled: Pulled, *, wanted: bool) -> bool:
         new, compared = await self._env.store.write(
-            lambda db: take_pulled(db, self._env, link.peer, pulled, wanted=wanted)
+            lambda db: take_pulled(db, self._env, connection.peer, pulled, wanted=wanted)
         )
         if new:
             await self._people.circles_changed(())
         self._upkeep.set()
         return compared
 
-    async def _keep_telling(self, link: PeerLink) -> None:
+    async def _keep_telling(self, connection: PeerConnection) -> None:
         changed, told = self._env.store.changes.wakeup(Topic.PEOPLE), dict[str, object]()
         again, retry = self._env.monotonic() + _AGAIN_SECONDS, _RETRY_SECONDS
-        with suppress(LinkClosed):
-            while not knows_only_rosters(link.peer.agent):
+        with suppress(ConnectionClosed):
+            while not knows_only_rosters(connection.peer.agent):
                 if self._env.monotonic() >= again:
                     told, again = {}, self._env.monotonic() + _AGAIN_SECONDS
                 wait = _AGAIN_SECONDS
                 for circle, team in self._people.view.teams.items():
-                    offer = self._offer(team, link.peer.author)
+                    offer = self._offer(team, connection.peer.author)
                     if offer is not None and offer != told.get(circle):
-                        if await self._tell(link, circle):
+                        if await self._tell(connection, circle):
                             told[circle] = offer
                         else:
                             wait, retry = retry, min(2 * retry, _AGAIN_SECONDS)
@@ -182,16 +190,16 @@ class ChangeExchange:
         return heads, len(team.readable_by(person)), self._people.may_get_key(team.id, person)
 
     @staticmethod
-    async def _tell(link: PeerLink, circle: str) -> bool:
-        """Have a peer pull, and return whether it did. Raises LinkClosed."""
+    async def _tell(connection: PeerConnection, circle: str) -> bool:
+        """Have a peer pull, and return whether it did. Raises ConnectionClosed."""
         with suppress(TimeoutError):
-            return isinstance(await link.request(m.Changed(circle), timeout_s=_PULL_SECONDS), m.Changes)
+            return isinstance(await connection.request(m.Changed(circle), timeout_s=_PULL_SECONDS), m.Changes)
         return False
 
 
-async def _replies(link: PeerLink, request: m.Pull) -> list[m.Changes]:
+async def _replies(connection: PeerConnection, request: m.Pull) -> list[m.Changes]:
     found, size = [], 0
-    async with aclosing(link.stream(request, timeout_s=_PULL_SECONDS)) as replies:
+    async with aclosing(connection.stream(request, timeout_s=_PULL_SECONDS)) as replies:
         async for reply in replies:
             if not isinstance(reply, m.Changes):
                 return []

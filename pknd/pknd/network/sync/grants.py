@@ -17,7 +17,7 @@ from pkn_protocol.records.rosters import ROSTER_FIELD
 from pkn_protocol.teams.team import AnyCircle
 from pkn_protocol.trust.quotas import Caps
 from pknd.base import log
-from pknd.network.channel.peer_link import PeerLink
+from pknd.network.channel.peer_connection import PeerConnection
 from pknd.social.circles.membership import membership
 from pknd.social.circles.rosters import farewells_for, keys_for, take_rosters
 from pknd.social.people.service import People
@@ -47,29 +47,31 @@ class GrantKeeper:
         self._taking = asyncio.Lock()
 
     async def grants_for(
-        self, link: PeerLink, has_proven: Callable[[bytes], bool] = lambda tag: False
+        self, connection: PeerConnection, has_proven: Callable[[bytes], bool] = lambda tag: False
     ) -> Sequence[bytes]:
         """Give the grants of all own circles that the peer's author is in, renewed for a new device; and the
         keys of named circles that the peer has not proven, whoever owns them."""
-        view, author = self._people.view, link.peer.author
+        view, author = self._people.view, connection.peer.author
         found: dict[bytes, None] = {}
-        if (author, link.peer.device) in view.removed:
+        if (author, connection.peer.device) in view.removed:
             return []
         if author != view.me:
             circles = {TRUSTED, *await self._env.store.read(lambda db: circles_of(db, view.me))}
             for circle in sorted(circles - view.teams.keys()):
                 if author in view.readers(circle) and self._people.may_get_key(circle, author):
-                    grants = await self._grants_of(circle, link.peer.device)
+                    grants = await self._grants_of(circle, connection.peer.device)
                     found |= dict.fromkeys(grant.block for grant in grants)
         concerned = {view.me}
         for named in self._people.view.circles.values():
             if author in named.people:
                 concerned |= named.people
             tags = [
-                tag for tag in membership(named).granted_tags(author, link.peer.agent) if not has_proven(tag)
+                tag
+                for tag in membership(named).granted_tags(author, connection.peer.agent)
+                if not has_proven(tag)
             ]
             if tags and self._people.may_get_key(named.id, author):
-                found |= dict.fromkeys(await self._keys_of(named, tags, link.peer.device))
+                found |= dict.fromkeys(await self._keys_of(named, tags, connection.peer.device))
         if view.circles or view.offered:
             found |= dict.fromkeys(await self._env.store.read(lambda db: farewells_for(db, author)))
         if not found:
@@ -77,7 +79,7 @@ class GrantKeeper:
 
         def with_removals(db: sqlite3.Connection) -> list[bytes]:
             # Asked last: a key that was read above may have arrived together with the removal.
-            if removed_at(db, author, link.peer.device) is not None:
+            if removed_at(db, author, connection.peer.device) is not None:
                 return []
             # A member who had a new key before the removal would give it on to the thief.
             return [*removal_notices(db, concerned), *found]
@@ -102,11 +104,11 @@ class GrantKeeper:
             grants = await self._env.store.read(admitting)
         return grants
 
-    async def take(self, blocks: Sequence[bytes], link: PeerLink) -> bool:
+    async def take(self, blocks: Sequence[bytes], connection: PeerConnection) -> bool:
         """Open what the peer granted to this device; whether a key, a member or a removal was new."""
         # In the order of the messages: removals stand before the keys.
         async with self._taking:
-            return await self._take(blocks, link)
+            return await self._take(blocks, connection)
 
     async def open_stored(self, author: AuthorId) -> bool:
         """Open the grants of an author that came in a bundle; whether a key was new."""
@@ -128,7 +130,7 @@ class GrantKeeper:
 
         return await self._env.store.write(work)
 
-    async def _take(self, blocks: Sequence[bytes], link: PeerLink) -> bool:
+    async def _take(self, blocks: Sequence[bytes], connection: PeerConnection) -> bool:
         def opened() -> list[tuple[Record, list[EpochKey]]]:
             found: list[tuple[Record, list[EpochKey]]] = []
             for record in map(decode_record, blocks):
@@ -136,7 +138,7 @@ class GrantKeeper:
                     verify_record(record)
                     found.append((record, []))
                 elif isinstance(record.body, Grant) and (
-                    record.author == link.peer.author or is_named(record)
+                    record.author == connection.peer.author or is_named(record)
                 ):
                     verify_record(record)
                     found.append((record, open_grant(record, self._env.keys.device_key)))
@@ -145,9 +147,11 @@ class GrantKeeper:
         try:
             given = await asyncio.to_thread(opened)
         except (RecordError, BadEncoding, CannotOpen) as error:
-            log.event("sync.bad_grant", LogLevel.WARNING, device=link.peer.device.hex(), error=str(error))
+            log.event(
+                "sync.bad_grant", LogLevel.WARNING, device=connection.peer.device.hex(), error=str(error)
+            )
             return False
-        now, known = self._env.now(), self._people.view.near | {link.peer.author}
+        now, known = self._env.now(), self._people.view.near | {connection.peer.author}
         blocked = self._people.view.blocked
 
         def work(db: sqlite3.Connection) -> bool:

@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record, Sealed
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.sync.upload import in_parts
-from pknd.network.sync.connection import PeerConnection
+from pknd.network.sync.peer import SyncPeer
 from pknd.social.trust.former_readers import key_holders
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.former_members import DELETING_KINDS
@@ -29,11 +29,9 @@ _PAUSE_SECONDS = 0.25
 """Between two messages, which keeps them within the peer's budget."""
 
 
-async def send_late_retractions(
-    store: Store, peer: PeerConnection, has_proven: Callable[[bytes], bool]
-) -> None:
+async def send_late_retractions(store: Store, peer: SyncPeer, has_proven: Callable[[bytes], bool]) -> None:
     """Send the retractions under keys that the peer once got and does not prove, while it is connected."""
-    author = peer.link.peer.author
+    author = peer.connection.peer.author
     sent: set[Cid] = set()
     await peer.proofs_heard.wait()
     while True:
@@ -42,7 +40,7 @@ async def send_late_retractions(
         if tags:
             sent, blocks = await store.read(partial(_unsent, tags=tags, sent=sent))
             for part in in_parts(blocks):
-                await peer.link.send(Grants(part))
+                await peer.connection.send(Grants(part))
                 await asyncio.sleep(_PAUSE_SECONDS)
         await peer.retractions_due.wait(gather=_PAUSE_SECONDS)
 

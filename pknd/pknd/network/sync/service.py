@@ -30,11 +30,11 @@ from pknd.base.tasks import Tasks
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.fetching import fetch_records
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_link import LinkClosed, PeerLink
-from pknd.network.sync.connection import PeerConnection
+from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
 from pknd.network.sync.grants import GrantKeeper
 from pknd.network.sync.intake import NO_ROOM, Checked, Intake, Taken, may_bring
 from pknd.network.sync.late_retractions import is_late_retraction, sealed_of, send_late_retractions
+from pknd.network.sync.peer import SyncPeer
 from pknd.network.sync.shares import Shares
 from pknd.network.sync.store_reads import (
     PassedOn,
@@ -80,9 +80,9 @@ class Sync:
         self._epochs: dict[bytes, Epoch] = {}
         self._floors: Mapping[AuthorId, Floor] = {}
         self._numbers = itertools.count(1)
-        self._by_link: WeakKeyDictionary[PeerLink, PeerConnection] = WeakKeyDictionary()
-        self._served: dict[int, PeerConnection] = {}
-        self.received = Listeners[[Taken, PeerLink | None]]()
+        self._by_connection: WeakKeyDictionary[PeerConnection, SyncPeer] = WeakKeyDictionary()
+        self._served: dict[int, SyncPeer] = {}
+        self.received = Listeners[[Taken, PeerConnection | None]]()
         """Told of the records from a peer or a bundle, once they are on disk."""
         self._wake_at: int | None = None
         self._woken = Wakeup()
@@ -160,9 +160,9 @@ class Sync:
         for peer in self._served.values():
             peer.put(e.Close(peer.conn, CloseCode.GOING_AWAY, "connecting again"))
 
-    def peers(self) -> dict[DeviceId, PeerConnection]:
+    def peers(self) -> dict[DeviceId, SyncPeer]:
         """The connections that are kept in step now."""
-        return {peer.link.peer.device: peer for peer in self._served.values()}
+        return {peer.connection.peer.device: peer for peer in self._served.values()}
 
     def is_caught_up(self, *, compared: bool = False) -> bool:
         """Tell whether all records that are known to be missing have come from the connected peers.
@@ -172,9 +172,9 @@ class Sync:
         """
         view = self._people.view
         return not any(
-            self._is_behind(self._by_link.get(link), compared=compared)
-            for link in self._network.links.values()
-            if link.peer.author in view.distances or link.peer.author in view.writers
+            self._is_behind(self._by_connection.get(connection), compared=compared)
+            for connection in self._network.connections.values()
+            if connection.peer.author in view.distances or connection.peer.author in view.writers
         )
 
     async def caught_up(self, seconds: float, *, compared: bool = False) -> bool:
@@ -182,7 +182,7 @@ class Sync:
         is_so = partial(self.is_caught_up, compared=compared)
         return await self._env.store.changes.until(is_so, Topic.SYNC, seconds=seconds)
 
-    def _is_behind(self, peer: PeerConnection | None, *, compared: bool) -> bool:
+    def _is_behind(self, peer: SyncPeer | None, *, compared: bool) -> bool:
         if peer is None or not peer.started.is_set():
             return compared
         if peer.conn not in self._served:
@@ -209,37 +209,37 @@ class Sync:
             return frozenset()
         return frozenset(a for a in self._people.view.near if self._node.brings(peer.conn, a))
 
-    def may_see(self, link: PeerLink, scope: bytes) -> bool:
+    def may_see(self, connection: PeerConnection, scope: bytes) -> bool:
         """Whether a peer may have records and blocks of a scope."""
-        return self._node.may_see(self._peer(link).conn, scope)
+        return self._node.may_see(self._peer(connection).conn, scope)
 
-    async def wait_for_proofs(self, link: PeerLink) -> None:
+    async def wait_for_proofs(self, connection: PeerConnection) -> None:
         """Wait until `may_see` knows a new peer. A request for a block can overtake the peer's proofs."""
-        await self._peer(link).wait_for_proofs()
+        await self._peer(connection).wait_for_proofs()
 
-    async def serve(self, link: PeerLink) -> None:
+    async def serve(self, connection: PeerConnection) -> None:
         """Keep in step with a peer until its connection ends."""
-        peer = self._peer(link)
-        if link.peer.author not in self._people.view.distances:
-            self.shares.strangers.met(link.peer.author)
+        peer = self._peer(connection)
+        if connection.peer.author not in self._people.view.distances:
+            self.shares.strangers.met(connection.peer.author)
         try:
             await peer.run(lambda: self._begin(peer))
-        except* LinkClosed:
-            await link.close(CloseCode.GOING_AWAY, "the connection was lost")
+        except* ConnectionClosed:
+            await connection.close(CloseCode.GOING_AWAY, "the connection was lost")
         finally:
             self._count(peer)
             self._served.pop(peer.conn, None)
             self._do(self._node.disconnected(peer.conn, self._env.now()))
             log.event(
                 "sync.ended",
-                device=link.peer.device.hex()[:16],
+                device=connection.peer.device.hex()[:16],
                 records_in=peer.records_in,
                 records_out=peer.records_out,
             )
 
-    async def receive(self, link: PeerLink, message: m.Message) -> None:
+    async def receive(self, connection: PeerConnection, message: m.Message) -> None:
         """Take a message, one at a time; waits for `serve` to have begun, and while there is much to do."""
-        peer = self._peer(link)
+        peer = self._peer(connection)
         await peer.started.wait()
         while self._node.is_full(peer.conn):
             peer.room.clear()
@@ -249,10 +249,10 @@ class Sync:
             peer.proofs_heard.set()
 
     async def give_records(
-        self, link: PeerLink, fetch: m.Fetch, passed_on: PassedOn
+        self, connection: PeerConnection, fetch: m.Fetch, passed_on: PassedOn
     ) -> AsyncIterator[m.Records]:
         """The replies to a request for records."""
-        peer = self._peer(link)
+        peer = self._peer(connection)
         await peer.started.wait()
 
         def begin(number: int) -> None:
@@ -277,24 +277,29 @@ class Sync:
         if bool(self._floors) and await self._env.store.read(self.shares.has_gained_room):
             await self.people_changed()
 
-    def _begin(self, peer: PeerConnection) -> None:
-        link = peer.link.peer
+    def _begin(self, peer: SyncPeer) -> None:
+        connection = peer.connection.peer
         self._served[peer.conn] = peer
-        pair = PairKey.of(self._env.keys.device_key, link.device)
+        pair = PairKey.of(self._env.keys.device_key, connection.device)
         meeting = Meeting(
-            link.device, link.author, peer.link.outbound, link.transcript, pair, link.device_record.block
+            connection.device,
+            connection.author,
+            peer.connection.outbound,
+            connection.transcript,
+            pair,
+            connection.device_record.block,
         )
         self._do(self._node.connected(peer.conn, meeting, self._env.now()))
         peer.spawn(send_late_retractions(self._env.store, peer, partial(self._node.may_see, peer.conn)))
 
-    def _peer(self, link: PeerLink) -> PeerConnection:
+    def _peer(self, connection: PeerConnection) -> SyncPeer:
         """A connection, known from when it is first heard of."""
-        peer = self._by_link.get(link)
+        peer = self._by_connection.get(connection)
         if peer is None:
-            peer = self._by_link[link] = PeerConnection(next(self._numbers), link)
+            peer = self._by_connection[connection] = SyncPeer(next(self._numbers), connection)
         return peer
 
-    def _count(self, peer: PeerConnection) -> None:
+    def _count(self, peer: SyncPeer) -> None:
         if peer.conn in self._served:
             peer.records_in, peer.records_out = self._node.counts(peer.conn)
 
@@ -309,7 +314,7 @@ class Sync:
             if peer is not None:
                 self._carry_out(effect, peer)
 
-    def _carry_out(self, effect: e.ConnectionEffect, peer: PeerConnection) -> None:
+    def _carry_out(self, effect: e.ConnectionEffect, peer: SyncPeer) -> None:
         match effect:
             case e.Send() | e.Close():
                 if not peer.put(effect):
@@ -326,7 +331,7 @@ class Sync:
         if not self._node.is_full(peer.conn):
             peer.room.set()
 
-    async def _work(self, effect: e.WorkEffect, peer: PeerConnection) -> None:
+    async def _work(self, effect: e.WorkEffect, peer: SyncPeer) -> None:
         """Do what takes time, and give the answer to the machine."""
         match effect:
             case e.Request():
@@ -341,7 +346,7 @@ class Sync:
     def _answer(self, effect: e.WorkEffect, answer: e.Answer) -> None:
         self._do(self._node.answered(effect.conn, effect.number, answer, self._env.now()))
 
-    async def _result(self, effect: e.LocalWork, peer: PeerConnection) -> e.Answer:
+    async def _result(self, effect: e.LocalWork, peer: SyncPeer) -> e.Answer:
         read = self._env.store.read
         match effect:
             case e.ReadRows(query=query):
@@ -360,12 +365,14 @@ class Sync:
             case e.ReadGrants():
                 return e.GrantsRead(await self._grants_for(peer))
             case e.OpenGrants(blocks=blocks):
-                await self._to_the_end(partial(self._open_grants, blocks, peer.link), self._room_to_open)
+                await self._to_the_end(
+                    partial(self._open_grants, blocks, peer.connection), self._room_to_open
+                )
                 return e.GrantsOpened()
 
-    async def _open_grants(self, blocks: Sequence[bytes], link: PeerLink) -> None:
+    async def _open_grants(self, blocks: Sequence[bytes], connection: PeerConnection) -> None:
         """Store the keys, rosters, removals and late retractions of a `grants` message."""
-        if await self._grants.take(blocks, link):
+        if await self._grants.take(blocks, connection):
             await self._refresh()
         if sealed := await asyncio.to_thread(sealed_of, blocks):
             view = self._people.view
@@ -373,31 +380,33 @@ class Sync:
             checked = await self._intake.check(sealed, (view.neighbours | view.former).__contains__, rule)
             taken = await self._intake.keep(checked)
             self.announce(taken.added)
-            await self._tell_arrival(taken, link)
+            await self._tell_arrival(taken, connection)
 
-    async def _grants_for(self, peer: PeerConnection) -> Sequence[bytes]:
+    async def _grants_for(self, peer: SyncPeer) -> Sequence[bytes]:
         try:
-            return await self._grants.grants_for(peer.link, lambda tag: self._node.may_see(peer.conn, tag))
+            return await self._grants.grants_for(
+                peer.connection, lambda tag: self._node.may_see(peer.conn, tag)
+            )
         except DiskFull as error:
             # What could not be written is no reason to part: it is looked at again with the next change.
             log.failure("sync.grants_not_written", error)
             self._grants_due = True
             return ()
 
-    async def _fetch(self, effect: e.Request, peer: PeerConnection) -> None:
+    async def _fetch(self, effect: e.Request, peer: SyncPeer) -> None:
         more = True
         try:
-            async for reply in fetch_records(peer.link, effect.fetch, timeout_s=FETCH_TIMEOUT_S):
+            async for reply in fetch_records(peer.connection, effect.fetch, timeout_s=FETCH_TIMEOUT_S):
                 more = reply.more
                 self._answer(effect, reply)
-        except (LinkClosed, TimeoutError):
+        except (ConnectionClosed, TimeoutError):
             more = True
         if more:
             self._answer(effect, e.RequestFailed())
 
-    async def _store(self, effect: e.StoreBatch, peer: PeerConnection) -> None:
+    async def _store(self, effect: e.StoreBatch, peer: SyncPeer) -> None:
         try:
-            rule = partial(may_bring, self._people.view, peer.link.peer.author)
+            rule = partial(may_bring, self._people.view, peer.connection.peer.author)
             # Records that were asked for before a pause are still taken where they fit.
             paused = self.shares.paused - self._people.view.blocked
             checked = await self._intake.check(
@@ -415,7 +424,7 @@ class Sync:
         keeping.add_done_callback(lambda _: room.release())
         await asyncio.shield(keeping)
 
-    async def _keep(self, checked: Checked, effect: e.StoreBatch, peer: PeerConnection) -> None:
+    async def _keep(self, checked: Checked, effect: e.StoreBatch, peer: SyncPeer) -> None:
         try:
             taken = await self._intake.keep(checked)
         except Exception as error:
@@ -427,16 +436,16 @@ class Sync:
         self._answer(effect, _outcome(taken))
         self._note_removals(taken.added)
         self._note_sealed(taken.added)
-        await self._tell_arrival(taken, peer.link)
+        await self._tell_arrival(taken, peer.connection)
 
     def _not_stored(self, effect: e.StoreBatch, error: Exception) -> None:
         """As when the disk is full: a comparison after a while brings what was not kept."""
         log.failure("sync.not_stored", error, records=len(effect.blocks))
         self._answer(effect, e.NotStored())
 
-    async def _tell_arrival(self, taken: Taken, link: PeerLink | None) -> None:
+    async def _tell_arrival(self, taken: Taken, connection: PeerConnection | None) -> None:
         if taken.added:
-            await self.received.tell(taken, link)
+            await self.received.tell(taken, connection)
 
     async def _note_people(self, taken: Taken) -> None:
         if taken.people_changed:
@@ -462,7 +471,7 @@ class Sync:
             if self.shares.end_pauses():
                 self._refresh_due.set()
 
-    def _dropped(self, peer: PeerConnection) -> None:
+    def _dropped(self, peer: SyncPeer) -> None:
         self._do(self._node.dropped(peer.conn, self._env.now()))
 
     async def _sleep(self) -> None:
@@ -522,11 +531,11 @@ class Sync:
     def _shut_out(self, circles: Circles) -> None:
         """End connections to removed devices, and those with a proven circle that one side has left."""
         for peer in self._served.values():
-            author = peer.link.peer.author
+            author = peer.connection.peer.author
             closed = (
                 tag for tag in self._epochs if tag not in circles or not circles[tag].may_include(author)
             )
-            if (author, peer.link.peer.device) in self._people.view.removed:
+            if (author, peer.connection.peer.device) in self._people.view.removed:
                 peer.put(e.Close(peer.conn, CloseCode.BLOCKED, REMOVED_BY_OWNER))
             elif any(self._node.may_see(peer.conn, tag) for tag in closed):
                 peer.put(e.Close(peer.conn, CloseCode.GOING_AWAY, "connecting again"))

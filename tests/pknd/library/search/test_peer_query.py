@@ -11,7 +11,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.model import Item, Record
 from pknd.library.search.peer_query import ask_peer
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.storage.environment import Environment
 from tests.support.inside import DEADLINE_SECONDS
 from tests.support.party import TIME, Party
@@ -36,7 +36,7 @@ class Talker:
         key, item = self.party.device_key, Item(f"Keel {number}")
         return sign_record(author=self.party.author, key=key, time=TIME + number, kind="note", body=item)
 
-    async def _answer(self, link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def _answer(self, link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         if isinstance(message, m.Fetch):
             self.fetched.append(len(message.ids))
             found = [self._records[cid].block for cid in message.ids]

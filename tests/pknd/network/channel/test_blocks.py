@@ -20,7 +20,7 @@ from pknd.network.channel.blocks import parse_token, token_text
 from pknd.network.channel.budgets import ArrivalBudgets
 from pknd.network.channel.bulk import BulkClient
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.peer_link import LinkClosed, SourceBusy
+from pknd.network.channel.peer_connection import ConnectionClosed, SourceBusy
 from pknd.network.channel.pinned import BlockSource
 from pknd.network.channel.tls import client_context, make_certificate, server_context
 from pknd.storage.store.contents.partials import Partials
@@ -145,7 +145,7 @@ async def test_nothing_is_fetched_after_the_connection_ended(make: PartyFactory)
     link = ada.link_to(bruno)
     await bruno.network.stop()
     await link.wait_over()
-    with pytest.raises(LinkClosed):
+    with pytest.raises(ConnectionClosed):
         await link.fetch_block(CID, most_bytes=MOST)
 
 
@@ -162,7 +162,7 @@ async def test_only_who_asks_for_more_than_its_own_share_is_closed_for_it(make: 
     for _ in range(4):
         async with asking(bruno, ada, cid_text(CID)) as response:
             assert (response.status, response.headers["Retry-After"]) == (429, "1")
-    assert ada.network.links == {bruno.device: link}
+    assert ada.network.connections == {bruno.device: link}
     link.blocks_being_given = Limits().bulk_at_once
     for _ in range(3):
         async with asking(bruno, ada, cid_text(CID)) as response:
@@ -281,7 +281,7 @@ async def test_a_false_certificate_never_gets_the_token() -> None:
     _, digest = server_of("bruno")
     client = BulkClient(Limits())
     async with false_server(context) as server:
-        with pytest.raises(LinkClosed, match="another certificate"):
+        with pytest.raises(ConnectionClosed, match="another certificate"):
             await client.fetch(
                 BlockSource(LOOPBACK, server.port, digest, TOKEN), CID, most_bytes=MOST, alive=lambda: True
             )
@@ -298,7 +298,7 @@ async def test_the_right_certificate_does_get_it() -> None:
 async def test_a_redirect_is_not_followed() -> None:
     moved = answer("302 Found", "Location: https://127.0.0.1:1/\r\nContent-Length: 0", b"")
     async with fetching(moved) as (server, fetch):
-        with pytest.raises(LinkClosed, match="302"):
+        with pytest.raises(ConnectionClosed, match="302"):
             await fetch()
         assert server.received.count(b"GET ") == 1
 
@@ -311,7 +311,7 @@ async def test_a_transfer_that_breaks_off_goes_on_where_it_stopped() -> None:
 
 async def test_a_transfer_goes_on_in_a_later_run_from_what_was_kept(tmp_path: Path) -> None:
     async with fetching(whole(BLOCK, cut=300_000), partials=tmp_path / "p") as (_, fetch):
-        with pytest.raises(LinkClosed, match="broke off"):
+        with pytest.raises(ConnectionClosed, match="broke off"):
             await fetch()
     async with fetching(rest(BLOCK, 300_000), partials=tmp_path / "p") as (server, fetch):
         assert await fetch() == BLOCK
@@ -323,7 +323,7 @@ async def test_what_came_before_a_sender_fell_silent_is_kept(tmp_path: Path) -> 
     limits = replace(Limits(), bulk_read_seconds=0.5)
     async with fetching(silent, partials=tmp_path, limits=limits) as (server, fetch):
         server.stays_open = True
-        with pytest.raises(LinkClosed, match="nothing came"):
+        with pytest.raises(ConnectionClosed, match="nothing came"):
             await fetch()
     assert (tmp_path / cid_text(CID)).read_bytes() == BLOCK[:100_000]
 
@@ -351,7 +351,7 @@ async def test_a_slow_sender_is_seen_to_send_long_before_a_piece_is_full(tmp_pat
     await until("the beginning", lambda: into.length > 0)
     assert not receiving.done() and into.length < 100_000
     over.set()
-    with pytest.raises(LinkClosed, match="broke off"):
+    with pytest.raises(ConnectionClosed, match="broke off"):
         await receiving
     into.close()
     await client.close()
@@ -381,7 +381,7 @@ async def test_the_wait_for_a_thread_does_not_count_as_the_senders(tmp_path: Pat
     limits = replace(Limits(), bulk_block_seconds=1.0)
     async with fetching(nothing, whole(BLOCK), limits=limits) as (_, fetch):
         first, second = asyncio.ensure_future(fetch()), asyncio.ensure_future(fetch())
-        with pytest.raises(LinkClosed, match="too slow"):
+        with pytest.raises(ConnectionClosed, match="too slow"):
             await first
         assert await second == BLOCK
 
@@ -403,7 +403,7 @@ async def test_who_waits_for_a_thread_may_leave_at_once(tmp_path: Path) -> None:
 
 async def test_what_waits_for_its_turn_is_not_asked_for_once_the_connection_is_gone(tmp_path: Path) -> None:
     async with fetching(whole(BLOCK), partials=tmp_path) as (server, fetch):
-        with pytest.raises(LinkClosed, match="gone"):
+        with pytest.raises(ConnectionClosed, match="gone"):
             await fetch(alive=False)
         assert bytes(server.received) == b""
 
@@ -433,7 +433,7 @@ async def test_a_beginning_that_the_sender_finds_too_long_is_forgotten(tmp_path:
     (tmp_path / cid_text(CID)).write_bytes(bytes(200_000))
     beyond = answer("416 Range Not Satisfiable", "Content-Length: 0", b"")
     async with fetching(beyond, whole(BLOCK), partials=tmp_path) as (_, fetch):
-        with pytest.raises(LinkClosed, match="beyond"):
+        with pytest.raises(ConnectionClosed, match="beyond"):
             await fetch()
         assert await fetch() == BLOCK
 
@@ -476,7 +476,7 @@ async def test_what_is_not_the_block_is_the_senders_fault(bad: Callable[..., Non
 )
 async def test_what_is_no_answer_of_the_protocol_is_not_read_on(bad: Callable[..., None]) -> None:
     async with fetching(bad) as (server, fetch):
-        with pytest.raises(LinkClosed, match="blocks cannot be had"):
+        with pytest.raises(ConnectionClosed, match="blocks cannot be had"):
             await fetch()
         assert server.received.count(b"GET ") == 1
 
@@ -499,7 +499,7 @@ async def test_a_sender_that_falls_silent_is_given_up() -> None:
     listening = await asyncio.start_server(Silent().serve, LOOPBACK, 0, ssl=context)
     port = listening.sockets[0].getsockname()[1]
     client = BulkClient(limits)
-    with pytest.raises(LinkClosed, match="nothing came"):
+    with pytest.raises(ConnectionClosed, match="nothing came"):
         await client.fetch(
             BlockSource(LOOPBACK, port, digest, TOKEN), CID, most_bytes=MOST, alive=lambda: True
         )

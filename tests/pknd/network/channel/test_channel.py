@@ -13,9 +13,9 @@ import pytest
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.records.ids import DeviceId, raw_cid
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.link import Link
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.storage.config.settings import Listen
 from tests.pknd.network.channel.conftest import PartyFactory
 from tests.support.party import LOOPBACK, PATIENCE_SECONDS, Party, key_of
@@ -95,7 +95,7 @@ async def test_a_request_gets_its_own_reply_when_answers_come_out_of_order(make:
     ada, bruno = await make("ada"), await make("bruno")
     first_may_answer = asyncio.Event()
 
-    async def answer(link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def answer(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         assert isinstance(message, m.Have)
         if len(message.cids) == 1:
             await first_may_answer.wait()
@@ -115,7 +115,7 @@ async def test_a_request_gets_its_own_reply_when_answers_come_out_of_order(make:
 async def test_replies_are_streamed_until_there_are_no_more(make: PartyFactory) -> None:
     ada, bruno = await make("ada"), await make("bruno")
 
-    async def answer(link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def answer(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         for number in range(40):
             yield m.Records((bytes([number + 1]),), more=number < 39)
 
@@ -130,7 +130,7 @@ async def test_leaving_a_stream_early_cancels_the_work_at_the_other_end(make: Pa
     ada, bruno = await make("ada"), await make("bruno")
     stopped = asyncio.Event()
 
-    async def answer(link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def answer(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         try:
             while True:
                 yield m.Answers((), 0, more=True)
@@ -151,7 +151,7 @@ async def test_leaving_a_stream_early_cancels_the_work_at_the_other_end(make: Pa
 async def test_a_silent_peer_is_a_timeout_and_leaves_the_connection_usable(make: PartyFactory) -> None:
     ada, bruno = await make("ada"), await make("bruno")
 
-    async def answer(link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def answer(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         if isinstance(message, m.Have):
             await asyncio.Event().wait()
         yield m.Records((), more=False)
@@ -169,7 +169,7 @@ async def test_a_request_that_no_answer_comes_of_is_said_to_be_unsupported(
     ada, bruno = await make("ada"), await make("bruno")
     caplog.handler.pkn_allowed = {"channel.answer_failed", "traceback"}  # type: ignore[attr-defined]
 
-    async def answer(link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def answer(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         if isinstance(message, m.Have):
             raise ValueError("a fault here")
         silence: tuple[m.Message, ...] = ()
@@ -185,10 +185,10 @@ async def test_a_request_that_no_answer_comes_of_is_said_to_be_unsupported(
 async def test_a_handler_that_waits_for_the_same_peer_does_not_block_it(make: PartyFactory) -> None:
     ada, bruno = await make("ada"), await make("bruno")
 
-    async def answer(link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def answer(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         yield m.Holds(b"\1")
 
-    async def ask_back(link: Link, message: m.Message) -> None:
+    async def ask_back(link: Connection, message: m.Message) -> None:
         await link.request(m.Have((raw_cid(b""),)), timeout_s=PATIENCE_SECONDS)
 
     ada.answer, bruno.on_message = answer, ask_back
@@ -202,7 +202,7 @@ async def test_more_requests_at_a_time_than_agreed_wait_on_this_side(make: Party
     ada, bruno = await make("ada"), await make("bruno")
     open_gate, working, most = asyncio.Event(), 0, 0
 
-    async def answer(link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def answer(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         nonlocal working, most
         working += 1
         most = max(most, working)
@@ -233,7 +233,7 @@ async def test_the_round_trip_time_and_the_bytes_are_known(make: PartyFactory) -
 async def test_closing_tells_the_reason_and_ends_all_that_waits(make: PartyFactory, events: Events) -> None:
     ada, bruno = await make("ada"), await make("bruno")
 
-    async def answer(link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def answer(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         await asyncio.Event().wait()
         yield m.Pong()
 
@@ -243,14 +243,14 @@ async def test_closing_tells_the_reason_and_ends_all_that_waits(make: PartyFacto
     asking = asyncio.ensure_future(link.request(m.Have(()), timeout_s=30))
     await link.request(m.Ping(), timeout_s=PATIENCE_SECONDS)
     await there.close(CloseCode.BLOCKED, "not welcome any more")
-    with pytest.raises(LinkClosed, match="not welcome any more"):
+    with pytest.raises(ConnectionClosed, match="not welcome any more"):
         await asking
     await ada.until(lambda: bool(ada.heard.ended))
     assert link.ended is not None and (link.ended.code, link.ended.by_peer) == (CloseCode.BLOCKED, True)
     assert ada.heard.cancelled == ["serve"]
     await bruno.until(lambda: bool(bruno.heard.ended))
-    assert ada.network.links == {} and bruno.network.links == {}
-    with pytest.raises(LinkClosed):
+    assert ada.network.connections == {} and bruno.network.connections == {}
+    with pytest.raises(ConnectionClosed):
         await link.send(m.Same(1))
     await bruno.network.stop()
     assert {event["reason"] for event in events("peer.disconnected")} == {"not welcome any more"}
@@ -263,7 +263,7 @@ async def test_another_device_than_the_one_meant_is_refused_before_anything_is_s
     with pytest.raises(ChannelError, match="another device") as raised:
         await ada.dial(bruno, expected=chiara.device)
     assert raised.value.code is CloseCode.WRONG_DEVICE
-    assert not bruno.heard.served and not bruno.network.links
+    assert not bruno.heard.served and not bruno.network.connections
 
 
 async def test_oneself_is_recognised(make: PartyFactory) -> None:

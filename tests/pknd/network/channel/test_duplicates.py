@@ -9,8 +9,8 @@ import pytest
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.records.ids import DeviceId
+from pknd.network.channel.connection import VIOLATIONS
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.link import VIOLATIONS
 from pknd.network.channel.registry import Verdict, judge
 from tests.pknd.network.channel.conftest import PartyFactory
 from tests.support.party import PATIENCE_SECONDS, Party
@@ -22,7 +22,7 @@ async def settled(one: Party, other: Party) -> None:
     """Until both sides hold the same single connection, and everything else is over."""
 
     def the_same() -> bool:
-        links = one.network.links.get(other.device), other.network.links.get(one.device)
+        links = one.network.connections.get(other.device), other.network.connections.get(one.device)
         if links[0] is None or links[1] is None or links[0].closed or links[1].closed:
             return False
         return links[0].peer.transcript == links[1].peer.transcript

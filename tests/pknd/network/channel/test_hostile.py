@@ -16,8 +16,8 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import LARGEST_MESSAGE, Stage, decode_message, encode_message
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.records.ids import raw_cid
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.link import Link
 from pknd.network.channel.tls import client_context
 from tests.pknd.network.channel.conftest import PartyFactory
 from tests.support.party import LOOPBACK, PATIENCE_SECONDS, Party
@@ -164,7 +164,7 @@ async def test_text_and_oversized_frames_end_the_connection(make: PartyFactory) 
         assert received.type is aiohttp.WSMsgType.CLOSE and received.data == 1009
 
 
-async def misbehave(make: PartyFactory, frames: list[bytes], **settings: Any) -> tuple[Party, Link]:
+async def misbehave(make: PartyFactory, frames: list[bytes], **settings: Any) -> tuple[Party, Connection]:
     """Bruno connects to Ada properly, and then sends these frames."""
     ada, bruno = await make("ada", **settings), await make("bruno")
     link = await bruno.dial(ada)
@@ -214,7 +214,7 @@ async def test_a_bad_frame_ends_the_connection_and_is_remembered(
 
 
 async def test_more_requests_than_agreed_are_a_violation(make: PartyFactory) -> None:
-    async def answer(link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def answer(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         await asyncio.Event().wait()
         yield m.Pong()
 
@@ -233,7 +233,7 @@ async def test_unknown_messages_and_late_replies_are_no_fault(make: PartyFactory
     for envelope in (m.Envelope(m.Unsupported("later")), m.Envelope(m.Pong(), reply=77)):
         await link._put(envelope)
     assert await link.request(m.Unsupported("later"), timeout_s=PATIENCE_SECONDS) == m.Unsupported("later")
-    assert not ada.heard.violations and bruno.device in ada.network.links
+    assert not ada.heard.violations and bruno.device in ada.network.connections
 
 
 async def test_a_peer_that_does_not_read_is_dropped_and_others_are_served(
@@ -261,7 +261,7 @@ async def test_a_peer_whose_messages_are_worked_on_slowly_is_not_taken_for_dead(
     limits = replace(short, inbox_frames=4, ping_seconds=0.05, pong_seconds=1.0)
     ada, bruno = await make("ada", limits=limits), await make("bruno")
 
-    async def slow(link: Link, message: m.Message) -> None:
+    async def slow(link: Connection, message: m.Message) -> None:
         await gate.wait()
 
     ada.on_message = slow

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from pknd.network.channel.lanes import Lanes
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.peer_connection import ConnectionClosed
 
 SECONDS = 10.0
 
@@ -31,7 +31,7 @@ class Held:
         self.began.set()
         assert self.may_end.wait(SECONDS)
         if self.aborted:
-            raise LinkClosed("given up")
+            raise ConnectionClosed("given up")
         return True
 
     def abort(self) -> None:
@@ -99,6 +99,6 @@ async def test_the_end_breaks_off_what_runs_and_lets_nothing_begin() -> None:
     async with asyncio.timeout(SECONDS):
         await made.close()
         ended = await asyncio.gather(*tasks, return_exceptions=True)
-    assert all(isinstance(one, LinkClosed) for one in ended), ended
-    with pytest.raises(LinkClosed):
+    assert all(isinstance(one, ConnectionClosed) for one in ended), ended
+    with pytest.raises(ConnectionClosed):
         await made.run("ann", Held(), at_once=1)

@@ -23,8 +23,8 @@ from pkn_protocol.control.work import Progress
 from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid, raw_cid
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
-from pknd.network.channel.link import Link
-from pknd.network.channel.peer_link import PeerLink
+from pknd.network.channel.connection import Connection
+from pknd.network.channel.peer_connection import PeerConnection
 from pknd.network.contents import block_provider, download, missing_blocks
 from pknd.network.contents.block_writer import BlockWriter, ReceivedBlock
 from pknd.network.contents.missing_blocks import MissingBlocks
@@ -93,7 +93,7 @@ async def whole(inside: Inside, cid: Cid, **bounds: int) -> bytes:
 
 
 def bytes_from(inside: Inside, other: Inside) -> int:
-    return inside.daemon.network.channel.links[other.env.keys.device].bytes_in
+    return inside.daemon.network.channel.connections[other.env.keys.device].bytes_in
 
 
 def delay_chunks(holder: Inside, wait: Callable[[], Awaitable[object]]) -> None:
@@ -101,7 +101,7 @@ def delay_chunks(holder: Inside, wait: Callable[[], Awaitable[object]]) -> None:
     provider: Any = holder.daemon.network.blocks
     give = provider.give
 
-    async def late(link: PeerLink, cid: Cid) -> bytes | None:
+    async def late(link: PeerConnection, cid: Cid) -> bytes | None:
         block: bytes | None = await give(link, cid)
         if block is not None and len(block) == MB:
             await wait()
@@ -190,14 +190,14 @@ async def test_a_source_that_lies_is_closed_and_the_others_bring_everything(tmp_
             ben.daemon.network.blocks._cache[raw_cid(chunk)] = bytes(len(chunk))
         await meet(cat.daemon, ann.daemon)
         await meet(cat.daemon, ben.daemon)
-        link = cat.daemon.network.channel.links[ben.env.keys.device]
+        link = cat.daemon.network.channel.connections[ben.env.keys.device]
         # Otherwise Ann may give everything before Ben is asked.
         delay_chunks(ann, link.wait_over)
         await arrived(cat, item)
         assert await whole(cat, item) == data
         await link.wait_over()
         assert link.ended is not None and link.ended.is_violation
-        assert ann.env.keys.device in cat.daemon.network.channel.links
+        assert ann.env.keys.device in cat.daemon.network.channel.connections
 
 
 async def test_who_may_not_see_an_item_gets_none_of_its_blocks(
@@ -214,7 +214,7 @@ async def test_who_may_not_see_an_item_gets_none_of_its_blocks(
             lambda db: [Cid(cid) for (cid,) in db.execute("SELECT cid FROM block WHERE place = 1")]
         )
         assert len(chunks) == 12
-        link = cat.daemon.network.channel.links[ann.env.keys.device]
+        link = cat.daemon.network.channel.connections[ann.env.keys.device]
         read: list[Cid] = []
 
         def noted(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | None:
@@ -265,7 +265,7 @@ async def test_who_does_not_answer_does_not_hold_up_the_end(
     silent = Party("silent")
     asked = asyncio.Event()
 
-    async def never(link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def never(link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         if isinstance(message, m.Have):
             asked.set()
         await asyncio.Event().wait()
@@ -399,7 +399,9 @@ async def test_a_block_that_two_have_brought_counts_once(
 ) -> None:
     came = download.ContentDownload._came
 
-    def twice(self: download.ContentDownload, link: PeerLink, arrival: ReceivedBlock, fetched: int) -> None:
+    def twice(
+        self: download.ContentDownload, link: PeerConnection, arrival: ReceivedBlock, fetched: int
+    ) -> None:
         again = arrival
         if isinstance(arrival.block, PartialFile):
             block = self._env.store.files.partials.open(arrival.cid, most_bytes=MB)
@@ -455,7 +457,7 @@ async def test_without_its_author_it_is_said_that_nobody_online_holds_it(tmp_pat
             item = await published(ann, written(tmp_path, content("away")))
             await arrived(ben, item)
         await settle()
-        assert not b.network.channel.links
+        assert not b.network.channel.connections
         with pytest.raises(DomainError, match="no connected peer has the content"):
             await whole(ben, item)
 

@@ -117,7 +117,7 @@ async def test_nobody_is_told_that_a_spoiled_block_is_to_be_had_here(
         monkeypatch.setattr(b.network.fetcher, "_background", lambda before: asyncio.sleep(0, before))
         item = await published(ann, note, "public")
         await meet(ben, ann, item)
-        link, cid = a.network.channel.links[ben.env.keys.device], payload_of(ann, item).cid
+        link, cid = a.network.channel.connections[ben.env.keys.device], payload_of(ann, item).cid
         assert await a.network.blocks.which(link, m.Have((cid,))) == m.Holds(b"\1")
         spoil(ann.folder)
         with pytest.raises(DomainError, match="this disk has damaged"):
@@ -158,7 +158,7 @@ async def test_a_disk_that_spoils_whatever_it_is_given_ends_a_fetch(
         spoiling(ben, monkeypatch)
         with pytest.raises(DomainError):
             await read(ben, item)
-        assert a.network.channel.links[ben.env.keys.device].bytes_out < 20 * MB
+        assert a.network.channel.connections[ben.env.keys.device].bytes_out < 20 * MB
 
 
 def spoiling(one: Inside, monkeypatch: pytest.MonkeyPatch) -> None:

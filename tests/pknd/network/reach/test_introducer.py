@@ -15,9 +15,9 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.reach.hashes import TICKET_PREFIX, handle_proof, sought_hash
 from pkn_protocol.records.ids import did_key
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.link import Link
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.reach.introducer import PAIR_BURST, PAIR_RATE
 from tests.support.inside import Inside
 from tests.support.party import LOOPBACK, Party
@@ -31,14 +31,14 @@ AGREED, UNAVAILABLE, BUSY, EXHAUSTED = m.ReachState
 class Visitor(Party):
     """A peer that agrees to everything, and notes what it was asked."""
 
-    link: Link
+    link: Connection
 
     def __init__(self, name: str) -> None:
         super().__init__(name)
         self.asked: list[m.Message] = []
         self.answer = self._agree
 
-    async def _agree(self, link: Link, message: m.Message) -> AsyncIterator[m.Message]:
+    async def _agree(self, link: Connection, message: m.Message) -> AsyncIterator[m.Message]:
         if isinstance(message, m.Meet | m.Come):
             self.asked.append(message)
             yield m.Arranged()
@@ -164,7 +164,7 @@ async def test_half_sent_tickets_are_dropped_and_cost_no_cpu_meanwhile(scene: Sc
 
 async def test_a_thousand_requests_cost_their_sender_the_connection(scene: Scene) -> None:
     anna, bruno, began = scene.anna, scene.bruno, time.monotonic()
-    with contextlib.suppress(LinkClosed):
+    with contextlib.suppress(ConnectionClosed):
         for _ in range(1000):
             await anna.ask(m.Introduce(bruno.device, m.Offer()))
     assert anna.link.ended is not None

@@ -16,7 +16,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync.wants import PairKey
 from pknd.daemon import Daemon
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.network.sync.store_reads import PassedOn
 from tests.support.inside import Inside
 from tests.support.party import Party, key_of
@@ -31,7 +31,7 @@ class Peer(Party):
             author=self.author, key=key or self.device_key, time=time, kind="note", body=Item(title)
         )
 
-    def push(self, link: Link, *blocks: bytes) -> m.Push:
+    def push(self, link: Connection, *blocks: bytes) -> m.Push:
         hashed = PairKey.of(self.device_key, link.peer.device).hash(self.author)
         return m.Push(hashed, blocks)
 
@@ -45,7 +45,7 @@ class Peer(Party):
 
 
 @asynccontextmanager
-async def met(tmp_path: Path) -> AsyncIterator[tuple[Inside, Daemon, Peer, Link]]:
+async def met(tmp_path: Path) -> AsyncIterator[tuple[Inside, Daemon, Peer, Connection]]:
     inside, peer = Inside("Ann", tmp_path), Peer("mallory")
     async with inside.running() as ann:
         await peer.start()
@@ -90,7 +90,7 @@ async def test_records_by_a_device_that_nobody_names_are_refused_and_the_connect
         await link.send(peer.same_want())
         answered: set[int] = set()
 
-        async def same(link: Link, message: m.Message) -> None:
+        async def same(link: Connection, message: m.Message) -> None:
             if isinstance(message, m.Compare):
                 answered.add(message.number)
                 await link.send(m.Same(message.number))
@@ -132,7 +132,7 @@ async def test_records_that_are_given_without_end_are_taken_up_to_a_limit(tmp_pa
     async with ann.running() as a, mallory.running() as b:
         give = b.network.sync.give_records
 
-        async def endless(link: Link, fetch: m.Fetch, passed_on: PassedOn) -> AsyncIterator[m.Records]:
+        async def endless(link: Connection, fetch: m.Fetch, passed_on: PassedOn) -> AsyncIterator[m.Records]:
             blocks = [block async for part in give(link, fetch, passed_on) for block in part.blocks]
             try:
                 while True:

@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.sync.effects import Close, Send
 from pkn_protocol.sync.facts import ConnectionId
 from pknd.base.wakeup import Wakeup
-from pknd.network.channel.peer_link import PeerLink
+from pknd.network.channel.peer_connection import PeerConnection
 from pknd.network.sync.store_reads import PassedOn
 
 MOST_WAITING = 1024
@@ -22,12 +22,12 @@ PROOFS_SECONDS = 2.0
 """Wait for a new peer's first want. pknd sends it at once; a program that only reads blocks may send none."""
 
 
-class PeerConnection:
+class SyncPeer:
     """Made when a connection is first heard of. `run` sends as long as the connection lives."""
 
-    def __init__(self, conn: ConnectionId, link: PeerLink) -> None:
+    def __init__(self, conn: ConnectionId, connection: PeerConnection) -> None:
         self.conn = conn
-        self.link = link
+        self.connection = connection
         self.in_step = asyncio.Event()
         self.started = asyncio.Event()
         self.proofs_heard = asyncio.Event()
@@ -53,7 +53,7 @@ class PeerConnection:
         return True
 
     async def run(self, begin: Callable[[], None]) -> None:
-        """`begin` is called when work can be taken on. Raises LinkClosed."""
+        """`begin` is called when work can be taken on. Raises ConnectionClosed."""
         async with asyncio.TaskGroup() as tasks:
             self._tasks = tasks
             begin()
@@ -108,9 +108,9 @@ class PeerConnection:
             while self._out:
                 effect = self._out.popleft()
                 if isinstance(effect, Close):
-                    await self.link.close(effect.code, effect.reason)
+                    await self.connection.close(effect.code, effect.reason)
                 else:
-                    await self.link.send(effect.message)
+                    await self.connection.send(effect.message)
 
 
 def _nothing(cid: Cid) -> tuple[bytes, bytes] | None:

@@ -21,16 +21,16 @@ from pknd.network.channel.budgets import Meter
 from pknd.network.channel.frames import FrameSocket, SocketEnded
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.mailbox import Mailbox
-from pknd.network.channel.peer_link import LinkClosed
+from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.channel.receiving import Receiving
 from pknd.network.channel.requests import OwnRequests, PeerRequests
 from pknd.network.channel.route import Route, Way
 
-ServeHandler: TypeAlias = Callable[["Link"], Coroutine[None, None, None]]
-RequestHandler: TypeAlias = Callable[["Link", m.Message], AsyncIterator[m.Message]]
-MessageHandler: TypeAlias = Callable[["Link", m.Message], Awaitable[None]]
-FetchBlock: TypeAlias = Callable[["Link", Cid, int], Awaitable[bytes | None]]
-ReceiveBlock: TypeAlias = Callable[["Link", Cid, Receiving], Awaitable[bool]]
+ServeHandler: TypeAlias = Callable[["Connection"], Coroutine[None, None, None]]
+RequestHandler: TypeAlias = Callable[["Connection", m.Message], AsyncIterator[m.Message]]
+MessageHandler: TypeAlias = Callable[["Connection", m.Message], Awaitable[None]]
+FetchBlock: TypeAlias = Callable[["Connection", Cid, int], Awaitable[bytes | None]]
+ReceiveBlock: TypeAlias = Callable[["Connection", Cid, Receiving], Awaitable[bool]]
 
 _FIRST_PINGS_SECONDS = (0.5, 2.0, 8.0)
 """Between the first pings: both sides have most to do just after they met, and are slow to answer then."""
@@ -50,7 +50,7 @@ VIOLATIONS = frozenset(
 
 
 @value_class
-class LinkEnd:
+class ConnectionEnd:
     """Why a connection ended, and whether the peer said so."""
 
     code: CloseCode
@@ -63,16 +63,16 @@ class LinkEnd:
 
 
 class _Ended(Exception):
-    def __init__(self, end: LinkEnd) -> None:
+    def __init__(self, end: ConnectionEnd) -> None:
         super().__init__(end.reason)
         self.end = end
 
 
-_LOST = LinkEnd(CloseCode.GOING_AWAY, "the connection was lost", by_peer=True)
-_FAULT_HERE = LinkEnd(CloseCode.INTERNAL, "an error on this side")
+_LOST = ConnectionEnd(CloseCode.GOING_AWAY, "the connection was lost", by_peer=True)
+_FAULT_HERE = ConnectionEnd(CloseCode.INTERNAL, "an error on this side")
 
 
-class Link:
+class Connection:
     """Made after the handshake; `run` lives as long as the connection.
 
     `remote` is the dialled host and port, or those that a peer dialled from; `address` is where the peer is,
@@ -107,7 +107,7 @@ class Link:
         self.bytes_out = 0
         self.records_in = 0
         self.records_out = 0
-        self.ended: LinkEnd | None = None
+        self.ended: ConnectionEnd | None = None
         self.blocks_being_given = 0
         self.blocks_refused = 0
         self._socket = socket
@@ -120,7 +120,7 @@ class Link:
         self._inbox: Mailbox[m.Message] = Mailbox(limits.inbox_frames, limits.inbox_bytes)
         self._own = OwnRequests(self._put, self._put_first, limits)
         self._early: bytes | None = None
-        self._closing: asyncio.Future[LinkEnd] = asyncio.get_running_loop().create_future()
+        self._closing: asyncio.Future[ConnectionEnd] = asyncio.get_running_loop().create_future()
         self._over = asyncio.Event()
         self._heard_at = self.since
         self._round_trips: deque[float] = deque(maxlen=_RTT_SAMPLES)
@@ -148,7 +148,7 @@ class Link:
         async with contextlib.aclosing(self._own.stream(message, timeout_s)) as replies:
             async for reply in replies:
                 return reply
-        raise LinkClosed("no reply")
+        raise ConnectionClosed("no reply")
 
     def stream(self, message: m.Message, *, timeout_s: float) -> AsyncGenerator[m.Message, None]:
         """The replies to a request; each may take `timeout_s`. Whoever leaves early should `aclose` it: the
@@ -157,14 +157,14 @@ class Link:
 
     async def fetch_block(self, cid: Cid, *, most_bytes: int) -> bytes | None:
         if self.closed:
-            raise LinkClosed("the connection is gone")
+            raise ConnectionClosed("the connection is gone")
         block = await self._fetch(self, cid, most_bytes)
         self.bytes_in += len(block or b"")
         return block
 
     async def receive_block(self, cid: Cid, into: Receiving) -> bool:
         if self.closed:
-            raise LinkClosed("the connection is gone")
+            raise ConnectionClosed("the connection is gone")
         try:
             return await self._receive(self, cid, into)
         finally:
@@ -173,7 +173,7 @@ class Link:
     async def close(self, code: CloseCode, reason: str) -> None:
         """End the connection and say why; returns at once."""
         if not self._closing.done():
-            self._closing.set_result(LinkEnd(code, reason))
+            self._closing.set_result(ConnectionEnd(code, reason))
 
     async def wait_over(self) -> None:
         """Until nothing works on this connection any more."""
@@ -183,7 +183,7 @@ class Link:
         """Find out soon whether the connection still lives, and end it if not."""
         self._checks.set()
 
-    async def hold(self) -> LinkEnd | None:
+    async def hold(self) -> ConnectionEnd | None:
         """Before `run`: wait for the first frame. None: it came and is kept; else the peer closed instead."""
         try:
             frame = await self._socket.receive()
@@ -191,13 +191,13 @@ class Link:
         except SocketEnded:
             return _LOST
         except ChannelError as error:
-            return LinkEnd(error.code, error.reason)
+            return ConnectionEnd(error.code, error.reason)
         if isinstance(message, m.Close):
             return _end_of(message)
         self._early = frame
         return None
 
-    async def refuse(self, end: LinkEnd) -> None:
+    async def refuse(self, end: ConnectionEnd) -> None:
         """Instead of `run`: say why, and be over."""
         self._finish(end)
         await self._socket.close(end.code, end.reason, say=not end.by_peer)
@@ -208,7 +208,7 @@ class Link:
         on_request: RequestHandler,
         on_message: MessageHandler,
         on_end: Callable[[], None],
-    ) -> LinkEnd:
+    ) -> ConnectionEnd:
         """Work until the connection ends, however it ends; a fault of the peer is told to it.
 
         `serve` begins before the first message is delivered and is cancelled at the end; `on_end` is called
@@ -229,8 +229,8 @@ class Link:
 
     async def _work(
         self, serve: ServeHandler, on_request: RequestHandler, on_message: MessageHandler
-    ) -> LinkEnd:
-        ends: list[LinkEnd] = []
+    ) -> ConnectionEnd:
+        ends: list[ConnectionEnd] = []
         try:
             async with asyncio.TaskGroup() as tasks:
                 peer_requests = PeerRequests(
@@ -246,8 +246,8 @@ class Link:
         except* _Ended as group:
             ends += [error.end for error in _leaves(group) if isinstance(error, _Ended)]
         except* ChannelError as group:
-            ends += [LinkEnd(e.code, e.reason) for e in _leaves(group) if isinstance(e, ChannelError)]
-        except* (LinkClosed, SocketEnded):
+            ends += [ConnectionEnd(e.code, e.reason) for e in _leaves(group) if isinstance(e, ChannelError)]
+        except* (ConnectionClosed, SocketEnded):
             ends.append(_LOST)
         except* Exception as group:
             for error in _leaves(group):
@@ -258,7 +258,7 @@ class Link:
     async def _serve(self, serve: ServeHandler) -> None:
         try:
             await serve(self)
-        except LinkClosed:
+        except ConnectionClosed:
             # Of this connection, which then ends in the other tasks, or of another one.
             return
 
@@ -267,7 +267,7 @@ class Link:
 
     async def _put(self, envelope: m.Envelope) -> None:
         if self.closed:
-            raise LinkClosed("the connection is gone")
+            raise ConnectionClosed("the connection is gone")
         frame = encode_message(envelope)
         self.records_out += _records_in(envelope.message)
         await self._outbox.put(frame, len(frame))
@@ -283,7 +283,7 @@ class Link:
                 async with asyncio.timeout(self._limits.send_seconds):
                     await self._socket.send(frame)
             except TimeoutError:
-                raise _Ended(LinkEnd(CloseCode.TOO_SLOW, "the peer takes nothing")) from None
+                raise _Ended(ConnectionEnd(CloseCode.TOO_SLOW, "the peer takes nothing")) from None
             self.bytes_out += len(frame)
 
     async def _deliver(self, on_message: MessageHandler) -> NoReturn:
@@ -291,7 +291,7 @@ class Link:
             message = await self._inbox.get()
             try:
                 await on_message(self, message)
-            except LinkClosed:
+            except ConnectionClosed:
                 if self.closed:
                     raise
 
@@ -356,17 +356,17 @@ class Link:
         except TimeoutError:
             # While a frame waits here for its turn nothing is read: then the peer is not the silent one.
             if self._heard_at < sent and not self._taking:
-                raise _Ended(LinkEnd(CloseCode.TOO_SLOW, "no answer to a ping")) from None
+                raise _Ended(ConnectionEnd(CloseCode.TOO_SLOW, "no answer to a ping")) from None
         else:
             self._round_trips.append((self._clock() - sent) * 1000)
             self.rtt_ms = min(self._round_trips)
 
-    def _finish(self, end: LinkEnd) -> None:
+    def _finish(self, end: ConnectionEnd) -> None:
         self.ended = end
         self._over.set()
         if not self._closing.done():
             self._closing.cancel()
-        gone = LinkClosed(end.reason or "the connection is gone")
+        gone = ConnectionClosed(end.reason or "the connection is gone")
         self._own.end(gone)
         self._outbox.end(gone)
         self._inbox.end(gone)
@@ -379,12 +379,12 @@ def _leaves(group: BaseExceptionGroup[BaseException]) -> list[BaseException]:
     return found
 
 
-def _end_of(message: m.Close) -> LinkEnd:
+def _end_of(message: m.Close) -> ConnectionEnd:
     try:
         code = CloseCode(message.code)
     except ValueError:
         code = CloseCode.GOING_AWAY
-    return LinkEnd(code, message.reason, by_peer=True)
+    return ConnectionEnd(code, message.reason, by_peer=True)
 
 
 def _records_in(message: m.Message) -> int:

@@ -1,4 +1,4 @@
-"""Both sides of a link into a circle: the host's answer, and the guest's check of it."""
+"""Both sides of a circle's invitation link: the host's answer, and the guest's check of it."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pknd.base import log
 from pknd.base.tasks import Tasks
-from pknd.network.channel.link import Link
+from pknd.network.channel.connection import Connection
 from pknd.network.peers.service import parse_address
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.grants import GrantKeeper
@@ -53,8 +53,8 @@ _ANNOUNCE_SECONDS = 2.0
 """A guest's answer waits at most so long for the members to be told, and a crowd is gathered so long."""
 
 
-class LinkHost:
-    """Admits the guests of links, many at a time."""
+class CircleAdmission:
+    """Admits the guests of a circle's invitations, many at a time."""
 
     def __init__(self, env: Environment, people: People) -> None:
         self._env = env
@@ -64,7 +64,7 @@ class LinkHost:
         self._announcing = asyncio.Lock()
 
     async def answer(self, audience: str, peer: PeerAuthenticated, request: m.Join) -> m.Joined:
-        """Decide on a guest who has proved a link into a circle."""
+        """Decide on a guest who has proved a circle's invitation link."""
         env = self._env
 
         def decide(db: sqlite3.Connection) -> tuple[m.Joined, list[Record] | None]:
@@ -99,7 +99,7 @@ class LinkHost:
 
 
 def proved_circle(db: sqlite3.Connection, me: AuthorId, transcript: bytes, request: m.Join) -> str | None:
-    """Find the circle whose link a guest has proved, whichever admin made it."""
+    """Find the circle whose invitation a guest has proved, whichever admin made it."""
     own = [
         one.circle
         for one in saved_invitations(db, own=True)
@@ -124,10 +124,10 @@ def admin_addresses(db: sqlite3.Connection, audience: str) -> list[Address]:
     ]
 
 
-def referred_to(link: Invitation, host: Link, reply: m.Joined) -> list[Address] | None:
-    """Read the admins to dial from a refusal; None unless the host knows the link's circle."""
+def referred_to(invitation: Invitation, host: Connection, reply: m.Joined) -> list[Address] | None:
+    """Read the admins to dial from a refusal; None unless the host knows the invitation's circle."""
     try:
-        named = read_referral(reply.data, link)
+        named = read_referral(reply.data, invitation)
     except (BadEncoding, BadField):
         return None
     return [
@@ -149,12 +149,17 @@ def _newest_key(
 
 
 async def enter_circle(
-    env: Environment, people: People, changes: ChangeExchange, saved: SavedInvitation, host: Link, data: bytes
+    env: Environment,
+    people: People,
+    changes: ChangeExchange,
+    saved: SavedInvitation,
+    host: Connection,
+    data: bytes,
 ) -> str | None:
-    """Join the circle of a link, and return its audience; None if the host's records do not let us in.
+    """Join the circle of an invitation, and return its audience; None if the host's records do not let us in.
 
     Raises:
-        LinkClosed, TimeoutError.
+        ConnectionClosed, TimeoutError.
     """
     try:
         audience, blocks = read_welcome(data, saved.content)

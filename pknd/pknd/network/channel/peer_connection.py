@@ -12,15 +12,15 @@ from pkn_protocol.records.ids import Cid
 from pknd.network.channel.receiving import Receiving
 
 
-class LinkClosed(Exception):
+class ConnectionClosed(Exception):
     """The connection ended before the reply came."""
 
 
-class SourceBusy(LinkClosed):
+class SourceBusy(ConnectionClosed):
     """The peer gives no further block at the moment."""
 
 
-class PeerLink(Protocol):
+class PeerConnection(Protocol):
     """One authenticated connection; at most one a device."""
 
     @property
@@ -38,25 +38,25 @@ class PeerLink(Protocol):
         """Queue a message; waits while the peer reads slowly.
 
         Raises:
-            LinkClosed: the connection is gone.
+            ConnectionClosed: the connection is gone.
         """
 
     async def request(self, message: Message, *, timeout_s: float) -> Message:
-        """Raises LinkClosed, TimeoutError."""
+        """Raises ConnectionClosed, TimeoutError."""
 
     def stream(self, message: Message, *, timeout_s: float) -> AsyncGenerator[Message, None]:
         """The replies to a request, until one that says there are no more. A reader who leaves early closes
         it, and the peer is told.
 
         Raises:
-            LinkClosed, TimeoutError.
+            ConnectionClosed, TimeoutError.
         """
 
     async def fetch_block(self, cid: Cid, *, most_bytes: int) -> bytes | None:
         """A block over HTTP, checked against its CID; None where the peer does not give it.
 
         Raises:
-            LinkClosed: the transfer broke off. BadBlock: what came is not the block.
+            ConnectionClosed: the transfer broke off. BadBlock: what came is not the block.
         """
 
     async def receive_block(self, cid: Cid, into: Receiving) -> bool:
@@ -64,8 +64,8 @@ class PeerLink(Protocol):
         peer does not give it. What has come stays in `into` when it fails or is cancelled.
 
         Raises:
-            LinkClosed: the transfer broke off (SourceBusy: the peer gives us enough). BadBlock: what came is
-                not the block. OSError: of `into`.
+            ConnectionClosed: the transfer broke off (SourceBusy: the peer gives us enough).
+            BadBlock: what came is not the block. OSError: of `into`.
         """
 
     async def close(self, code: CloseCode, reason: str) -> None: ...
