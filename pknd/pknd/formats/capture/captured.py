@@ -62,6 +62,6 @@ class Captured:
 
 
 def first_line(text: str, *, strip: str = "") -> str:
-    """Return the first line that is not blank or a `---` fence, with `strip` removed from its ends."""
+    """Return the first line that is not blank or a `---` fence. Trim the characters in `strip` from it."""
     lines = (line.strip().strip(strip + " ") for line in text.splitlines())
     return next((line for line in lines if line and line not in FENCES), "")

@@ -55,7 +55,7 @@ class _Task:
 
 @dataclass(slots=True)
 class _Attachment:
-    """Attachment that is being decoded. `rest` holds base64 characters left over from the last chunk."""
+    """Attachment being decoded from base64. `rest` holds characters that the next read will complete."""
 
     file: IO[bytes]
     path: Path
@@ -93,7 +93,7 @@ def unfold_evernote(path: Path, out: Unfolding) -> Generator[int, None, None]:
 
 
 def _parser(reader: _Reader, around: bytes) -> expat.XMLParserType:
-    """Make an XML parser that starts inside the opening tags `around`, to resume after an error."""
+    """Make an XML parser to resume after an error. `around` holds the open tags, such as `<en-export>`."""
     parser = expat.ParserCreate()
     parser.Parse(around, False)
     parser.buffer_text, parser.buffer_size = True, _READ_BYTES
@@ -152,7 +152,7 @@ class _Reader:
         )
 
     def resume(self, line: int, *, within_note: bool) -> bytes:
-        """Report a damaged note and keep what was read. Return the opening tags that restart the parser."""
+        """Report an XML error at `line`, keeping what was read. Return the open tags for a new parser."""
         self.close()
         if "note" not in self._open:
             self.start("note", {})
@@ -305,7 +305,7 @@ class _Reader:
         return f"{'!' if mime.startswith('image/') else ''}[{words}]({href(self._attached[digest], beside)})"
 
     def settle_keys(self) -> None:
-        """Give each note an id for later imports: its creation time, plus its title if times are equal."""
+        """Give each note an id for later imports: its creation time, plus its title if that is not unique."""
         for created, notes in self._made.items():
             seen: dict[str, int] = {}
             for path, title in notes:

@@ -1,6 +1,6 @@
 """Detection of other programs' exports by their content.
 
-To add a program, write a function that unpacks its export into an `Unfolding`, and list it here.
+To add a program, write a function that unpacks its export into files, and list it here.
 """
 
 from __future__ import annotations

@@ -100,7 +100,7 @@ def _bookmark(said: dict[str, str], title: str, folders: list[str], *, is_unread
 
 
 def _folder(said: dict[str, str], name: str) -> str:
-    """Return the tag for a bookmark folder, or "" for a browser's built-in folder."""
+    """Turn a bookmark folder's name into a tag for its bookmarks. Return "" for a built-in folder."""
     if said.get("id", "").lower() == _READING_LIST:
         return TO_READ
     if name.casefold() in _ROOTS or any(mark in said for mark in _ROOT_MARKS):

@@ -1,6 +1,6 @@
 """Unpacking of another program's export into a temporary folder, which is then imported.
 
-Each file gets a key: an id that stays the same in a newer export, so that its item is updated.
+Each file gets a key, an id that stays the same in a newer export. So importing again updates the same item.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ class Note:
 
 @value_class
 class NoteFacts:
-    """Facts by which a note without an id is recognised in a later export."""
+    """Path, title, date and first words of a note without an id, to recognise it in a later export."""
 
     path: str
     title: str
@@ -61,7 +61,7 @@ class NoteFacts:
 
 @dataclass(slots=True)
 class Unfolding:
-    """Writer that unpacks one export into the temporary `folder`."""
+    """Writer of the files unpacked from another program's export, into the temporary `folder`."""
 
     folder: Path
     name: str
@@ -109,7 +109,9 @@ class Unfolding:
             file.write(data)
 
     def create(self, path: str, key: str) -> IO[bytes]:
-        """Open a new file, which `key` identifies in later exports. Call `spend` before each write.
+        """Open a new file for writing. `key` is its id in later exports.
+
+        Call `spend` before each write, to check the free disk space.
 
         Raises:
             CaptureError: the export has too many entries.
@@ -197,7 +199,7 @@ def file_name(text: str) -> str:
 
 
 def href(path: str, beside: str) -> str:
-    """Return the percent-encoded relative link from the file `beside` to the file `path`."""
+    """Return a percent-encoded relative link to `path`. `beside` is the file that will contain the link."""
     relative = posixpath.relpath(f"/{path}", f"/{posixpath.dirname(beside)}")
     return _NOT_IN_HREFS.sub(lambda sign: "".join(f"%{byte:02X}" for byte in sign[0].encode()), relative)
 

@@ -1,4 +1,4 @@
-"""Archives and exports that pkn imports without unpacking. They stay private, as notes inside may be."""
+"""Archives and exports that pkn imports unopened. They stay private, since they may hold private notes."""
 
 from __future__ import annotations
 
@@ -54,7 +54,7 @@ def with_archive_private(captured: Captured, path: Path) -> Captured:
 
 
 def kept_private(captured: Captured, what: str, advice: str = "") -> Captured:
-    """Make a file private, with a warning that `what` may contain private notes."""
+    """Make a file private, and add a warning. `what` describes the file in it, such as "an archive"."""
     reason = f"{what} {_RISK}"
     ways = ", or ".join(filter(None, (advice, "publish the file by itself to share it whole")))
     warning = f"it stays private, because {reason}; {ways}"
@@ -67,7 +67,7 @@ def is_kept_private(captured: Captured) -> bool:
 
 
 def _described(path: Path, head: bytes) -> tuple[str, str] | None:
-    """Return words for what kind of archive or export a file is, and advice on importing it, or None."""
+    """Return a description of an archive or export, and advice on importing it. None for other files."""
     name, text = path.name.lower(), head_text(head)
     if name.endswith(_COMPRESSED_PICTURES) or (head.startswith(ZIP_MARK) and is_document(path)):
         return None

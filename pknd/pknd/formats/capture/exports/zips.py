@@ -70,7 +70,10 @@ def open_zip(path: Path, name: str, *, checked: bool = True) -> Iterator[zipfile
 
 
 def _name_of(entry: zipfile.ZipInfo) -> str:
-    """Decode an entry's name. macOS and Linux write UTF-8 without its flag, and Windows backslashes."""
+    """Decode a zip entry's name as UTF-8 if possible, and turn Windows backslashes into slashes.
+
+    macOS and Linux write UTF-8 names without setting the zip's UTF-8 flag.
+    """
     name = entry.filename
     if not entry.flag_bits & _UTF8:
         with suppress(UnicodeError):
@@ -95,7 +98,7 @@ def _too_many(name: str) -> CaptureError:
 
 
 def _list_bytes(path: Path) -> int:
-    """Read the size of a zip's central directory. Return 0 if it has none; `zipfile` reports that."""
+    """Read the size of a zip's list of entries. Return 0 if it is missing, and let `zipfile` fail later."""
     with path.open("rb") as file:
         size = file.seek(0, 2)
         file.seek(max(0, size - _END_BYTES - _COMMENT_BYTES))

@@ -92,9 +92,9 @@ class Readers:
 
 
 def readers_of(entries: Sequence[Field], tags: Iterable[str] = (), *, unread: str = "") -> Readers:
-    """Find the audience that a text's fields and tags ask for.
+    """Find the audience (who may see a text) that its front matter fields and tags ask for.
 
-    A message in `unread`, about a broken line that may name an audience, makes the text private.
+    `unread` is an error message about a broken audience line. If it is given, the text is private.
     """
     if unread:
         return Readers(PRIVATE, unread, f"{unread}; it is kept private")
@@ -176,7 +176,7 @@ def _within(value: dict[str, Value]) -> Iterator[tuple[str, Value]]:
 
 @lru_cache(maxsize=1024)
 def _bare(name: str) -> str:
-    """Normalize a field name: `dg-publish` becomes `publish`, and `isPublished` `published`."""
+    """Normalize a field name: `dg-publish` becomes `publish`, and `isPublished` becomes `published`."""
     bare = joined(name)
     short = _OF_PROGRAMS.sub("", bare)
     return short if short in _NAMES else bare

@@ -23,7 +23,7 @@ _PARTS = ("aud", "dience")
 def unread_audience(entries: Sequence[Field], head: str, end: int) -> str:
     """Return a message about a misplaced or misspelled `audience` field, or "" if there is none.
 
-    `head` is the start of the text. Its front matter has the fields `entries`, and takes `end` lines.
+    `head` is the start of the text. `entries` are its front matter fields, and `end` counts their lines.
     """
     folded_head = head.casefold()
     if not any(part in folded_head for part in _PARTS):
@@ -47,7 +47,10 @@ def unread_audience(entries: Sequence[Field], head: str, end: int) -> str:
 
 
 def audience_line(lines: Sequence[str], begin: int, end: int, *, word: bool = False) -> int | None:
-    """Return the number of the first `audience: x` line. With `word`, only if x is a built-in audience."""
+    """Return the line number, from 1, of the first `audience: x` line in `lines[begin:end]`.
+
+    If `word` is true, x must be a built-in audience such as `private`.
+    """
     for at in range(begin, end):
         text = visible(lines[at])
         match = KEY.match(text)
@@ -59,7 +62,7 @@ def audience_line(lines: Sequence[str], begin: int, end: int, *, word: bool = Fa
 
 
 def _stray_line(lines: Sequence[str], at: int) -> int | None:
-    """Find an `audience:` line outside the front matter, in the text that starts at line `at`."""
+    """Return the number of a misplaced `audience:` line near the top of the body, `lines[at:]`."""
     begin: int | None = at
     # Empty blocks are passed over.
     while begin is not None and bare(lines[begin]) in FENCES:

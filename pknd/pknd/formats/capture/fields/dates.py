@@ -1,7 +1,7 @@
 """Parsing of dates in the many formats that people and programs write.
 
-A date without a time or without a zone becomes midnight UTC, which `pkn show` prints as that day in every
-time zone.
+A date that lacks a time or a time zone is stored as midnight UTC. `pkn show` prints such a date as the same
+day in every time zone.
 """
 
 from __future__ import annotations

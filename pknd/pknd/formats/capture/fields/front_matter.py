@@ -76,7 +76,7 @@ class FrontMatter:
 
     @property
     def is_exported(self) -> bool:
-        """Tell whether `pkn export` wrote this front matter, so that the body is the item's exact text."""
+        """Tell whether `pkn export` wrote this front matter. If so, the body is the item's exact text."""
         return _are_exported(self.entries)
 
     @property
@@ -160,7 +160,7 @@ def _fenced(text: str, head: str) -> tuple[FrontMatter, int]:
 
 
 def _unclosed(text: str, lines: Sequence[str], at: int) -> FrontMatter:
-    """Parse the first paragraph after an unclosed `---` as fields. The body keeps that paragraph."""
+    """Parse front matter that lacks its closing `---`. Read one paragraph, and leave it in the body too."""
     begin = first_line_at(lines, at + 1)
     if begin is None or not _are_fields(lines, at + 1, len(lines)):
         return FrontMatter((), text)
@@ -222,7 +222,7 @@ def _are_fields(lines: Sequence[str], begin: int, end: int) -> bool:
 
 
 def leading_properties(text: str) -> tuple[list[Field], int]:
-    """Parse a text's leading `key:: value` or `Key: value` lines. Also return their end offset, or 0."""
+    """Parse a text's leading `key:: value` or `Key: value` lines. Also return the offset after them."""
     begin = _BEFORE.match(text)
     at = first = begin.end() if begin else 0
     entries: list[Field] = []

@@ -42,6 +42,6 @@ def fence_end(lines: Sequence[str], at: int) -> int | None:
 
 
 def is_field(line: str, known: Sequence[str]) -> bool:
-    """Tell whether a line looks like `key: value`. A `known` key needs no space after its colon."""
+    """Tell whether a line looks like `key: value`. For keys listed in `known`, `key:value` counts too."""
     match = KEY.match(visible(line))
     return match is not None and (match["space"] is not None or folded(match["key"]) in known)

@@ -85,7 +85,7 @@ def yaml_fields(block: str, first: int) -> ReadFields:
 def _plain(node: yaml.Node, known: dict[int, Value], level: int, lines: Sequence[str] = ()) -> Value:
     """Convert a YAML node into strings, lists and dicts.
 
-    Given the block's `lines`, keep the hashtags in `tags: #a #b`, which YAML takes for a comment.
+    YAML reads the hashtags in `tags: #a #b` as a comment. Pass the source `lines` to keep them.
     """
     if isinstance(node, yaml.ScalarNode):
         value = "" if node.tag == _NULL else str(node.value)

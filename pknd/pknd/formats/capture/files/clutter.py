@@ -124,7 +124,7 @@ _CONFLICT_COPY = "a copy from a sync conflict"
 
 
 def clutter_folder(name: str, beside: AbstractSet[str]) -> str | None:
-    """Return why an import skips a folder, by its name and the names `beside` it, or None."""
+    """Return why an import skips a folder, such as "trash", or None. `beside` has its siblings' names."""
     if name in _FOLDERS:
         return _FOLDERS[name]
     if _TRASH_OF_A_VOLUME.fullmatch(name):
@@ -140,7 +140,7 @@ def clutter_folder(name: str, beside: AbstractSet[str]) -> str | None:
 
 
 def clutter_by_content(names: AbstractSet[str]) -> str | None:
-    """Return why an import skips a folder that contains these names, or None."""
+    """Return why an import skips a folder, or None. `names` are the files and folders in it."""
     return next((reason for mark, reason in _MARKS.items() if mark in names), None)
 
 

@@ -69,7 +69,10 @@ class IgnoreRules:
         return rules
 
     def ignoring(self, path: str, *, is_folder: bool) -> str | None:
-        """Return the name of the ignore file that excludes a path; "" for a `!` rule, None for no rule."""
+        """Return the name of the ignore file, such as `.gitignore`, that excludes a path.
+
+        Return "" if a `!` rule includes the path again, and None if no rule matches.
+        """
         for patterns in (*reversed(self.own), *reversed(self.git)):
             inner = path[len(patterns.base) :] + ("/" if is_folder else "")
             ignored = patterns.spec.check_file(inner).include
@@ -143,10 +146,10 @@ def walk(
     also: AbstractSet[Path] = frozenset(),
     known: KnownFiles | None = None,
 ) -> Iterator[FoundFile]:
-    """Yield the files to import at and below `roots`, sorted by name, and skipped ones with the reason.
+    """Yield the files to import from `roots`, sorted by name. Yield skipped files too, with the reason.
 
-    Secrets, ignored files and clutter such as caches are skipped, unless `everything` is set or the path is
-    in `also`. A root is skipped only if it is secret, or is clutter and one of several.
+    Secrets, ignored files and clutter such as caches are skipped, unless `everything` is true or the set
+    `also` has the path. A root itself is skipped only if secret or, when there are several roots, clutter.
 
     Symbolic links inside a folder are not followed, so that an import never publishes what lies elsewhere.
     """
@@ -197,7 +200,8 @@ class _Walk:
     ) -> Iterator[FoundFile]:
         """Yield the files below a folder, recursively.
 
-        With `judged`, skip the folder if it looks like a cache or the like. With `chosen`, skip only secrets.
+        If `judged` is true, skip a folder whose content marks it as clutter, such as a cache.
+        If `chosen` is true, skip only secrets.
         """
         try:
             with os.scandir(folder) as listed:
@@ -312,7 +316,7 @@ class _Walk:
 
 
 def _by_entries(names: AbstractSet[str], *, judged: bool) -> _Reason | None:
-    """Return why a folder with these names in it is skipped. Without `judged`, only secrets count."""
+    """Return why to skip a folder that contains `names`: secrets or, if `judged` is true, also clutter."""
     if (secret := secret_by_entries(names)) is not None:
         return _Reason(secret, secret=True)
     clutter = clutter_by_content(names) if judged else None

@@ -1,4 +1,4 @@
-"""Detection of a file's media type from its bytes. The suffix only tells kinds of text apart."""
+"""Detection of a file's media type from its bytes. For text, the suffix decides, such as `.md`."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ def text_type(name: str) -> str:
 
 
 def document_type(head: bytes, name: str) -> str | None:
-    """Return the media type of a document whose first bytes fit its suffix."""
+    """Return the media type for a suffix such as `.pdf`, if the file's first bytes match that format."""
     kind = DOCUMENT_BY_SUFFIX.get(suffix_of(name))
     if kind is None or not re.match(kind.begins, head.removeprefix(codecs.BOM_UTF8).lstrip()):
         return None
@@ -95,7 +95,7 @@ def media_type(head: bytes, name: str, *, whole: bool) -> str:
     """Detect the media type of a file that begins with `head`.
 
     UTF-8 without NUL is text, whose type comes from the suffix. Other files are recognised by their
-    signature. An unknown one is PLAIN_BYTES.
+    first bytes. An unknown one is `application/octet-stream`.
     """
     if (known := document_type(head, name)) is not None:
         return known

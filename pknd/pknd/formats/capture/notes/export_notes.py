@@ -53,7 +53,7 @@ class NotedFile:
 
 @value_class
 class ExportNote:
-    """List of the files that `pkn export` wrote into one folder. Only the top one lists `folders`."""
+    """List of the files that `pkn export` wrote into one folder. `folders` is set only for the top folder."""
 
     files: Mapping[str, NotedFile] = field(default_factory=dict)
     folders: tuple[str, ...] = ()
@@ -89,9 +89,9 @@ def note_text(note: ExportNote) -> str:
 
 
 def with_noted_fields(captured: Captured, path: Path) -> Captured:
-    """Restore an exported file's title, tags and audience from its folder's manifest. Blocking.
+    """Restore an exported file's title, tags and audience from the `.pkn-export.json` next to it. Blocking.
 
-    An audience that the file itself states wins.
+    If the file states its own audience, keep that one.
     """
     # Few folders have a note, and pathlib takes five times as long to tell.
     if not os.access(str(path).removesuffix(path.name) + NOTE_NAME, os.F_OK):

@@ -46,7 +46,7 @@ _RST_ROLE = re.compile(r":[\w:-]+:`([^`<]*?)(?:\s*<[^`]*>)?`")
 
 
 def read_markup(syntax: str, front: FrontMatter) -> tuple[FrontMatter, str]:
-    """Add a text's Org, AsciiDoc or reST fields to its front matter. Also return its title, or ""."""
+    """Add the fields of an Org, AsciiDoc or reST header to `front`. Return that, and the title or ""."""
     read = _READERS.get(syntax)
     if read is None:
         return front, ""

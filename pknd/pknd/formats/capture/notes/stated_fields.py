@@ -204,7 +204,7 @@ def with_stated(captured: Captured, said: Stated) -> Captured:
 
 
 def narrowed(captured: Captured, readers: Readers) -> Captured:
-    """Apply the audience that a text sets, with its reason and warning, to its parsed content."""
+    """Return a copy of a parsed text with the audience (who may see it) and any warning from `readers`."""
     warnings = (*captured.warnings, readers.warning) if readers.warning else captured.warnings
     return replace(
         captured,

@@ -35,7 +35,7 @@ def tags_in(name: str, value: Value) -> Iterator[str]:
 
 
 def parted(text: str, *, is_one: bool = False) -> Iterator[str]:
-    """Split `a, b`, `#a #b`, `[[a b]] c`, `:a:b:` or `a b` into tags. `is_one` keeps `a b` as one tag."""
+    """Split a list such as `a, b` or `#a #b` into tags. If `is_one` is true, spaces alone do not split."""
     text = _LINKED.sub(lambda link: "-".join(link[1].split()), text).strip()
     if text.startswith("["):
         text = text.strip("[]")

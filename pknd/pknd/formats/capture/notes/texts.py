@@ -61,7 +61,7 @@ def capture_html(source: str, *, name: str) -> Captured:
 
 
 def capture_data(text: str, media_type: str, *, name: str) -> Captured:
-    """Parse a file of data or code. If it seems to have front matter, use only the audience in that."""
+    """Parse a file of data or code. Ignore any front matter, except for who may see the file."""
     head = text[:FRONT_MATTER_CHARS]
     readers = Readers()
     if has_front_matter(head):

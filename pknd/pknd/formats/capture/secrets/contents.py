@@ -1,7 +1,7 @@
 """Detection of secrets by a file's content: keys, passwords, cookies and wallets.
 
-A note may explain keys and show one. So a file is secret only if it is a key with hardly any words around it,
-or is only settings that include a password.
+A note about cryptography may show a sample key. So a file counts as secret only if it holds a key and little
+else, or if it is a configuration file with a password.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ _BINARY_STARTS = frozenset({b"0", b"\x94", b"\x95", b"\xc5", b"\xfe", b"\x03"})
 
 
 def secret_content(name: str, head: bytes, whole: Callable[[], bytes]) -> str | None:
-    """Return the kind of secret in a file, or None. `head` is its start, and `whole` reads the rest too."""
+    """Return the kind of secret in a file, or None. `head` is its start. Calling `whole` reads all of it."""
     if head[:1] in _BINARY_STARTS:
         for pattern, reason in _BINARY:
             if pattern.match(head):
@@ -108,7 +108,7 @@ _MINISIGN = re.compile(r"untrusted comment: .*secret key")
 
 
 def _in_note(head: bytes, whole: Callable[[], bytes]) -> str | None:
-    """Return the kind of secret in a text that is almost only a key, cookies, a token or a seed phrase."""
+    """Return the kind of secret, such as a key or cookies, if a text holds that and little else."""
     text = _text(head)
     if "PRIVATE KEY" in text or "SECRET-KEY-" in text:
         text = _text(whole())
@@ -166,7 +166,7 @@ def _short_secret(text: str) -> str | None:
 
 @cache
 def _seed() -> Mnemonic:
-    """Return the checker of wallet seed phrases (BIP-39), which have a checksum unlike other words."""
+    """Return a validator of crypto wallet seed phrases (BIP-39). A checksum tells them from prose."""
     return Mnemonic("english")
 
 
@@ -247,7 +247,7 @@ _LEAST_VALUE_CHARS = 4
 
 
 def _in_settings(text: str, *, cut: bool, signs: str) -> str | None:
-    """Return the kind of secret if a text is only settings, and one is a password, token or key."""
+    """Return the kind of secret if a text consists of `name = value` lines and sets a password or key."""
     if _NPM.search(text):
         return SETTINGS
     if re.match(r"(?:machine|default)\s", text.lstrip()) and re.search(r"\bpassword\s+\S", text):

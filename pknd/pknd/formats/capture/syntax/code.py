@@ -25,7 +25,7 @@ _ITEM = re.compile(r"[ \t]*(?:[-*+]|\d{1,9}[.)]|\[\^[^\]]*\]:|:|!!!|\?\?\?\+?|==
 def without_code(body: str, span: str = "") -> str:
     """Remove all code from a text: fenced, inline, indented, and in HTML, Org or template elements.
 
-    Inline code is replaced by `span`, so that the words around it stay apart.
+    `span` is the string to put in place of inline code, so that the words around it stay apart.
     """
     # Signs are looked for first: most texts have none, and expressions try every character.
     if "```" in body or "~~~" in body:
@@ -41,7 +41,7 @@ def without_code(body: str, span: str = "") -> str:
 
 
 def _without(body: str, begin: re.Pattern[str], end: re.Pattern[str]) -> str:
-    """Remove each part from a match of `begin` to one of `end`. A part without an end stays."""
+    """Remove each section that the patterns `begin` and `end` enclose. Keep an unclosed section."""
     kept, at = [], 0
     while (opening := begin.search(body, at)) and (closing := end.search(body, opening.end())):
         kept.append(body[at : opening.start()])
@@ -65,7 +65,7 @@ def _without_fenced(body: str) -> str:
 
 
 def _without_spans(body: str, span: str) -> str:
-    """Replace each inline code span, between equal runs of backticks in one paragraph, by `span`."""
+    """Replace each piece of inline code (text in backticks, within one paragraph) with the string `span`."""
     runs = [(match.start(), match.end()) for match in _BACKTICKS.finditer(body)]
     after: dict[int, int] = {}
     closing: list[int | None] = [None] * len(runs)

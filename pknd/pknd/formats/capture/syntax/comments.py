@@ -1,4 +1,7 @@
-"""Hidden comments of a text: `%%…%%` and `<!-- … -->` outside code (SPEC, Records, Hidden comments)."""
+"""Comments in a text that are hidden from other people: `%%…%%` and `<!-- … -->`, except in code.
+
+See SPEC, Records, Hidden comments.
+"""
 
 from __future__ import annotations
 
@@ -63,7 +66,7 @@ def comment_spans(text: str, media_type: str | None) -> list[Span]:
 
 
 def without_comments(text: str, media_type: str | None = MARKDOWN) -> str:
-    """Return a text without its hidden comments, as other people get it."""
+    """Remove the `%%…%%` and `<!-- … -->` comments from a text. Other people receive this version."""
     return without_spans(text, comment_spans(text, media_type))
 
 
@@ -145,7 +148,7 @@ class _Scanner:
         return None
 
     def _closing(self, at: int, limit: int) -> int | None:
-        """Find the next `%%` outside code before `limit`. In a text that takes too long, look in code too."""
+        """Find the `%%` that closes a comment, before `limit`. Skip code, until a work limit is hit."""
         while self._budget > 0:
             token = _TOKEN.search(self._text, at, limit)
             self._budget -= max(0, (limit if token is None else token.end()) - at)
@@ -165,7 +168,7 @@ class _Scanner:
         return end if end < limit else None
 
     def _code_end(self, token: re.Match[str]) -> int:
-        """Return where the code that starts at `token` ends. If no code starts there, the token's end."""
+        """Return the end of the code that `token`, such as a backtick, opens. If none, `token.end()`."""
         at = token.end()
         if token["fence"]:
             return self._fence_end(token)
@@ -194,7 +197,7 @@ class _Scanner:
         return len(self._text) if end is None else end.end()
 
     def _indented_end(self, token: re.Match[str]) -> int:
-        """Return where the indented code at `token` ends. If it is not code, the token's end."""
+        """Return the end offset of the indented code block at `token`, or `token.end()` if it is not code."""
         text, above, least = self._text, token.start(), 4
         while above and text[above - 1].isspace():
             above -= 1
