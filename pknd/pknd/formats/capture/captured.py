@@ -62,6 +62,7 @@ class Captured:
 
 
 def first_line(text: str, *, strip: str = "") -> str:
-    """Return the first line that is not blank or a `---` fence. Trim the characters in `strip` from it."""
+    """Return the first line of a text that has real content."""
     lines = (line.strip().strip(strip + " ") for line in text.splitlines())
+    # Blank lines and the `---` around front matter are no content.
     return next((line for line in lines if line and line not in FENCES), "")

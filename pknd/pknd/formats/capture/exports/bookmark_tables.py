@@ -28,7 +28,7 @@ _BUILT_IN_FOLDERS = frozenset({"", "archive", "unsorted", "feed"})
 
 
 def table_layout(text: str) -> tuple[str, str] | None:
-    """Identify a CSV export by its header line. Return its program and separator, or None."""
+    """Detect which program exported a CSV file. Return the program's name and the column separator."""
     head = re.split(r"[\r\n]", text, maxsplit=1)[0].lower()
     for separator in ",;\t":
         names = {name.strip(' "') for name in head.split(separator)}

@@ -17,12 +17,12 @@ TO_READ = "to-read"
 
 @dataclass(slots=True)
 class Bookmark:
-    """Bookmark as read from an export. `created` is in seconds, milliseconds or microseconds."""
+    """Bookmark read from another program's export."""
 
     url: str
     title: str = ""
     note: str = ""
-    created: int | None = None
+    created: int | None = None  # in seconds, milliseconds or microseconds
     tags: Sequence[str] = ()
     aliases: Sequence[str] = ()
     held_back: tuple[str, str] | None = None

@@ -55,12 +55,12 @@ class _Task:
 
 @dataclass(slots=True)
 class _Attachment:
-    """Attachment being decoded from base64. `rest` holds characters that the next read will complete."""
+    """Attached file that is being decoded from base64 into a temporary file."""
 
     file: IO[bytes]
     path: Path
     digest: object = field(default_factory=lambda: md5(usedforsecurity=False))
-    rest: bytes = b""
+    rest: bytes = b""  # base64 characters that the next read will complete
     mime: str = ""
     name: str = ""
     is_damaged: bool = False
@@ -93,9 +93,9 @@ def unfold_evernote(path: Path, out: Unfolding) -> Generator[int, None, None]:
 
 
 def _parser(reader: _Reader, around: bytes) -> expat.XMLParserType:
-    """Make an XML parser to resume after an error. `around` holds the open tags, such as `<en-export>`."""
+    """Make an XML parser that passes tags and text to `reader`."""
     parser = expat.ParserCreate()
-    parser.Parse(around, False)
+    parser.Parse(around, False)  # After an error, this reopens the enclosing tags, such as `<en-export>`.
     parser.buffer_text, parser.buffer_size = True, _READ_BYTES
     parser.StartElementHandler, parser.EndElementHandler = reader.start, reader.end
     parser.CharacterDataHandler, parser.EntityDeclHandler = reader.text, reader.entity
@@ -112,7 +112,7 @@ def _parse(file: IO[bytes], parser: expat.XMLParserType, out: Unfolding) -> Gene
 
 
 def _skip_to_field(file: IO[bytes]) -> tuple[bytes, int] | None:
-    """Seek to the next tag where parsing can resume. Return it, and the number of lines skipped."""
+    """Skip damaged XML up to the next known tag. Return that tag and the number of skipped lines."""
     data, lines = b"", 0
     while more := file.read(_READ_BYTES):
         data = data[-len(b"<resource>") :] + more
@@ -152,7 +152,7 @@ class _Reader:
         )
 
     def resume(self, line: int, *, within_note: bool) -> bytes:
-        """Report an XML error at `line`, keeping what was read. Return the open tags for a new parser."""
+        """Recover from an XML error in the export. Return the tags that a new parser must reopen."""
         self.close()
         if "note" not in self._open:
             self.start("note", {})
@@ -277,7 +277,7 @@ class _Reader:
         self._made[str(note.created)].append((path, note.title))
 
     def _replaced(self, element: Element, path: str, shown: set[str]) -> str | None:
-        """Convert one of Evernote's own elements, such as a checkbox, to Markdown. None for plain HTML."""
+        """Convert an Evernote-specific element, such as a checkbox, to Markdown."""
         name = str(element.tag).rpartition("}")[2]
         if name == "en-media":
             digest = (element.get("hash") or "").lower()
@@ -297,7 +297,7 @@ class _Reader:
             group = found[1] if found else ""
             shown.add(group)
             return "\n".join(task.line().removeprefix("- ") for task in self._tasks if task.group == group)
-        return None
+        return None  # plain HTML
 
     def _link(self, digest: str, beside: str) -> str:
         name, mime = self._media[digest]
@@ -305,7 +305,7 @@ class _Reader:
         return f"{'!' if mime.startswith('image/') else ''}[{words}]({href(self._attached[digest], beside)})"
 
     def settle_keys(self) -> None:
-        """Give each note an id for later imports: its creation time, plus its title if that is not unique."""
+        """Give each note an id by which a later import recognises the same note."""
         for created, notes in self._made.items():
             seen: dict[str, int] = {}
             for path, title in notes:

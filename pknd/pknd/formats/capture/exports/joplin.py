@@ -28,17 +28,17 @@ _HTML = "2"
 
 @dataclass(slots=True)
 class _Contents:
-    """Index of a Joplin archive by id. `paths` has the output path of each note and attachment."""
+    """Index of the notebooks, tags, notes and attachments in a Joplin archive."""
 
     notebooks: dict[str, tuple[str, str]] = field(default_factory=dict)
     tags: dict[str, str] = field(default_factory=dict)
     tagged: dict[str, list[str]] = field(default_factory=lambda: defaultdict(list))
     notes: dict[str, tuple[str, str]] = field(default_factory=dict)
     resources: dict[str, str] = field(default_factory=dict)
-    paths: dict[str, str] = field(default_factory=dict)
+    paths: dict[str, str] = field(default_factory=dict)  # the output path of each note and attachment
 
     def notebook(self, number: str) -> list[str]:
-        """List the names of a notebook's parents and its own, the outermost first."""
+        """Return the path of a nested notebook as a list of notebook names."""
         names: list[str] = []
         while number in self.notebooks and len(names) < _MOST_LEVELS:
             name, number = self.notebooks[number]

@@ -100,11 +100,11 @@ def _bookmark(said: dict[str, str], title: str, folders: list[str], *, is_unread
 
 
 def _folder(said: dict[str, str], name: str) -> str:
-    """Turn a bookmark folder's name into a tag for its bookmarks. Return "" for a built-in folder."""
+    """Turn the name of a bookmark folder into a tag."""
     if said.get("id", "").lower() == _READING_LIST:
         return TO_READ
     if name.casefold() in _ROOTS or any(mark in said for mark in _ROOT_MARKS):
-        return ""
+        return ""  # a folder that the browser made
     return name.replace("/", "-")
 
 

@@ -122,7 +122,7 @@ def _relinked(text: str, name: str, paths: dict[str, str], pages: dict[str, str]
 
 
 def _page_in_html(source: str) -> str:
-    """Convert a Notion page from HTML to Markdown: its title, a line for each property, its text."""
+    """Convert a Notion page from HTML to Markdown."""
     root = parsed_html(source)
     body = None if root is None else _first(root, "div", "page-body")
     if root is None or body is None:
@@ -143,7 +143,7 @@ def _first(root: Element, tag: str, kind: str) -> Element | None:
 
 
 def _words(element: Element) -> str:
-    """Return the text of a property or title element, with several values joined by commas."""
+    """Extract the plain text from an HTML element of a Notion page."""
     values = [one for one in element.iter("span") if "selected-value" in (one.get("class") or "")]
     texts = ["".join(one.itertext()) for one in values or [element]]
     return ", ".join(" ".join(text.split()) for text in texts).removeprefix("@")

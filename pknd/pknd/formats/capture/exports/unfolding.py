@@ -1,6 +1,6 @@
 """Unpacking of another program's export into a temporary folder, which is then imported.
 
-Each file gets a key, an id that stays the same in a newer export. So importing again updates the same item.
+Each file gets an id, called its key. A later import uses the key to update the same item.
 """
 
 from __future__ import annotations
@@ -51,12 +51,12 @@ class Note:
 
 @value_class
 class NoteFacts:
-    """Path, title, date and first words of a note without an id, to recognise it in a later export."""
+    """Facts that identify a note when the exporting program gives it no id."""
 
     path: str
     title: str
     created: int | None
-    beginning: str
+    beginning: str  # the first words
 
 
 @dataclass(slots=True)
@@ -199,7 +199,7 @@ def file_name(text: str) -> str:
 
 
 def href(path: str, beside: str) -> str:
-    """Return a percent-encoded relative link to `path`. `beside` is the file that will contain the link."""
+    """Build the relative URL that leads from the file `beside` to the file `path`."""
     relative = posixpath.relpath(f"/{path}", f"/{posixpath.dirname(beside)}")
     return _NOT_IN_HREFS.sub(lambda sign: "".join(f"%{byte:02X}" for byte in sign[0].encode()), relative)
 

@@ -1,4 +1,4 @@
-"""Archives and exports that pkn imports unopened. They stay private, since they may hold private notes."""
+"""Privacy for archives and exports that pkn imports without unpacking. They may contain private notes."""
 
 from __future__ import annotations
 
@@ -54,8 +54,8 @@ def with_archive_private(captured: Captured, path: Path) -> Captured:
 
 
 def kept_private(captured: Captured, what: str, advice: str = "") -> Captured:
-    """Make a file private, and add a warning. `what` describes the file in it, such as "an archive"."""
-    reason = f"{what} {_RISK}"
+    """Mark an imported file as private. Add a warning that tells the user why."""
+    reason = f"{what} {_RISK}"  # `what` is a phrase such as "an archive"
     ways = ", or ".join(filter(None, (advice, "publish the file by itself to share it whole")))
     warning = f"it stays private, because {reason}; {ways}"
     return replace(captured, audience=PRIVATE, audience_reason=reason, warnings=(*captured.warnings, warning))
@@ -67,7 +67,7 @@ def is_kept_private(captured: Captured) -> bool:
 
 
 def _described(path: Path, head: bytes) -> tuple[str, str] | None:
-    """Return a description of an archive or export, and advice on importing it. None for other files."""
+    """Describe an archive or export for the user. Return the description and advice on importing it."""
     name, text = path.name.lower(), head_text(head)
     if name.endswith(_COMPRESSED_PICTURES) or (head.startswith(ZIP_MARK) and is_document(path)):
         return None

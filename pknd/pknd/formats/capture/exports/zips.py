@@ -51,10 +51,10 @@ HEAD_BYTES = 16 * 1024
 
 @contextmanager
 def open_zip(path: Path, name: str, *, checked: bool = True) -> Iterator[zipfile.ZipFile]:
-    """Open a zip archive. With `checked`, first make sure that it is safe to extract.
+    """Open an untrusted zip archive for reading.
 
     Raises:
-        CaptureError: it is damaged, has too many entries, is a zip bomb, or has a path outside its folder.
+        CaptureError: the archive is damaged or unsafe to extract.
     """
     try:
         if _list_bytes(path) > _LIST_BYTES:
@@ -63,7 +63,7 @@ def open_zip(path: Path, name: str, *, checked: bool = True) -> Iterator[zipfile
             for entry in archive.infolist():
                 entry.filename = _name_of(entry)
             if checked:
-                _check(archive.infolist(), name)
+                _check(archive.infolist(), name)  # too many entries, a zip bomb, or a path outside the folder
             yield archive
     except _DAMAGE as error:
         raise CaptureError("damaged", f"{name} is damaged: {error}", "export it again") from None
@@ -98,14 +98,14 @@ def _too_many(name: str) -> CaptureError:
 
 
 def _list_bytes(path: Path) -> int:
-    """Read the size of a zip's list of entries. Return 0 if it is missing, and let `zipfile` fail later."""
+    """Read how many bytes a zip archive's table of contents takes."""
     with path.open("rb") as file:
         size = file.seek(0, 2)
         file.seek(max(0, size - _END_BYTES - _COMMENT_BYTES))
         tail = file.read()
     at = tail.rfind(_END)
     if at < 0 or len(tail) < at + _END_BYTES:
-        return 0
+        return 0  # `zipfile` reports the damage later.
     listed = int.from_bytes(tail[at + 12 : at + 16], "little")
     if listed == 0xFFFFFFFF and (far := tail.rfind(b"PK\x06\x06", 0, at)) >= 0:
         return int.from_bytes(tail[far + 40 : far + 48], "little")

@@ -1,6 +1,6 @@
-"""Reading of who may see a text from its front matter: `audience`, or fields such as `draft`.
+"""Reading of the front matter fields that say who may see a text, such as `audience` and `draft`.
 
-Such fields only ever narrow an audience. In doubt the text is private, and the user is told why.
+These fields can only restrict who sees the text. Unclear fields make the text private, with a warning.
 """
 
 from __future__ import annotations
@@ -92,11 +92,8 @@ class Readers:
 
 
 def readers_of(entries: Sequence[Field], tags: Iterable[str] = (), *, unread: str = "") -> Readers:
-    """Find the audience (who may see a text) that its front matter fields and tags ask for.
-
-    `unread` is an error message about a broken audience line. If it is given, the text is private.
-    """
-    if unread:
+    """Work out from a text's front matter and tags who may see the text."""
+    if unread:  # an error message about a broken `audience` line
         return Readers(PRIVATE, unread, f"{unread}; it is kept private")
     said = [entry for entry in entries if entry.name == AUDIENCE]
     found = _stated(said) if said else Readers()

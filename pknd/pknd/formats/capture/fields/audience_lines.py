@@ -21,10 +21,8 @@ _PARTS = ("aud", "dience")
 
 
 def unread_audience(entries: Sequence[Field], head: str, end: int) -> str:
-    """Return a message about a misplaced or misspelled `audience` field, or "" if there is none.
-
-    `head` is the start of the text. `entries` are its front matter fields, and `end` counts their lines.
-    """
+    """Check a text for a misplaced or misspelled `audience` field. Return a message for the user."""
+    # `head` is the start of the text. Its first `end` lines are front matter, parsed into `entries`.
     folded_head = head.casefold()
     if not any(part in folded_head for part in _PARTS):
         return ""
@@ -47,23 +45,21 @@ def unread_audience(entries: Sequence[Field], head: str, end: int) -> str:
 
 
 def audience_line(lines: Sequence[str], begin: int, end: int, *, word: bool = False) -> int | None:
-    """Return the line number, from 1, of the first `audience: x` line in `lines[begin:end]`.
-
-    If `word` is true, x must be a built-in audience such as `private`.
-    """
+    """Find the first line that looks like `audience: x`. Return its line number."""
     for at in range(begin, end):
         text = visible(lines[at])
         match = KEY.match(text)
         if match is None or folded(match["key"]) != AUDIENCE:
             continue
+        # With `word`, x must be a built-in audience such as `private`.
         if not word or _AUDIENCE_WORD.match(text, match.end()) is not None:
-            return at + 1
+            return at + 1  # Line numbers start at 1.
     return None
 
 
 def _stray_line(lines: Sequence[str], at: int) -> int | None:
-    """Return the number of a misplaced `audience:` line near the top of the body, `lines[at:]`."""
-    begin: int | None = at
+    """Find an `audience:` line that was put in the body instead of the front matter."""
+    begin: int | None = at  # the first line of the body
     # Empty blocks are passed over.
     while begin is not None and bare(lines[begin]) in FENCES:
         at, begin = begin, first_line_at(lines, begin + 1)

@@ -1,8 +1,4 @@
-"""Parsing of dates in the many formats that people and programs write.
-
-A date that lacks a time or a time zone is stored as midnight UTC. `pkn show` prints such a date as the same
-day in every time zone.
-"""
+"""Parsing of dates in the many formats that people and programs write."""
 
 from __future__ import annotations
 
@@ -92,6 +88,8 @@ def date_in_name(stem: str) -> int | None:
 
 def _of_numbers(match: re.Match[str]) -> int | None:
     day = _day(match["year"], match["month"], match["day"])
+    # A date without a time or a zone is stored as midnight UTC. `pkn show` prints such a date as the same
+    # day in every time zone.
     if day is None or match["hour"] is None or match["zone"] is None:
         return day
     hour, minute, second = int(match["hour"]), int(match["minute"]), int(match["second"] or 0)
@@ -116,7 +114,7 @@ def _offset(zone: str) -> int:
 
 
 def _with_zone(text: str) -> int | None:
-    """Parse an email date, `Tue, 05 Mar 2024 10:00:00 +0100`, into ms. None if it has no zone."""
+    """Parse an email date such as `Tue, 05 Mar 2024 10:00:00 +0100` into milliseconds since 1970."""
     try:
         found = parsedate_to_datetime(_MAIL_ZONE.sub(r" \1\2", text))
     except (ValueError, TypeError, IndexError, OverflowError):

@@ -160,10 +160,11 @@ def _fenced(text: str, head: str) -> tuple[FrontMatter, int]:
 
 
 def _unclosed(text: str, lines: Sequence[str], at: int) -> FrontMatter:
-    """Parse front matter that lacks its closing `---`. Read one paragraph, and leave it in the body too."""
+    """Parse front matter that lacks its closing `---` line."""
     begin = first_line_at(lines, at + 1)
     if begin is None or not _are_fields(lines, at + 1, len(lines)):
         return FrontMatter((), text)
+    # The end is unknown, so read one paragraph as fields and leave it in the body too.
     found = loose_fields(lines[begin : paragraph_end(lines, begin)], begin + 1)
     unread = _unread_in(found)
     says = audience_line(lines, at + 1, len(lines), word=True) is not None
@@ -192,7 +193,7 @@ def _in_json(text: str, head: str) -> tuple[FrontMatter, int]:
 
 
 def _unread_in(found: ReadFields) -> str:
-    """Return a message about an invalid line that may name the audience, or ""."""
+    """Return a warning if an unreadable front matter field might say who may see the text."""
     broken = frozenset(found.broken)
     return next(
         (
@@ -222,11 +223,11 @@ def _are_fields(lines: Sequence[str], begin: int, end: int) -> bool:
 
 
 def leading_properties(text: str) -> tuple[list[Field], int]:
-    """Parse a text's leading `key:: value` or `Key: value` lines. Also return the offset after them."""
+    """Parse the `key:: value` lines at the top of a text. Return the fields and the offset after them."""
     begin = _BEFORE.match(text)
     at = first = begin.end() if begin else 0
     entries: list[Field] = []
-    for pattern in (_PROPERTY, _PAIR):
+    for pattern in (_PROPERTY, _PAIR):  # `Key: value` lines count too.
         while len(entries) < _MOST and (match := pattern.match(text, at)) is not None:
             entries.append(Field(folded(match[1]), match[2] or None, text.count("\n", 0, match.start()) + 1))
             at = match.end()

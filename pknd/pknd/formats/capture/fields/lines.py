@@ -26,7 +26,7 @@ def paragraph_end(lines: Sequence[str], begin: int) -> int:
 
 
 def fence_end(lines: Sequence[str], at: int) -> int | None:
-    """Find the line that closes the front matter opened at line `at`, preferring an unindented one."""
+    """Find the line that closes a block of front matter."""
     opening = bare(lines[at])
     ends = (TOML_FENCE,) if opening == TOML_FENCE else (YAML_FENCE, YAML_END)
     indented = None
@@ -38,10 +38,10 @@ def fence_end(lines: Sequence[str], at: int) -> int | None:
             return number
         if indented is None and bare(line) == opening:
             indented = number
-    return indented
+    return indented  # An indented line counts only if no other closes the block.
 
 
 def is_field(line: str, known: Sequence[str]) -> bool:
-    """Tell whether a line looks like `key: value`. For keys listed in `known`, `key:value` counts too."""
+    """Tell whether a line looks like a `key: value` field."""
     match = KEY.match(visible(line))
     return match is not None and (match["space"] is not None or folded(match["key"]) in known)

@@ -83,12 +83,10 @@ def yaml_fields(block: str, first: int) -> ReadFields:
 
 
 def _plain(node: yaml.Node, known: dict[int, Value], level: int, lines: Sequence[str] = ()) -> Value:
-    """Convert a YAML node into strings, lists and dicts.
-
-    YAML reads the hashtags in `tags: #a #b` as a comment. Pass the source `lines` to keep them.
-    """
+    """Convert a YAML node into strings, lists and dicts."""
     if isinstance(node, yaml.ScalarNode):
         value = "" if node.tag == _NULL else str(node.value)
+        # YAML reads the hashtags in `tags: #a #b` as a comment, so take them from the source `lines`.
         if lines and not node.style and node.end_mark.line < len(lines):
             rest = lines[node.end_mark.line][node.end_mark.column :]
             value += rest.rstrip() if _HASH.match(rest) else ""
@@ -174,7 +172,7 @@ def _written(value: object) -> Value:
 
 
 def loose_fields(lines: Sequence[str], first: int) -> ReadFields:
-    """Parse invalid YAML one field at a time. A field that is itself invalid keeps its raw text."""
+    """Recover as many fields as possible from invalid YAML."""
     entries: list[Field] = []
     broken: list[int] = []
     for at, part in _parts(lines):
@@ -186,7 +184,7 @@ def loose_fields(lines: Sequence[str], first: int) -> ReadFields:
             found = yaml_fields("".join(part), first + at).entries
         except NotFields:
             found = ()
-        if not found:
+        if not found:  # An invalid field keeps its raw text.
             items = [item[1].strip() for line in part[1:] if (item := _LIST_ITEM.match(line))]
             value = match["value"].strip().strip("\"'")
             found = [Field(folded(match["key"]), list(items) if items and not value else value, first + at)]
@@ -196,7 +194,7 @@ def loose_fields(lines: Sequence[str], first: int) -> ReadFields:
 
 
 def _parts(lines: Sequence[str]) -> Iterator[tuple[int, Sequence[str]]]:
-    """Group lines by field, and yield each group with its index. Skip blank lines and comments."""
+    """Split YAML lines into one group for each field. Yield each group's start index and lines."""
     begin: int | None = None
     for at, line in enumerate(lines):
         if line[:1] in " \t-]})" and begin is not None:

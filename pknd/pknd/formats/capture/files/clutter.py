@@ -124,12 +124,12 @@ _CONFLICT_COPY = "a copy from a sync conflict"
 
 
 def clutter_folder(name: str, beside: AbstractSet[str]) -> str | None:
-    """Return why an import skips a folder, such as "trash", or None. `beside` has its siblings' names."""
+    """Return the reason why an import skips a folder of this name, such as "trash"."""
     if name in _FOLDERS:
         return _FOLDERS[name]
     if _TRASH_OF_A_VOLUME.fullmatch(name):
         return "trash"
-    if name in _LOGSEQ and "config.edn" in beside:
+    if name in _LOGSEQ and "config.edn" in beside:  # `beside` has the names of the folder's siblings.
         return _LOGSEQ[name]
     if name.endswith(".egg-info") and beside & {"setup.py", "pyproject.toml", "setup.cfg"}:
         return "built files"

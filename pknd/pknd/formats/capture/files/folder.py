@@ -41,9 +41,9 @@ MOST_LEVELS = 64
 
 @value_class
 class _Patterns:
-    """Patterns of one ignore file. `base` is the folder that they apply to, with a trailing slash."""
+    """Patterns read from one ignore file, such as `.gitignore`."""
 
-    base: str
+    base: str  # the folder that they apply to, with a trailing slash
     name: str
     spec: GitIgnoreSpec
 
@@ -56,8 +56,8 @@ class IgnoreRules:
     own: tuple[_Patterns, ...] = ()
 
     def inside(self, folder: str, names: Iterable[str]) -> IgnoreRules:
-        """Return these rules plus those of a folder's ignore files. `names` are the folder's entries."""
-        rules, names = self, frozenset(names)
+        """Return the ignore rules that apply inside a subfolder."""
+        rules, names = self, frozenset(names)  # `names` are the folder's entries.
         if ".git" in names:
             # A repository inside another one is told nothing by it.
             exclude = _read(folder, os.path.join(".git", "info", "exclude"))  # noqa: PTH118
@@ -69,15 +69,12 @@ class IgnoreRules:
         return rules
 
     def ignoring(self, path: str, *, is_folder: bool) -> str | None:
-        """Return the name of the ignore file, such as `.gitignore`, that excludes a path.
-
-        Return "" if a `!` rule includes the path again, and None if no rule matches.
-        """
+        """Return the name of the ignore file that excludes a path, such as `.gitignore`."""
         for patterns in (*reversed(self.own), *reversed(self.git)):
             inner = path[len(patterns.base) :] + ("/" if is_folder else "")
             ignored = patterns.spec.check_file(inner).include
             if ignored is not None:
-                return patterns.name if ignored else ""
+                return patterns.name if ignored else ""  # "" means that a `!` rule includes the path.
         return None
 
 
@@ -146,13 +143,9 @@ def walk(
     also: AbstractSet[Path] = frozenset(),
     known: KnownFiles | None = None,
 ) -> Iterator[FoundFile]:
-    """Yield the files to import from `roots`, sorted by name. Yield skipped files too, with the reason.
-
-    Secrets, ignored files and clutter such as caches are skipped, unless `everything` is true or the set
-    `also` has the path. A root itself is skipped only if secret or, when there are several roots, clutter.
-
-    Symbolic links inside a folder are not followed, so that an import never publishes what lies elsewhere.
-    """
+    """List the files to import from the given paths. Skipped files are listed with the reason."""
+    # Secrets, ignored files and clutter are skipped, unless `everything` is true or `also` has the path.
+    # A root itself is skipped only if secret or, when there are several roots, clutter.
     seen: set[str] = set()
     named = frozenset(str(Path.cwd() / root) for root in roots)
     for root in roots:
@@ -198,11 +191,7 @@ class _Walk:
     def below(
         self, folder: str, rules: IgnoreRules, level: int, *, judged: bool = True, chosen: bool = False
     ) -> Iterator[FoundFile]:
-        """Yield the files below a folder, recursively.
-
-        If `judged` is true, skip a folder whose content marks it as clutter, such as a cache.
-        If `chosen` is true, skip only secrets.
-        """
+        """Yield the files in a folder and all its subfolders."""
         try:
             with os.scandir(folder) as listed:
                 entries = sorted(listed, key=lambda entry: os.fsencode(entry.name))
@@ -213,6 +202,7 @@ class _Walk:
             )
             return
         names = frozenset(entry.name for entry in entries)
+        # `judged` lets the content mark this folder as clutter. In a `chosen` one only secrets are skipped.
         reason = None if self._is_taken(folder) else _by_entries(names, judged=judged and not chosen)
         if reason is not None:
             yield FoundFile(Path(folder), self.root, ignored=reason.words, secret=reason.secret)
@@ -227,6 +217,7 @@ class _Walk:
             if self.known is not None and entry.is_file(follow_symlinks=False) and self.known.is_known(entry):
                 continue
             path = parent / entry.name
+            # Links are not followed, so that an import never publishes what lies elsewhere.
             if system.mark_of(entry) == "link":
                 if self.everything or not entry.name.startswith("."):
                     yield from _linked(path, self.root)
@@ -316,7 +307,7 @@ class _Walk:
 
 
 def _by_entries(names: AbstractSet[str], *, judged: bool) -> _Reason | None:
-    """Return why to skip a folder that contains `names`: secrets or, if `judged` is true, also clutter."""
+    """Decide from the file names in a folder whether an import must skip the folder."""
     if (secret := secret_by_entries(names)) is not None:
         return _Reason(secret, secret=True)
     clutter = clutter_by_content(names) if judged else None

@@ -32,10 +32,11 @@ _LEAST_CONFIDENCE = 0.4
 
 
 def is_text(head: bytes, *, whole: bool) -> bool:
-    """Tell whether bytes are UTF-8 text. `whole` means that they are the entire file."""
+    """Tell whether a file's first bytes are UTF-8 text."""
     if b"\0" in head or _ascii_format(head) is not None:
         return False
     try:
+        # Unless `head` is the whole file, it may end in the middle of a character.
         codecs.getincrementaldecoder("utf-8")().decode(head, final=whole)
     except UnicodeDecodeError:
         return False
@@ -73,7 +74,7 @@ def text_type(name: str) -> str:
 
 
 def document_type(head: bytes, name: str) -> str | None:
-    """Return the media type for a suffix such as `.pdf`, if the file's first bytes match that format."""
+    """Detect a document format such as PDF. The file's suffix and its first bytes must agree."""
     kind = DOCUMENT_BY_SUFFIX.get(suffix_of(name))
     if kind is None or not re.match(kind.begins, head.removeprefix(codecs.BOM_UTF8).lstrip()):
         return None
@@ -81,7 +82,7 @@ def document_type(head: bytes, name: str) -> str | None:
 
 
 def _zip_type(head: bytes) -> str:
-    """Return the media type of a zip-based document by its first entries, or else `application/zip`."""
+    """Detect the media type of a zip file, which may be a document such as a Word file."""
     for kind in DOCUMENT_BY_TYPE:
         if b"mimetype" + kind.encode() in head[:256]:
             return kind

@@ -119,8 +119,8 @@ def _capture_address(path: Path, address: str) -> Captured:
 
 
 def capture_text(path: Path, data: bytes, size: int) -> Captured:
-    """Parse a UTF-8 text file of `size` bytes. For a large file, `data` is only its beginning."""
-    in_place = size > REFERENCE_ABOVE_BYTES
+    """Parse a UTF-8 text file into the content of an item."""
+    in_place = size > REFERENCE_ABOVE_BYTES  # For a large file, `data` is only the beginning.
     try:
         text = data.decode("utf-8-sig", errors="ignore" if len(data) < size else "strict")
     except UnicodeDecodeError:
@@ -190,7 +190,7 @@ def _in_place(path: Path, head: bytes, size: int, kind: str | None = None) -> Ca
 
 
 def _capture_bytes(path: Path, data: bytes) -> Captured:
-    """Parse a file that is not UTF-8: convert it if it is text, or else keep its bytes."""
+    """Parse a file that is binary or uses an encoding other than UTF-8."""
     decoded = _decoded(data)
     if decoded is not None:
         text, note = decoded
@@ -215,7 +215,7 @@ def _decoded(data: bytes) -> tuple[str, str] | None:
 
 
 def _hidden(captured: Captured, data: bytes) -> Captured:
-    """Make an undecodable file private if it seems to have front matter that sets an audience."""
+    """Make a file private if it cannot be decoded but seems to say who may see it."""
     rough = rough_text(data[:_ROUGH_BYTES])
     if rough.lstrip()[:1] not in ("-", "+", "{") and "audience" not in rough.lower():
         return captured
@@ -245,9 +245,10 @@ def stem_of_name(name: str) -> str:
 
 
 def title_of(path: Path) -> str:
-    """Make a note's title from its file name, undoing Logseq's escapes and dropping Notion's id."""
+    """Make a note's title from its file name."""
     whole = stem_of(path)
     stem = _NOTION_ID.sub("", whole)
+    # Logseq percent-encodes some characters in file names, and writes "/" as "___".
     if "%" in stem and (plain := unquote(stem, errors="replace")).isprintable() and "\ufffd" not in plain:
         stem = plain
     return stem.replace("___", "/") or whole

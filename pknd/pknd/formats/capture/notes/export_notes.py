@@ -25,14 +25,14 @@ _MOST_BYTES = 256 * 1024 * 1024
 
 @value_class
 class NotedFields:
-    """Metadata of an exported file that cannot have front matter. `date` is in ms since 1970."""
+    """Metadata of an exported file that cannot hold front matter, such as a picture."""
 
     title: str
     kind: str
     audience: str
     tags: tuple[str, ...] = ()
     lang: str | None = None
-    date: int | None = None
+    date: int | None = None  # ms since 1970
     url: str | None = None
 
 
@@ -53,10 +53,10 @@ class NotedFile:
 
 @value_class
 class ExportNote:
-    """List of the files that `pkn export` wrote into one folder. `folders` is set only for the top folder."""
+    """List of the files that `pkn export` wrote into one folder."""
 
     files: Mapping[str, NotedFile] = field(default_factory=dict)
-    folders: tuple[str, ...] = ()
+    folders: tuple[str, ...] = ()  # set only for the top folder
 
 
 def read_note(folder: Path) -> ExportNote:
@@ -89,10 +89,7 @@ def note_text(note: ExportNote) -> str:
 
 
 def with_noted_fields(captured: Captured, path: Path) -> Captured:
-    """Restore an exported file's title, tags and audience from the `.pkn-export.json` next to it. Blocking.
-
-    If the file states its own audience, keep that one.
-    """
+    """Restore the metadata that `pkn export` saved for a file in `.pkn-export.json`. Blocking."""
     # Few folders have a note, and pathlib takes five times as long to tell.
     if not os.access(str(path).removesuffix(path.name) + NOTE_NAME, os.F_OK):
         return captured
@@ -110,6 +107,6 @@ def with_noted_fields(captured: Captured, path: Path) -> Captured:
         lang=said.lang,
         dated=said.date,
         url=said.url,
-        audience=captured.audience or said.audience,
+        audience=captured.audience or said.audience,  # The file's own audience wins.
         audience_reason=captured.audience_reason or f"it was exported as {said.audience}",
     )

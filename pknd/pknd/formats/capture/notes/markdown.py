@@ -56,8 +56,9 @@ def capture_markdown(text: str, *, fallback_title: str, name: str | None = None)
 
 
 def _links(front: FrontMatter, text: str) -> tuple[str, ...]:
-    """List the links in a text and its front matter, except an exported text's own id."""
+    """List the links in a Markdown text and its front matter."""
     if not front.is_exported:
         return links_of(text)
+    # `pkn export` writes the text's own id into the front matter, and that is no link.
     named = [href for entry in front.entries if entry.name == LINKS_FIELD for href in flat(entry.value)]
     return tuple(dict.fromkeys((*named, *links_of(front.body))))

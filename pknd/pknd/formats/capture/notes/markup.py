@@ -46,7 +46,7 @@ _RST_ROLE = re.compile(r":[\w:-]+:`([^`<]*?)(?:\s*<[^`]*>)?`")
 
 
 def read_markup(syntax: str, front: FrontMatter) -> tuple[FrontMatter, str]:
-    """Add the fields of an Org, AsciiDoc or reST header to `front`. Return that, and the title or ""."""
+    """Parse the header of an Org, AsciiDoc or reST text. Return all the text's fields and its title."""
     read = _READERS.get(syntax)
     if read is None:
         return front, ""

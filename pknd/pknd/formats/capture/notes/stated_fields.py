@@ -1,7 +1,7 @@
 """Interpretation of front matter fields, whichever program wrote them.
 
-Values that mean something else in that program are ignored, such as `kind: book` or Hugo's `url: /posts/x/`.
-The user is warned about values that were meant for pkn but are invalid.
+pkn ignores values meant for other programs, such as `kind: book` or Hugo's `url: /posts/x/`.
+It warns the user about invalid values meant for pkn.
 """
 
 from __future__ import annotations
@@ -65,7 +65,7 @@ _NOTHING = Stated(
 
 
 def stated(front: FrontMatter, tags_in_text: Sequence[str] = ()) -> Stated:
-    """Interpret a text's front matter as metadata. `tags_in_text` are the hashtags in its body."""
+    """Build a text's metadata from its front matter and its hashtags."""
     entries = front.entries
     if not (entries or tags_in_text or front.unread or front.unclosed or front.broken):
         return _NOTHING
@@ -204,7 +204,7 @@ def with_stated(captured: Captured, said: Stated) -> Captured:
 
 
 def narrowed(captured: Captured, readers: Readers) -> Captured:
-    """Return a copy of a parsed text with the audience (who may see it) and any warning from `readers`."""
+    """Return a copy of a parsed file that only the given readers may see."""
     warnings = (*captured.warnings, readers.warning) if readers.warning else captured.warnings
     return replace(
         captured,

@@ -35,7 +35,7 @@ def tags_in(name: str, value: Value) -> Iterator[str]:
 
 
 def parted(text: str, *, is_one: bool = False) -> Iterator[str]:
-    """Split a list such as `a, b` or `#a #b` into tags. If `is_one` is true, spaces alone do not split."""
+    """Split a string such as `a, b` or `#a #b` into tags."""
     text = _LINKED.sub(lambda link: "-".join(link[1].split()), text).strip()
     if text.startswith("["):
         text = text.strip("[]")
@@ -51,7 +51,7 @@ def parted(text: str, *, is_one: bool = False) -> Iterator[str]:
 
 
 def cleaned(tags: Iterable[str]) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """Normalize tags and drop duplicates, ignoring case. Also return an error for each invalid tag."""
+    """Normalize a list of tags. Return the valid tags and an error message for each invalid one."""
     found: dict[str, str] = {}
     problems = []
     for tag in tags:

@@ -27,10 +27,7 @@ _SCRIPT = "#!"
 
 
 def capture_plain(text: str, *, name: str, stem: str) -> Captured:
-    """Parse plain text or other markup as a note. `stem` is the title if the text has none.
-
-    Front matter stays in the content, since it may be a part of the text.
-    """
+    """Parse a text that is not Markdown or HTML into a note."""
     syntax = text_format(name).reader
     # The first line of code or data is no title, and # begins a comment there.
     if text.startswith(_SCRIPT) or syntax == "data":
@@ -38,6 +35,7 @@ def capture_plain(text: str, *, name: str, stem: str) -> Captured:
     front, heading = read_markup(syntax, read_front_matter(text))
     body = front.body[front.begin :]
     said = stated(front, hashtags(body) if syntax == "prose" else ())
+    # Front matter stays in the content, since it may be a part of the text.
     captured = with_stated(_text(text, "text/plain", name), said)
     return replace(
         captured,
@@ -61,10 +59,10 @@ def capture_html(source: str, *, name: str) -> Captured:
 
 
 def capture_data(text: str, media_type: str, *, name: str) -> Captured:
-    """Parse a file of data or code. Ignore any front matter, except for who may see the file."""
+    """Parse a file of data or source code into the content of an item."""
     head = text[:FRONT_MATTER_CHARS]
     readers = Readers()
-    if has_front_matter(head):
+    if has_front_matter(head):  # Here front matter only decides who may see the file.
         readers = read_front_matter(text).readers
     elif unread := unread_audience((), head, 0):
         readers = readers_of((), unread=unread)

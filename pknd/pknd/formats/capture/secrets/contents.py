@@ -43,7 +43,8 @@ _BINARY_STARTS = frozenset({b"0", b"\x94", b"\x95", b"\xc5", b"\xfe", b"\x03"})
 
 
 def secret_content(name: str, head: bytes, whole: Callable[[], bytes]) -> str | None:
-    """Return the kind of secret in a file, or None. `head` is its start. Calling `whole` reads all of it."""
+    """Detect a secret, such as a key or password, in a file's content. Return the kind of secret."""
+    # `head` is the start of the file. Calling `whole` reads more of it.
     if head[:1] in _BINARY_STARTS:
         for pattern, reason in _BINARY:
             if pattern.match(head):
@@ -108,7 +109,7 @@ _MINISIGN = re.compile(r"untrusted comment: .*secret key")
 
 
 def _in_note(head: bytes, whole: Callable[[], bytes]) -> str | None:
-    """Return the kind of secret, such as a key or cookies, if a text holds that and little else."""
+    """Detect a text that is mainly a secret, such as a private key. Return the kind of secret."""
     text = _text(head)
     if "PRIVATE KEY" in text or "SECRET-KEY-" in text:
         text = _text(whole())
@@ -166,8 +167,8 @@ def _short_secret(text: str) -> str | None:
 
 @cache
 def _seed() -> Mnemonic:
-    """Return a validator of crypto wallet seed phrases (BIP-39). A checksum tells them from prose."""
-    return Mnemonic("english")
+    """Return a validator for the recovery phrases of crypto wallets."""
+    return Mnemonic("english")  # BIP-39: a checksum tells such phrases from prose.
 
 
 _WHO = frozenset(
@@ -247,7 +248,7 @@ _LEAST_VALUE_CHARS = 4
 
 
 def _in_settings(text: str, *, cut: bool, signs: str) -> str | None:
-    """Return the kind of secret if a text consists of `name = value` lines and sets a password or key."""
+    """Detect a configuration file that contains a password or key. Return the kind of secret."""
     if _NPM.search(text):
         return SETTINGS
     if re.match(r"(?:machine|default)\s", text.lstrip()) and re.search(r"\bpassword\s+\S", text):

@@ -50,12 +50,12 @@ _ONEPASSWORD = (".agilekeychain", ".opvault")
 
 
 def secret_folder(name: str) -> str | None:
-    """Return the kind of secret that a folder's name implies, as `.ssh` does, or None."""
+    """Recognise a folder of secrets by its name, such as `.ssh`. Return the kind of secret."""
     return _FOLDERS.get(name) or (STORE if name.lower().endswith(_ONEPASSWORD) else None)
 
 
 def secret_by_entries(names: AbstractSet[str]) -> str | None:
-    """Return the kind of secret that a folder's entries imply, such as a browser profile, or None."""
+    """Recognise a folder of secrets by the file names in it. Return the kind of secret."""
     if ".gpg-id" in names:
         return STORE
     if "key4.db" in names or "cookies.sqlite" in names or {"Login Data", "Preferences"} <= names:
@@ -81,8 +81,8 @@ def _by_name(name: str) -> str | None:
 
 
 def secret_file(path: str, name: str) -> str | None:
-    """Return the kind of secret in a file, by name or content. None if harmless or unreadable. Blocking."""
-    return _by_name(name) or _by_content(path, name)
+    """Check whether a file on disk holds a secret, such as a key. Return the kind of secret. Blocking."""
+    return _by_name(name) or _by_content(path, name)  # An unreadable file is judged by its name alone.
 
 
 def secret_copy(name: str, data: bytes) -> str | None:

@@ -23,15 +23,12 @@ _ITEM = re.compile(r"[ \t]*(?:[-*+]|\d{1,9}[.)]|\[\^[^\]]*\]:|:|!!!|\?\?\?\+?|==
 
 
 def without_code(body: str, span: str = "") -> str:
-    """Remove all code from a text: fenced, inline, indented, and in HTML, Org or template elements.
-
-    `span` is the string to put in place of inline code, so that the words around it stay apart.
-    """
+    """Remove all code blocks and inline code from a text."""
     # Signs are looked for first: most texts have none, and expressions try every character.
     if "```" in body or "~~~" in body:
         body = _without_fenced(body)
     if "`" in body:
-        body = _without_spans(body, span)
+        body = _without_spans(body, span)  # `span` replaces the code, to keep the words around it apart.
     if "\n    " in body or "\n\t" in body:
         body = _without_indented(body)
     for sign, begin, end in _CODE:
@@ -41,7 +38,7 @@ def without_code(body: str, span: str = "") -> str:
 
 
 def _without(body: str, begin: re.Pattern[str], end: re.Pattern[str]) -> str:
-    """Remove each section that the patterns `begin` and `end` enclose. Keep an unclosed section."""
+    """Remove each section of a text that starts with `begin` and ends with `end`."""
     kept, at = [], 0
     while (opening := begin.search(body, at)) and (closing := end.search(body, opening.end())):
         kept.append(body[at : opening.start()])
@@ -65,7 +62,7 @@ def _without_fenced(body: str) -> str:
 
 
 def _without_spans(body: str, span: str) -> str:
-    """Replace each piece of inline code (text in backticks, within one paragraph) with the string `span`."""
+    """Replace each piece of Markdown inline code with the string `span`."""
     runs = [(match.start(), match.end()) for match in _BACKTICKS.finditer(body)]
     after: dict[int, int] = {}
     closing: list[int | None] = [None] * len(runs)
@@ -76,6 +73,7 @@ def _without_spans(body: str, span: str) -> str:
     kept, at, number = [], 0, 0
     while number < len(runs):
         end = closing[number]
+        # Inline code must end within its paragraph.
         if end is None or "\n\n" in body[runs[number][1] : min(runs[end][0], runs[number][1] + 10_000)]:
             number += 1
             continue

@@ -48,7 +48,7 @@ _NEAR_CHARS = 80
 
 
 def comment_spans(text: str, media_type: str | None) -> list[Span]:
-    """Find the start and end offsets of hidden comments, including the whitespace to remove with them."""
+    """Find where each `%%…%%` or `<!-- … -->` comment in a text starts and ends."""
     # A single character is found many times faster than two.
     is_marked = ("%" in text and "%%" in text) or ("<" in text and "<!--" in text)
     if not is_marked or media_type not in (MARKDOWN, HTML):
@@ -61,6 +61,7 @@ def comment_spans(text: str, media_type: str | None) -> list[Span]:
     for begin, end in found:
         # An empty comment hides nothing, and keeps two lists apart.
         if text[begin:end].strip("<!->% \t\r\n"):
+            # A span includes the whitespace to remove with the comment.
             spans.append(_with_space(text, begin, end, spans[-1][1] if spans else 0))
     return spans
 
@@ -148,8 +149,8 @@ class _Scanner:
         return None
 
     def _closing(self, at: int, limit: int) -> int | None:
-        """Find the `%%` that closes a comment, before `limit`. Skip code, until a work limit is hit."""
-        while self._budget > 0:
+        """Find the `%%` that closes a hidden comment."""
+        while self._budget > 0:  # Skip over code only while the work limit lasts.
             token = _TOKEN.search(self._text, at, limit)
             self._budget -= max(0, (limit if token is None else token.end()) - at)
             if token is None:
@@ -168,8 +169,8 @@ class _Scanner:
         return end if end < limit else None
 
     def _code_end(self, token: re.Match[str]) -> int:
-        """Return the end of the code that `token`, such as a backtick, opens. If none, `token.end()`."""
-        at = token.end()
+        """Find where a Markdown code span or code block ends."""
+        at = token.end()  # the result if the token opens no code
         if token["fence"]:
             return self._fence_end(token)
         if token["indent"]:
@@ -197,7 +198,7 @@ class _Scanner:
         return len(self._text) if end is None else end.end()
 
     def _indented_end(self, token: re.Match[str]) -> int:
-        """Return the end offset of the indented code block at `token`, or `token.end()` if it is not code."""
+        """Find where an indented Markdown code block ends."""
         text, above, least = self._text, token.start(), 4
         while above and text[above - 1].isspace():
             above -= 1
@@ -206,7 +207,7 @@ class _Scanner:
             margin = _LINE_MARGIN.match(line)
             is_apart = text.count("\n", above, token.start()) > 1 or line.startswith(("# ", "##"))
             if margin is None or not is_apart:
-                return token.end()
+                return token.end()  # not a code block
             least += len(margin[0].expandtabs(4))
         at = token.start()
         while at < len(text):
@@ -221,7 +222,7 @@ class _Scanner:
         return not before.strip(" \t>\ufeff")
 
     def _next(self, pattern: str, at: int) -> int:
-        """Return the offset of a pattern's next match, or the text's end. Matches are cached."""
+        """Find where a pattern next matches in the text."""
         places = self._all(pattern)
         number = bisect_left(places, at)
         return places[number] if number < len(places) else len(self._text)
