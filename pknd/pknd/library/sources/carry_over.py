@@ -47,11 +47,8 @@ def carried(
     digest: bytes,
     default_lang: str,
 ) -> Captured:
-    """Add to the parsed file `captured` the metadata that the user set in pkn, such as an edited title.
-
-    The record `came` is the version last published from the file, and the record `newest` is the item's
-    latest version. The hash `digest` identifies the file as it was when last published.
-    """
+    """Add the metadata that the user set in pkn, such as an edited title, to a parsed file."""
+    # `came` is the version last published from the file, and `digest` is the file's hash at that time.
     item, latest = came.body, newest.body
     if not isinstance(item, Item) or not isinstance(latest, Item):
         return captured
@@ -80,7 +77,7 @@ def carried(
 
 
 def stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> Captured | None:
-    """Load and parse a version's text, without front matter. None if it is binary, huge or missing."""
+    """Load the stored text of a version, and parse it like a file without front matter."""
     item = record.body
     payload = item.payload if isinstance(item, Item) else None
     if (
@@ -98,7 +95,8 @@ def stored_text(db: sqlite3.Connection, files: BlockFiles, record: Record) -> Ca
 
 
 def _as_it_was(old: Captured, came: Record, item: Item, path: Path, digest: bytes) -> Captured | None:
-    """Rebuild a file as it was last published: guess its metadata until the file hashes to `digest`."""
+    """Rebuild a file as it was when the user last published it."""
+    # Guess the file's metadata until the hash matches.
     tries = max(16, _HASHED_BYTES // (len(old.data or b"") + 1024))
     for number, one in enumerate(_readings(old, came, item)):
         if number >= tries:
@@ -109,7 +107,7 @@ def _as_it_was(old: Captured, came: Record, item: Item, path: Path, digest: byte
 
 
 def _readings(old: Captured, came: Record, item: Item) -> Iterator[Captured]:
-    """Yield guesses of the metadata that was written in the file when last published, likeliest first."""
+    """Yield guesses at the metadata that a file had when it was last published. The best guess is first."""
     media_type = old.media_type if item.payload is None else item.payload.type
     text = old.text or ""
     heading = _ANY_HEADING.search(text)
@@ -140,7 +138,7 @@ def _readings(old: Captured, came: Record, item: Item) -> Iterator[Captured]:
 
 
 def _says_all(alone: Captured, came: Record, item: Item) -> bool:
-    """Tell whether a published version (`came`) and a parsed file agree on title, kind, tags and date."""
+    """Tell whether a published version and a parsed file have the same title, kind, tags and date."""
     return (_plain(alone.title), alone.kind, alone.tags, alone.dated) == (
         item.title,
         came.kind,
@@ -154,7 +152,7 @@ def _plain(title: str) -> str:
 
 
 def _given_language(old: Captured, item: Item, default_lang: str) -> str | None:
-    """Return a version's language if the user set it, and None if it was detected from the text."""
+    """Return the language that the user chose for a version. A detected language does not count."""
     if old.text is None or item.lang is None:
         return item.lang
     found = guess_language(

@@ -26,7 +26,7 @@ from pknd.storage.store.sources.source_files import Source, all_sources, put_sou
 
 @value_class
 class _Pair:
-    """Suspected duplicates: an item published from a local file (`here`), and a lookalike item (`twin`)."""
+    """Two items that may be duplicates. The item `here` was published from a file on this machine."""
 
     source: Source
     here: Record
@@ -44,7 +44,7 @@ class DuplicateItems:
         self._publisher = publisher
 
     async def duplicates(self, request: DuplicatesRequest) -> AsyncGenerator[Progress | Duplicates, None]:
-        """List duplicate items. With `request.retract`, delete the spare copies made on this machine."""
+        """List duplicate items. Delete this machine's spare copies if the request asks for that."""
         store = self._env.store
         alike, found = await store.read(lambda db: list(self._alike(db))), []
         paired: set[Cid] = set()

@@ -50,13 +50,11 @@ def file_now(path: Path, captured: Captured, names: Iterable[str] = ()) -> Sourc
 def source_of(
     db: sqlite3.Connection, file: SourceFile, taken: Collection[Path] = frozenset()
 ) -> Source | None:
-    """Find the item that a file was published as, even if the file was moved or renamed since.
-
-    `taken` has old paths to skip, because other files were already matched to them.
-    """
+    """Find the item that was published from a file. The file may have moved since."""
     known = source_at(db, file.path) or _replaced_elsewhere(db, file)
     if known is not None:
         return known
+    # Other files were already matched to the old paths in `taken`.
     same = [one for one in sources_with(db, file.digest) if _has_left(one, file.path, taken)]
     if same:
         return max(same, key=lambda one: _likeness(one.path, file.path))
@@ -72,7 +70,7 @@ def source_of(
 
 
 def _replaced_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | None:
-    """Find a file's new item after another machine changed its audience, which deleted the old item."""
+    """Find a file's new item after another machine republished the file for different readers."""
     for old in retracted_sources(db, file):
         if (new := new_item_of(db, old.item)) is not None and path_of(db, new) is None:
             return Source(old.file, new, first_held(db, new))
@@ -80,7 +78,7 @@ def _replaced_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | No
 
 
 def _has_left(source: Source, path: Path, taken: Collection[Path]) -> bool:
-    """Tell whether a published file may have moved to `path`: its old path is gone or resolves to `path`."""
+    """Tell whether a published file may have moved to `path`."""
     if source.path in taken or source.path.is_relative_to(EXPORTS) != path.is_relative_to(EXPORTS):
         return False
     return not os.path.lexists(source.path) or canonical(source.path) == path
@@ -100,11 +98,9 @@ def file_of(db: sqlite3.Connection, item: Cid) -> Path | None:
 def note_on_edit(
     db: sqlite3.Connection, item: Cid, given: str | None, *, is_suggested: bool
 ) -> tuple[str, ...]:
-    """Return a message that says whether importing an item's file again will keep or overwrite an edit.
-
-    Return no message if the edit was read from that same file. The path `given` is where it was read from.
-    """
+    """Tell the user whether the next import of an item's file will overwrite their edit."""
     path = file_of(db, item)
+    # An edit that was read from the item's own file (`given`) needs no message.
     if path is None or (given is not None and canonical(Path(given)) == path):
         return ()
     if is_suggested or keeps_edits(db, item):
@@ -119,7 +115,7 @@ def is_here(db: sqlite3.Connection, held: Held) -> bool:
 
 
 def digest_of(path: Path, captured: Captured) -> bytes:
-    """Hash a file's metadata and content to detect changes. If pkn keeps no copy, use size and mtime."""
+    """Hash a file's metadata and content, to detect later changes."""
     digest = blake2b(digest_size=_DIGEST_BYTES)
     if captured.media_type in ONCE_PLAIN_TEXT:
         # As earlier releases digested it, so that a retracted mail does not count as a changed file.
@@ -138,17 +134,15 @@ def digest_of(path: Path, captured: Captured) -> bytes:
         digest.update(captured.data)
     elif captured.path is not None and captured.is_copied:
         digest.update(_digest_of_bytes(captured.path))
-    elif captured.path is not None:
+    elif captured.path is not None:  # pkn keeps no copy of this file.
         about = path.stat()
         digest.update(_state(about.st_size, about.st_mtime_ns))
     return digest.digest()
 
 
 def digest_of_content(data: bytes) -> bytes:
-    """Hash a file's content, to recognise the file after it has moved.
-
-    Tiny files may be equal by chance. They get a shorter hash, which tells callers to compare names too.
-    """
+    """Hash a file's content, to recognise the file after it has moved."""
+    # Tiny files may be equal by chance. Their shorter hash tells callers to compare names too.
     size = _DIGEST_BYTES if len(data) >= _TELLING_BYTES else _SHORT_DIGEST_BYTES
     return blake2b(data, digest_size=size).digest() if data else b""
 

@@ -52,11 +52,9 @@ class Readers:
     people: PeopleView | None = field(default=None, compare=False)
 
     def audience(self, before: str | None) -> tuple[str, str]:
-        """Choose a file's audience. It gains readers over the previous one (`before`) only with `self.widen`.
-
-        Return the audience and, if it is not the requested one, the reason.
-        """
+        """Decide who may read a file. Return that audience and a reason to show the user."""
         found, why = self.wanted(before)
+        # A file gains readers over its previous audience only with `widen`.
         if before is None or self.widen or not widens(before, found, self.people):
             return found, why
         if found == self.stated and widens(found, before, self.people):
@@ -64,14 +62,14 @@ class Readers:
         return before, AS_BEFORE
 
     def wanted(self, before: str | None) -> tuple[str, str]:
-        """Choose a file's audience, even one with more readers than its previous audience (`before`).
+        """Work out which audience the settings and the file's text ask for.
 
-        Also return the reason if it is not the requested one. Raises DomainError for an unknown audience.
+        Return that audience and a reason to show the user. Raise DomainError for an unknown audience.
         """
         wished = self.asked or self.default
         is_kept = self.keeps and self.stated is None and before is not None
         found = audience_of(None if is_kept else self.asked, self.stated, before or self.default)
-        why = "" if found == wished else AS_BEFORE
+        why = "" if found == wished else AS_BEFORE  # The requested audience needs no reason.
         if self.stated is not None and found == self.stated != wished:
             why = self.reason or f"its text says {self.stated}"
         if self.most is not None and (most := at_most(found, self.most)) != found:
@@ -101,7 +99,7 @@ class Plan:
         return None if self.source is None or self.source.path == self.file.path else self.source.path
 
     def left_item(self) -> LeftItem | None:
-        """Describe the old item, which its readers keep, if the file gets a new audience. Otherwise None."""
+        """Describe the old item that stays behind when a file is republished for other readers."""
         if self.left is None or self.source is None:
             return None
         return LeftItem(shown(self.file.path), cid_text(self.source.item), self.left, self.audience)
@@ -115,10 +113,10 @@ def plan_file(
     *,
     traces: bool = False,
 ) -> Plan:
-    """Decide a file's audience, and whether the file needs a new item, a new version or nothing.
+    """Decide how to publish a file: as a new item, as a new version, or not at all.
 
-    `source` records the file's last publication. `traces` asks to keep camera metadata. Raises DomainError if
-    the audience does not exist.
+    Raises:
+        DomainError: the requested audience does not exist.
     """
     held = None if source is None else get(db, source.record)
     if source is None or held is None or not isinstance(held.record.body, Item):
@@ -138,6 +136,7 @@ def plan_file(
         and source.path.name == file.path.name
         and (is_replaced or is_here(db, held))
     )
+    # `traces` asks to keep camera metadata.
     same = same and not (traces and _lacks_traces(held.record.body, file.path))
     return Plan(file, audience, why, source, newest.id, is_same=same)
 
@@ -153,7 +152,8 @@ def _lacks_traces(item: Item, path: Path) -> bool:
 def next_version(
     db: sqlite3.Connection, files: BlockFiles, plan: Plan, captured: Captured, *, default_lang: str
 ) -> tuple[Draft, str | None]:
-    """Return a draft of a file's next version, and a warning or None. Its links are resolved later."""
+    """Draft the next version of a file's item. Also return any warning for the user."""
+    # The draft's links are resolved later.
     draft = Draft(captured, plan.audience, source=plan.file, moved_from=plan.moved_from)
     if plan.left is not None and plan.source is not None:
         left = get(db, plan.source.record)
@@ -204,7 +204,8 @@ def as_page(db: sqlite3.Connection, plan: Plan) -> Plan:
 
 
 def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) -> tuple[Cid, ...]:
-    """List the versions that a changed file replaces. Text edits made in pkn stay, to be merged with it."""
+    """List the versions of an item that its changed file replaces."""
+    # Versions whose text was edited in pkn stay current, to be merged with the file.
     found, came = versions(db, source.item), get(db, source.record)
     if came is None or (stored := stored_text(db, files, came.record)) is None:
         return replaced_by(found, [source.record])
@@ -219,23 +220,20 @@ def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) ->
 
 
 def _base_before_audience_change(db: sqlite3.Connection, files: BlockFiles, source: Source) -> Cid | None:
-    """Find the version to use as merge base for a changed file whose item was moved to a new audience.
-
-    Look in the old items for the text last published from the file. Failing that, use the "This has moved"
-    notice that was left in an old item.
-    """
+    """Find the version to use as merge base for a file whose item was republished for other readers."""
     notices = notices_before(db, source.item)
     for one in (one for notice in notices for one in versions(db, notice.record.item_id)):
         stored = stored_text(db, files, one.record)
         if stored is not None and digest_of_content(stored.data or b"") == source.file.content:
             return one.record.id
+    # No old item has the text last published from the file, so use its "This has moved" notice.
     return notices[0].record.id if notices else None
 
 
 def _added_to(
     db: sqlite3.Connection, files: BlockFiles, before: Record, captured: Captured, *, title: str
 ) -> tuple[Captured, str | None]:
-    """Merge an imported bookmark with the existing one, keeping the old note and any real title."""
+    """Merge an imported bookmark with the bookmark that the user already has."""
     old, text, note = "", captured.text or "", None
     if isinstance(before.body, Item):
         try:
@@ -245,7 +243,7 @@ def _added_to(
                 "its earlier note could not be read, and stays in the version before",
                 NextStep(Step.SHOW_HISTORY, {"item": cid_text(before.item_id)}),
             )
-        if before.body.title in (captured.url or ""):
+        if before.body.title in (captured.url or ""):  # The old title is only the address.
             captured = replace(captured, title=title)
     if not old or old in text:
         return captured, note
@@ -255,7 +253,7 @@ def _added_to(
 
 
 def lacks_links(db: sqlite3.Connection, plan: Plan, links: Targets) -> bool:
-    """Tell whether an unchanged, unedited file needs a new version because more of its links now resolve."""
+    """Tell whether an unchanged file links to items that its published version does not link to yet."""
     if not plan.is_same or plan.source is None or plan.before != plan.source.record:
         return False
     held = get(db, plan.before)
@@ -263,7 +261,7 @@ def lacks_links(db: sqlite3.Connection, plan: Plan, links: Targets) -> bool:
 
 
 def with_links(db: sqlite3.Connection, plan: Plan, captured: Captured, links: Targets) -> Draft | None:
-    """Draft a version of an unchanged file if more of its links now resolve to items; else return None."""
+    """Draft a new version of an unchanged file, to add links whose target items now exist."""
     held = None if plan.before is None else get(db, plan.before)
     if held is None or plan.source is None or not lacks_links(db, plan, links):
         return None

@@ -123,10 +123,7 @@ def prepare(
     default: str,
     is_attached: bool = False,
 ) -> Unchanged | tuple[ToWrite, Made | None]:
-    """Turn a publish request into a signed version, but do not store it yet. Blocking.
-
-    The signed version is None if the audience has no encryption key yet. The caller must then sign.
-    """
+    """Turn a publish request into a signed version, without storing it. This call blocks."""
     given = replace(
         _with_circles(capture_given(request), publisher.people, request.audience), web_page=web_page
     )
@@ -148,7 +145,7 @@ def prepare(
     if audience != PUBLIC:
         epoch = store.read_now(lambda db: publisher.known_epoch(db, audience))
         if epoch is None:
-            return planned, None
+            return planned, None  # The audience has no encryption key yet, so the caller must sign.
         epochs[audience] = epoch
     [made] = publisher.make_all([planned.draft], epochs)
     return planned, made
@@ -265,7 +262,7 @@ def _bookmark_again(
 
 
 def _left_behind(before: Item, new: Captured) -> tuple[str, ...]:
-    """Return a warning if a bookmark, republished for other readers, lacks the old item's note or tags."""
+    """Warn the user if a republished bookmark lacks the note or the tags of the old bookmark."""
     lacks = []
     if before.payload is not None and not new.text:
         lacks.append("note")
@@ -279,14 +276,15 @@ def _left_behind(before: Item, new: Captured) -> tuple[str, ...]:
 
 
 def _named_by(web_page: WebPage, captured: Captured, default_lang: str) -> Captured:
-    """Copy a web page's language to its bookmark. Copy the title too, unless the user chose one."""
+    """Give a bookmark the title and the language of its web page."""
+    # A title that the user chose stays.
     if web_page.title and captured.title == address_title(captured.url or ""):
         captured = replace(captured, title=web_page.title)
     return replace(captured, lang=guess_language(web_page.text, default_lang)) if web_page.text else captured
 
 
 def _held_back(given: Given, request: PublishRequest) -> str | None:
-    """Return why a bookmark's URL looks too private to share, or None. Skipped if an audience was given."""
+    """Return the reason why a bookmark's URL looks too private to share by default."""
     if request.audience is not None or given.captured.audience is not None:
         return None
     return IN_PRIVATE_NETWORK if given.web_page.is_private else private_reason(request.url or "")

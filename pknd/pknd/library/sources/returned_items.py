@@ -49,13 +49,11 @@ class ReturnedItems:
                 self._rows.setdefault(length, []).append(row)
 
     def take(self, db: sqlite3.Connection, file: SourceFile, captured: Captured) -> Source | None:
-        """Find an item with the file's name and content, and add it to `found`. No item matches twice.
-
-        An item that also has the file's title is preferred. Blocking.
-        """
+        """Find a published item that has the same name and content as a file. This call blocks."""
         if not self._rows and not self._named:
             return None
         alike = [record for size in content_sizes(captured) for record in self._with(db, size, captured.name)]
+        # Prefer an item that also has the file's title. No item matches twice.
         for record in sorted(alike, key=lambda one: not _says_the_same(one, captured)):
             if record.item_id not in self._taken and has_content(record, captured):
                 self._taken.add(record.item_id)
@@ -70,7 +68,7 @@ class ReturnedItems:
     def caught_up(
         self, db: sqlite3.Connection, source: Source, file: SourceFile, captured: Captured
     ) -> Source:
-        """Return `source`, updated if another of the user's machines already published the changed file."""
+        """Match a changed file to a version that another of the user's machines already published."""
         if self._is_shared and source.digest != file.digest and source.path == file.path:
             found = versions(db, source.item)
             # Where edits are kept, a merge has replaced the file's version at once.

@@ -29,7 +29,7 @@ def with_hidden(
     *,
     in_text: bool,
 ) -> ItemDetail:
-    """List the user's hidden comments in `detail`. With `in_text`, also put them back into its text."""
+    """Add the comments that the user hid in an item's text to the item's details."""
     if detail.text is None:
         return detail
     whole = (

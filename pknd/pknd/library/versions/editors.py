@@ -28,7 +28,7 @@ def way_to_edit(db: sqlite3.Connection, held: Held, view: PeopleView) -> str:
 
 
 def accepting_device(db: sqlite3.Connection, held: Held) -> str | None:
-    """Return the id of the owner's device that applies friends' edits to a wiki page, if there is one."""
+    """Find the device that accepts friends' edits to a wiki page on behalf of the page's owner."""
     record = held.record
     if record.audience != TRUSTED or kind_after(db, held) is not ItemKind.PAGE:
         return None

@@ -64,17 +64,15 @@ def _why_hidden(record: Record, view: PeopleView) -> str:
 
 
 def named(view: PeopleView, author: AuthorId) -> tuple[str, str, bool]:
-    """Return a person's id (did:key), their name, and whether that name is only their own claim."""
+    """Return a person's id, their name, and a flag that is true if they chose that name themselves."""
     name, claimed = view.name(author)
     return did_key(author), name, claimed
 
 
 def writer_of(db: sqlite3.Connection, view: PeopleView, remark: Record) -> tuple[str, str, bool]:
-    """Return a comment's author as (did:key id, name, whether that name is only their own claim).
-
-    For an author whom the user does not know, use the name that a peer forwarded with their comments.
-    """
+    """Return the id and name of a comment's author, and a flag that is true for a self-chosen name."""
     author = remark.author
+    # For an author whom the user does not know, use the name that a peer forwarded with their comments.
     if remark.audience is not None and author not in view.names and view.petname(author) is None:
         name = name_passed_on(db, author)
         if name is not None:

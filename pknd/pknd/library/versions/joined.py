@@ -48,7 +48,7 @@ class Joined:
 
 
 def heads_beside(db: sqlite3.Connection, held: Held) -> list[Held]:
-    """List an item's current versions if there are several and `held` is one of them. Otherwise []."""
+    """List the current versions of an item that has several because of concurrent edits."""
     record = held.record
     if not held.head or len(head_times(db, record.item_id)) < 2:
         return []
@@ -58,7 +58,8 @@ def heads_beside(db: sqlite3.Connection, held: Held) -> list[Held]:
 
 
 def joined_heads(db: sqlite3.Connection, files: BlockFiles, held: Held) -> Joined | None:
-    """Merge `held` with the item's other current versions. None if there are none, or merging fails."""
+    """Merge one current version of an item with the item's other current versions."""
+    # The result is None if there are no others, or if the merge fails.
     return join(db, files, heads_beside(db, held))
 
 
@@ -68,10 +69,7 @@ def join(
     wanted: Sequence[Held],
     on_missing: Callable[[Held], object] = lambda _: None,
 ) -> Joined | None:
-    """Merge versions of an item in memory. Return None if they conflict, or a text is missing.
-
-    `on_missing` is called with each version whose text would have to be fetched.
-    """
+    """Merge versions of an item in memory. Return None if they conflict or a text is missing."""
     types = {_text_type(one) for one in wanted}
     if len(types) != 1 or (media_type := types.pop()) is None or len(wanted) > REPLACES:
         return None
@@ -84,7 +82,7 @@ def join(
             return None
         if (text := read_text(db, files, held, most=SHOWN_TEXT_BYTES)) is None:
             missing.add(cid)
-            on_missing(held)
+            on_missing(held)  # The caller may fetch this text.
         return text
 
     def age(cid: Cid) -> tuple[int, bytes]:

@@ -28,8 +28,8 @@ from pknd.storage.store.store import Store
 
 
 async def read_joined(store: Store, contents: ContentReader, ref: str, timeout_s: float) -> Joined | None:
-    """Merge an item's current versions. None if there is only one, or `ref` picks one (`ITEM@3`)."""
-    if split_version(ref)[1] is not None:
+    """Merge the current versions of an item that has several."""
+    if split_version(ref)[1] is not None:  # `ref` picks one version, as in `ITEM@3`.
         return None
     heads = await store.read(lambda db: heads_beside(db, find_item(db, ref)))
     return await fetch_joined(store, contents, heads, timeout_s) if heads else None
@@ -63,7 +63,7 @@ async def fetch_joined(
 
 
 def once_each(db: sqlite3.Connection, files: BlockFiles, listed: Sequence[Held]) -> list[Held]:
-    """Filter a list so that concurrent versions that merge cleanly appear only once."""
+    """Remove from a list the extra versions of each item whose versions merge without conflict."""
     first = {held.record.item_id: held for held in reversed(listed)}
     return [one for one in listed if first[one.record.item_id] is one or not joined_heads(db, files, one)]
 
@@ -96,13 +96,13 @@ def joined_links(db: sqlite3.Connection, joined: Joined) -> tuple[tuple[Linked, 
 async def joined_payload(
     env: Environment, joined: Joined, first: int, last: int | None, *, hidden: bool, saves: bool
 ) -> PayloadContent:
-    """Return a byte range of a merged text as a content stream. `hidden` restores hidden comments."""
+    """Return a byte range of a merged text as a stream."""
     store, me, data = env.store, env.keys.author, joined.text.encode()
     records = [one.record for one in joined.versions]
     record = next((one for one in records if one.author != me), records[0])
     if hidden or saves:
         await note_saved(store, data, len(data), allowed_by(record, me), item=record.item_id, is_text=True)
-    if hidden:
+    if hidden:  # Put the user's hidden comments back.
         data = (await store.read(lambda db: joined.own_text(db, store.files, me))).encode()
     name = record.body.name if isinstance(record.body, Item) else None
     return content_of(data, joined.media_type, name, first, last)

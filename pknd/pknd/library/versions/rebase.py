@@ -18,7 +18,7 @@ from pknd.storage.store.contents.files import BlockFiles
 def rebased(
     db: sqlite3.Connection, files: BlockFiles, ref: str, request: EditRequest, me: AuthorId
 ) -> EditRequest:
-    """Merge into an edit the changes that arrived meanwhile. If they conflict, the edit stays unmerged.
+    """Merge the user's edit with the changes that arrived while the user was editing.
 
     Raises:
         DomainError: there is no such item, or the edited version no longer exists.
@@ -42,7 +42,7 @@ def rebased(
     text = merge_cleanly(*sides)
     title, is_disputed = merge_values(then.title, [now.title, request.title or then.title])
     if text is None or is_disputed or not stays_hidden(text, sides[1:], now.media_type):
-        return asked
+        return asked  # On a conflict, the edit stays unmerged.
     tags = None if request.tags is None else merge_tags(then.tags, [now.tags, request.tags])
     return _whole(db, files, replace(request, text=text, title=request.title and title, tags=tags), now, me)
 
@@ -50,7 +50,7 @@ def rebased(
 def _whole(
     db: sqlite3.Connection, files: BlockFiles, request: EditRequest, base: Joined, me: AuthorId
 ) -> EditRequest:
-    """Base an edit on the merged versions `base`, which supply any text, title or tags that it omits."""
+    """Complete an edit request with the text, title and tags of the merged versions that it edits."""
     request = replace(request, shown=tuple(map(cid_text, base.ids)))
     newest = join(db, files, base.versions[:1]) if len(base.versions) > 1 else None
     if newest is None:

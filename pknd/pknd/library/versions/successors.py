@@ -84,12 +84,13 @@ def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> lis
 
 
 def kind_after(db: sqlite3.Connection, held: Held) -> ItemKind:
-    """Return the kind (note, page…) of an item's next version. Only its owner can change to or from page."""
+    """Decide the kind of an item's next version, such as note or wiki page."""
     item = held.record.item_id
     owner, found = owner_of(db, item), versions(db, item)
     numbers = version_numbers(found, item)
     by_owner = (one.record for one in found if one.record.author == owner)
     last = max(by_owner, key=lambda record: numbers[record.id], default=held.record)
+    # Only the owner can turn an item into a page, or a page into another kind.
     return ItemKind(last.kind if ItemKind.PAGE in (last.kind, held.record.kind) else held.record.kind)
 
 
@@ -122,22 +123,19 @@ def may_continue(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
 
 
 def is_own(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
-    """Tell whether the user created an item. If that is unknown, go by the author of this version."""
+    """Tell whether the user created an item."""
+    # If the creator is unknown, go by the author of this version.
     return (owner_of(db, held.record.item_id) or held.record.author) == me
 
 
 def replaced_by_next(db: sqlite3.Connection, item: Cid, author: AuthorId) -> tuple[Cid, ...]:
-    """List the versions that `author`'s next version replaces: their own, and the ancestors of those."""
+    """List the versions of an item that an author's next version will replace."""
     found = versions(db, item)
     return replaced_by(found, [one.record.id for one in found if one.record.author == author])
 
 
 def replaced_by(held: Sequence[Held], bases: Iterable[Cid]) -> tuple[Cid, ...]:
-    """List the versions that an edit replaces: the edited ones (`bases`) and their ancestors.
-
-    The list is cut at a limit, so each author's newest version goes near the front. If it were cut off, a
-    reader who lacks the later versions would think that it is still current.
-    """
+    """List the versions that an edit replaces: the edited versions and their ancestors."""
     ancestry = Ancestry({one.record.id: one.record.replaces for one in held})
     first = ancestry.newest(bases)
     before = ancestry.upto(first)
@@ -145,6 +143,8 @@ def replaced_by(held: Sequence[Held], bases: Iterable[Cid]) -> tuple[Cid, ...]:
     # By what each author replaced, since clocks may be wrong.
     outdated = {(record.author, cid) for record in older for cid in record.replaces}
     last = [record.id for record in older if (record.author, record.id) not in outdated]
+    # The list is cut at a limit, so each author's newest version goes near the front. If it were cut off,
+    # a reader who lacks the later versions would think that it is still current.
     ordered = dict.fromkeys((*first, *last, *(record.id for record in older)))
     return tuple(ordered)[:REPLACES]
 
@@ -162,7 +162,7 @@ def note_on_others(db: sqlite3.Connection, files: BlockFiles, written: Record) -
 
 
 def notes_on_past(db: sqlite3.Connection, written: Record) -> tuple[str, ...]:
-    """Return a warning if a shared item became a wiki page, since an older pkn hides co-authors' edits."""
+    """Warn the user that older pkn releases hide co-authors' edits to an item that became a wiki page."""
     first = get(db, written.item_id)
     if (
         written.audience != PRIVATE

@@ -54,7 +54,7 @@ def suggestions_among(db: sqlite3.Connection, comments: Sequence[Held]) -> list[
 
 
 def edits_by(db: sqlite3.Connection, item: Cid, author: AuthorId) -> dict[Cid, Suggested]:
-    """Find the edits that `author` sent for the owner of a wiki page to apply, oldest first."""
+    """Find the edits to a wiki page that a person sent to the page's owner, oldest first."""
     sent = [one for one in reversed(own_remarks(db, item, "comment", author)) if one.shown]
     return {one.record.id: one for one in suggestions_among(db, sent) if one.patch.is_edit}
 
@@ -96,7 +96,7 @@ def mark_of(reply: Record | None) -> str | None:
 
 
 def keeps_edits(db: sqlite3.Connection, item: Cid) -> bool:
-    """Tell whether a re-import must keep an item's edits: it is a wiki page, or a suggestion was accepted."""
+    """Tell whether importing an item's file again must keep the edits that were made in pkn."""
     if any(one.shown and one.record.kind == "page" for one in versions(db, item)):
         return True
     return ACCEPTED in map(mark_of, decisions_on(db, item).values())

@@ -24,16 +24,13 @@ T = TypeVar("T")
 
 
 class VersionTexts:
-    """Loader of versions' texts for one request. All its downloads together get `timeout_s`.
-
-    `known` caches the texts, with None for one that is unavailable.
-    """
+    """Loader of the texts of item versions. All its downloads share one timeout."""
 
     def __init__(self, env: Environment, contents: ContentReader, timeout_s: float) -> None:
         self._env = env
         self._contents = contents
         self._deadline = env.monotonic() + timeout_s
-        self.known: dict[Cid, str | None] = {}
+        self.known: dict[Cid, str | None] = {}  # None marks a text that is unavailable.
 
     async def need(self, held: Held) -> str:
         """Return the text of a version, fetching it if needed.
@@ -90,7 +87,7 @@ class MissingText(LookupError):
 
 
 def known_text(known: dict[Cid, str | None]) -> Callable[[Cid], str | None]:
-    """Make a lookup function over `known` that raises MissingText for a text not loaded yet."""
+    """Make a function that looks up a version's text in `known`. A failed lookup raises MissingText."""
 
     def text_of(cid: Cid) -> str | None:
         if cid not in known:

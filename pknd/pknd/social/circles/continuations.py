@@ -1,6 +1,7 @@
-"""Continuations: takeovers of a circle whose admins are gone. Each member accepts or declines one.
+"""Takeovers of a circle whose admins are gone. The code calls a takeover a continuation.
 
-A takeover starts a new log of member changes. Its first change, the root, is its id (SPEC, Several admins).
+Each member accepts or declines a takeover. A takeover starts a new log of member changes.
+The log's first change is called the root, and identifies the takeover (SPEC, Several admins).
 """
 
 from __future__ import annotations
@@ -51,8 +52,8 @@ def continue_circle(db: sqlite3.Connection, env: Environment, old: AnyCircle) ->
 
 
 def follow(db: sqlite3.Connection, circle: str, root: bytes) -> None:
-    """Choose one history of a circle's membership, by its first change `root`. Decline rival histories."""
-    choose_root(db, circle, root)
+    """Store the user's choice between rival member lists of a circle."""
+    choose_root(db, circle, root)  # `root` is the first change in the chosen list's log.
     choose_circle(db, circle, is_in=True)
     for other in continuations(db):
         if other.id == circle:
@@ -93,11 +94,9 @@ def _alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
 def follow_invitation(
     db: sqlite3.Connection, me: AuthorId, circle: str, invitation: Invitation, key: bytes
 ) -> None:
-    """Accept a person's takeover of a circle as its new admin, if the invitation was issued under it.
-
-    The inviter must have signed the invitation into that takeover's log of member changes.
-    """
+    """Accept a member's takeover of a circle when the user joins by an invitation from the new admins."""
     for one in continuations(db):
+        # The inviter must have signed the invitation into this takeover's log of member changes.
         is_invited = any(act.key == key and invitation.is_by(made.author) for made, act in one.log.acts(Link))
         if one.id == circle and is_invited and may_offer(one, known_circle(db, circle), me):
             follow(db, circle, one.root)
@@ -120,15 +119,16 @@ def doubts(
 
 
 def offer_called(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | None:
-    """Find the offer to take over the circle named `ref`; None unless exactly one person made one."""
+    """Find a person's offer to become the new admin of the circle named `ref`."""
     found = _called(view, ref, offers(db, view.me, view.blocked))
+    # Offers by several people are ambiguous.
     return found[-1] if len({one.owner for one in found}) == 1 else None
 
 
 def continuation_to_join(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle | None:
-    """Find the variant of a circle that `pkn circle join REF` switches to, or None for an ordinary join.
+    """Find which of several rival circles the user means by `pkn circle join REF`.
 
-    A variant is the original circle, or a takeover of it by a member who became its new admin.
+    A circle gets a rival when a member takes it over as new admin. Return None for an ordinary join.
     """
     offer, meant = (
         offer_called(db, view, ref),

@@ -35,7 +35,7 @@ def write_sealed(
     *,
     expires: int | None = None,
 ) -> list[Record]:
-    """Sign, encrypt and store one record for each entry of `fields`. Return the new encrypted records."""
+    """Write signed and encrypted records to a circle. Each entry of `fields` becomes one record."""
     keys, now, written = env.keys, env.now(), []
     for extra in fields:
         record = sign_record(
@@ -63,7 +63,8 @@ def write_departure(
     *,
     withheld: bool = True,
 ) -> list[Record]:
-    """Sign a list of an ex-member's records that stay visible. With `withheld`, list hidden records too."""
+    """Sign a list of the records by a former member that stay visible in a circle."""
+    # With `withheld`, the list includes the records that are hidden so far.
     rows = db.execute(
         "SELECT outside.id FROM record CROSS JOIN record AS outside ON outside.inner = record.rowid"
         " WHERE record.author = ? AND record.audience = ? AND outside.wire AND (? OR record.understood)",
@@ -77,16 +78,14 @@ def write_departure(
 def departures_due(
     db: sqlite3.Connection, view: PeopleView
 ) -> dict[tuple[AuthorId, str], list[Record] | None]:
-    """Find the admins' lists, not yet applied, of which records of a circle's ex-members stay visible.
-
-    The result maps (person, circle id) to those lists, or to None if the person has rejoined.
-    """
+    """Find the former members whose records must now be hidden or shown again."""
     said: dict[tuple[bytes, str], list[Record]] = defaultdict(list)
     rows = db.execute("SELECT author, audience, block FROM record WHERE kind = ? AND understood", (KIND,))
     for author, circle, block in rows:
         if author in view.removers(circle) and isinstance(named := decoded(block).extra.get("person"), bytes):
             said[named, circle].append(decoded(block))
     applied = former_members(db)
+    # Maps (person, circle id) to the admins' lists of visible records, or to None if the person rejoined.
     due: dict[tuple[AuthorId, str], list[Record] | None] = {}
     for circle in view.circles:
         due |= {(one, circle): None for one in view.members(circle) if (one, circle) in applied}
@@ -97,8 +96,8 @@ def departures_due(
 
 
 def apply_departures(db: sqlite3.Connection, view: PeopleView) -> bool:
-    """Hide or show ex-members' records as admins decided. Return True if refused ones need a new fetch."""
-    again = False
+    """Hide or show the records of former members, as the circles' admins decided."""
+    again = False  # True if records that were refused earlier must be fetched again.
     for (person, circle), records in departures_due(db, view).items():
         if records is None:
             apply_return(db, circle, person)

@@ -28,7 +28,10 @@ def stored_membership(db: sqlite3.Connection, audience: str | None) -> Membershi
 
 
 def writing_key(db: sqlite3.Connection, view: PeopleView, audience: str) -> EpochKey | None:
-    """Read the key for a circle's new records. None if the user is not a member or a new key is needed."""
+    """Read the key that encrypts the user's new records in a circle.
+
+    Return None if the user is not a member or the circle needs a new key.
+    """
     circle = view.circles.get(audience)
     # The store may have changes that the view does not show yet.
     return None if circle is None else membership(team_of(db, audience) or circle).key(db)

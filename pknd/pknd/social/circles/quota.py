@@ -7,7 +7,8 @@ from pknd.storage.store.records.circle_quota import CircleQuota
 
 
 def circle_quota(view: PeopleView, max_disk: int) -> CircleQuota:
-    """Build the disk quota that each circle's authors share. Former contacts (`view.former`) are left out."""
+    """Build the disk quota that the authors in each circle share."""
+    # The user's former contacts (`view.former`) do not count among the authors.
     circles = [
         (view.members(one) | view.former_members(one)) - view.former - {view.me} for one in view.circles
     ]

@@ -23,14 +23,11 @@ REMOVALS_MS = 30 * 24 * 3_600_000
 
 
 def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorId, DeviceId]]:
-    """List the removed devices that may still know a circle's current key, so that it must be replaced.
-
-    Skip a device of the user until all records of its removal have arrived, or a thief could choose the
-    readers. Skip people who recently removed `MOST_REMOVALS` devices or more, since those may be fake.
-    """
+    """List the removed devices that may still know a circle's current key."""
     me = env.keys.author
     if removed_at(db, me, env.keys.device) is not None:
         return []
+    # Skip people who recently removed `MOST_REMOVALS` devices or more, since those may be fake.
     rows = db.execute(
         "SELECT author, device FROM device_retraction WHERE author NOT IN ("
         " SELECT author FROM device_retraction WHERE author <> ? AND renewed > max(0, ?)"
@@ -38,6 +35,7 @@ def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorI
         ") GROUP BY author, device HAVING NOT max(renewed)",
         (me, env.now() - REMOVALS_MS, MOST_REMOVALS),
     )
+    # Wait for all records of the removal of the user's own device, or a thief could choose the readers.
     return [
         (author, device) for author, device in rows.fetchall() if author != me or is_complete(db, me, device)
     ]
@@ -46,10 +44,7 @@ def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorI
 def renew_circles(
     db: sqlite3.Connection, env: Environment, intruders: Mapping[str, Collection[AuthorId]] | None = None
 ) -> list[Record]:
-    """Replace the key of each own circle that a removed device could read. Return the records to send.
-
-    `intruders` maps a circle's id to people to remove in the same step.
-    """
+    """Replace the keys of the user's circles that a removed device may know. Return the records to send."""
     due = renewals_due(db, env)
     db.executemany(
         "UPDATE device_retraction SET renewed = ? WHERE author = ? AND device = ?",
@@ -65,6 +60,7 @@ def renew_circles(
             continue
         end_epoch(db, view.me, circle)
         if circle in view.circles and (named := roster_circles(db, view.me).get(circle)) is not None:
+            # `intruders` maps a circle's id to people to remove in the same step.
             members = without(named, (intruders or {}).get(circle, ()))
             grants += write_roster(db, env, named.name, members, begin=True)
         elif name_in(circle) is None:

@@ -112,8 +112,8 @@ class RosterMembership:
         ]
 
     def add_invitation(self, db: Connection, env: Environment, saved: SavedInvitation) -> bytes | None:
-        """Return a hash of past removals, to save with an invitation. Any later removal suspends it."""
-        return self._basis(db, env.keys.author)
+        """Return a hash to save with a new invitation. The hash changes when a member is removed."""
+        return self._basis(db, env.keys.author)  # A changed hash suspends the invitation.
 
     def end_invitation(self, db: Connection, env: Environment, saved: SavedInvitation) -> None:
         return None
@@ -176,8 +176,8 @@ class RosterMembership:
         return self.circle.last.id
 
     def _name(self) -> str:
-        """Return the circle's name. Raise DomainError if the circle has just switched to several admins."""
-        if self.circle.has_changes:
+        """Return the circle's name."""
+        if self.circle.has_changes:  # It has just switched to several admins.
             raise conflict(f"{self.circle.name} has just changed", "try again")
         return self.circle.name
 

@@ -55,13 +55,7 @@ def write_roster(
     quits: bool = False,
     barred: Collection[AuthorId] = (),
 ) -> list[Record]:
-    """Sign a new member list for a circle that the user owns, and return the records to send.
-
-    The circle's keys are numbered. The map `members` gives the oldest key that each person may have, and no
-    one gets keys below `start`. Pass `begin=True` for a new key when a person leaves, or joins without access
-    to earlier items. The map `names` renames people. The flag `quits` marks a removal as voluntary. People in
-    `barred` may not rejoin.
-    """
+    """Sign a new member list for a circle that the user owns. Return the records to send."""
     me = env.keys.author
     circle = named_circle(me, name)
     before = named_circles(rosters(db)).get(circle)
@@ -72,16 +66,19 @@ def write_roster(
     if before is None:
         membership = Membership().changed((), members, time)
     else:
+        # People in `barred` may not rejoin.
         membership = before.last.membership.changed(before.members.union(barred), members, time)
         begin |= before.is_forked
         start = max(start, before.last.start)
     farewell = [] if before is None else farewell_roster(db, env, before, members, membership)
+    # Callers pass `begin` for a new key when a person leaves, or joins without access to earlier items.
     # Any other key than that of the last roster may be known to somebody who has left since.
     if begin or before is None or not held[0].current or held[0].key.tag != before.last.tag:
         begin_epoch(db, env, circle)
         held = epochs_of(db, me, circle)
     epoch, numbers = held[0].key, {} if before is None else before.epochs
     number = numbers.get(epoch.tag, next_number(before))
+    # Keys are numbered. `members` gives each person's oldest key, and no one gets keys below `start`.
     read_by_all = max([start, *members.values()])
     nonce = env.random_bytes(NONCE_BYTES)
     # A full grant has no room for both. Members get the older keys one by one, too.
@@ -103,7 +100,7 @@ def write_roster(
                 membership=membership,
                 start=start,
                 names=called,
-                quit_at=time if quits else 0,
+                quit_at=time if quits else 0,  # `quits` marks a removal as voluntary.
             )
         },
         # The last roster counts, also if the clock was set back.
@@ -122,7 +119,8 @@ def farewell_roster(
     membership: Membership,
     changes: Cid | None = None,
 ) -> list[Record]:
-    """Sign a member list under the old key, so that removed members can read that they are out."""
+    """Sign a last member list that tells removed members that they are no longer in the circle."""
+    # Use the old key, which the removed members can still read.
     last, epoch = circle.last, epoch_of(db, circle.last.tag)
     if epoch is None or circle.members <= members.keys():
         return []
@@ -158,12 +156,10 @@ def farewells_for(db: sqlite3.Connection, person: AuthorId) -> list[bytes]:
 
 
 def admit_devices(db: sqlite3.Connection, env: Environment, audience: str) -> list[Record]:
-    """Re-sign a circle's member list, which gives the circle's key to new devices that run an older pkn.
-
-    Only the device that signed the list does this. Another device might have an outdated list.
-    """
+    """Give a circle's key to new devices that run an older pkn, by signing the member list again."""
     circle = roster_circles(db, env.keys.author).get(audience)
     held = None if circle is None else get(db, circle.last.id)
+    # Only the device that signed the list does this. Another device might have an outdated list.
     if circle is None or held is None or held.record.by != env.keys.device:
         return []
     return write_roster(db, env, circle.name, circle.last.members, begin=False)
@@ -181,17 +177,20 @@ def remove_from_circles(db: sqlite3.Connection, env: Environment, person: Author
 
 
 def forked_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[AuthorId, int]]:
-    """Map each circle of the user with conflicting member lists or a blocked member to its corrected list."""
+    """Compute corrected member lists for the user's circles that need repair."""
     blocked = {author for author, one in opinions(db).items() if one.trust == BLOCKED}
     return {
         circle.name: without(circle, blocked)
         for circle in roster_circles(db, me).values()
-        if circle.is_forked or circle.members & blocked
+        if circle.is_forked or circle.members & blocked  # Forked: it has conflicting member lists.
     }
 
 
 def merge_circles(db: sqlite3.Connection, env: Environment) -> list[Record]:
-    """Repair own circles with conflicting member lists or blocked members. Return the records to send."""
+    """Repair the user's circles that have conflicting member lists or blocked members.
+
+    Return the records to send to peers.
+    """
     forked = forked_circles(db, env.keys.author)
     return [
         grant
@@ -201,7 +200,8 @@ def merge_circles(db: sqlite3.Connection, env: Environment) -> list[Record]:
 
 
 def without(circle: NamedCircle, people: Collection[AuthorId]) -> dict[AuthorId, int]:
-    """Map a circle's members, except `people`, to the number of the oldest key that each may have."""
+    """Return a circle's member list without the given people."""
+    # Each value is the number of the oldest key that the member may have.
     return {one: first for one, first in circle.last.members.items() if one not in people}
 
 

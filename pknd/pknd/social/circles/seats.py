@@ -35,7 +35,7 @@ def is_suspended(db: sqlite3.Connection, me: AuthorId, saved: SavedInvitation) -
 def admit_guest(
     db: sqlite3.Connection, env: Environment, audience: str, key: bytes, guest: AuthorId, name: str
 ) -> Decision:
-    """Add a guest to a circle, with access to earlier items, if `key` identifies a valid invitation."""
+    """Add an invited guest to a circle if the invitation is valid. The guest may read earlier items."""
     me, circle = env.keys.author, known_circle(db, audience)
     if circle is None:
         return JoinState.UNKNOWN, None

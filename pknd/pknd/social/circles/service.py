@@ -63,20 +63,17 @@ class People(CurrentView, Protocol):
 
 
 class NamedCircles:
-    """The `pkn circle` commands.
-
-    `compare` syncs a circle's member list with the connected members, and returns the members reached.
-    `tell_admins` sends a request to leave or return. `ask_for_copies` asks members to copy the user's items.
-    """
+    """The `pkn circle` commands."""
 
     def __init__(
         self,
         env: Environment,
         people: People,
         *,
+        # Syncs a circle's member list with the connected members, and returns the members reached.
         compare: Callable[[str], Awaitable[set[AuthorId]]],
-        tell_admins: Callable[[AnyCircle, Seat], Awaitable[JoinState]],
-        ask_for_copies: Callable[[], None],
+        tell_admins: Callable[[AnyCircle, Seat], Awaitable[JoinState]],  # Asks to leave or return.
+        ask_for_copies: Callable[[], None],  # Asks members to copy the user's items.
     ) -> None:
         self._compare, self._tell_admins, self._ask_for_copies = compare, tell_admins, ask_for_copies
         self._env = env
@@ -191,7 +188,7 @@ class NamedCircles:
         return _with_warnings(await self.circle(ref), "its links no longer work")
 
     async def add(self, ref: str, request: CircleRequest) -> Circle:
-        """Add people to a circle, or rename a member. `request.past` gives access to earlier items."""
+        """Add people to a circle, or rename a member."""
         if request.name is not None:
             if len(request.people) != 1:
                 raise DomainError(ErrorCode.BAD_REQUEST, "a name is for one person", "add one at a time")
@@ -243,7 +240,7 @@ class NamedCircles:
         return _with_warnings(await self.circle(ref), *said)
 
     async def accept(self, ref: str, request: CircleRequest) -> Circle:
-        """Unhide records by the named ex-members that were hidden for arriving after their removal."""
+        """Show the records of former members that were hidden because they arrived too late."""
         env, view = self._env, self._people.view
         circle = find_own_circle(view, ref)
 
@@ -254,6 +251,7 @@ class NamedCircles:
                 raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
             others = [one for one in people if one not in circle.former]
             refuse(view, others[:1], f"no former member of {circle.name}")
+            # Records that arrive after their author's removal stay hidden until an admin lists them.
             return [one for person in people for one in write_departure(db, env, circle.id, key, person)]
 
         await self._announce(circle.id, await env.store.write(work))
@@ -269,7 +267,7 @@ class NamedCircles:
         return _with_warnings(before, "its members get nothing new, and keep what they have")
 
     async def leave(self, ref: str, request: CircleRequest = _UNCONFIRMED) -> Circle:
-        """Leave a circle. If `ref` names a member's offer to take a circle over, decline the offer."""
+        """Leave a circle, or decline a member's offer to become the circle's new admin."""
         store, view = self._env.store, self._people.view
         if "/" in ref and (offer := await store.read(lambda db: offer_called(db, view, ref))):
             await store.write(lambda db: continuations.note_answered(db, offer))
@@ -291,7 +289,7 @@ class NamedCircles:
         return await self._present(circle)
 
     async def join(self, ref: str) -> Circle:
-        """Join or rejoin the circle `ref`. If `ref` names an offer to become its new admin, accept it."""
+        """Join or rejoin a circle, or accept a member's offer to become the circle's new admin."""
         store, view = self._env.store, self._people.view
         if chosen := await store.read(lambda db: continuations.continuation_to_join(db, view, ref)):
             await store.write(lambda db: continuations.follow(db, chosen.id, chosen.root))
@@ -321,7 +319,7 @@ class NamedCircles:
         raise conflict(f"you cannot come back to {circle.name} by yourself", f"ask {admin} to add you")
 
     async def _hand_over(self, circle: AnyCircle, *, yes: bool) -> None:
-        """Check that the user may leave a circle. An admin waits until members copy the admin's items."""
+        """Check that the user may leave a circle. If the user is an admin, wait for copies of their items."""
         store, reached, view = self._env.store, await self._compare(circle.id), self._people.view
         circle = await store.read(lambda db: _stored(db, circle))
         await store.read(lambda db: membership(circle).check_leaving(db, view, reached, yes=yes))
@@ -357,7 +355,7 @@ class NamedCircles:
     async def _change_members(
         self, circle: AnyCircle, work: Callable[[sqlite3.Connection, Membership], list[Record] | None]
     ) -> set[AuthorId]:
-        """Change a circle's members with `work`, syncing before and after. Return the members reached."""
+        """Run a function that changes a circle's members. Return the members who were told of the change."""
         await self._compare(circle.id)
         records = await self._env.store.write(lambda db: work(db, membership(_stored(db, circle))))
         return set() if records is None else await self._announce(circle.id, records)
@@ -399,7 +397,7 @@ def _checked_member_name(typed: str) -> str:
 def _found(
     db: sqlite3.Connection, view: PeopleView, refs: Sequence[str], *, blocked: bool = False
 ) -> list[AuthorId]:
-    """Resolve names or keys to people. Refuse the user, and blocked people unless `blocked` is set."""
+    """Find the people that the user named in a circle command."""
     found = list(dict.fromkeys(find_person(db, view, ref) for ref in refs))
     for person in found:
         if person == view.me:

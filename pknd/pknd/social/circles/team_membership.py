@@ -68,13 +68,14 @@ class TeamMembership:
     def add(
         self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], how: CircleRequest
     ) -> list[Record]:
-        """Add `people` to the circle. `how.past` lets them read earlier items, and `how.name` sets a name."""
+        """Add people to the circle."""
         team, names = self.team, {**view.names, **self.team.names}
         if how.name is None:
             idle = [one for one in team.people.intersection(people) if team.has_past(one) or not how.past]
             refuse(view, idle, f"already in {team.name}")
         if not team.people.issuperset(people):
             check_size(len(team.people.union(people)))
+        # `how.past` lets them read earlier items.
         acts = [
             Add(one, how.name or names.get(one, ""), past=how.past or team.has_past(one)) for one in people
         ]
@@ -83,7 +84,7 @@ class TeamMembership:
     def remove(
         self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], *, yes: bool
     ) -> list[Record]:
-        """Remove people and replace the circle's key. `yes` skips the confirmation."""
+        """Remove people from the circle, and replace the circle's key."""
         team = self.team
         refuse(view, set(people).difference(team.people, team.leavers, team.voided), f"not in {team.name}")
         admins, others = team.admins.intersection(people), team.people.difference(people, [view.me])
@@ -118,7 +119,7 @@ class TeamMembership:
         return stored_key(db, next(reversed(list(self.team.epochs)), None))
 
     def granted_tags(self, person: AuthorId, agent: str | None) -> list[bytes]:
-        """List the ids of the keys to send separately to a peer whose pkn version (`agent`) is 0.1 or 0.2."""
+        """List the ids of the circle keys that a peer needs to get separately because it runs an old pkn."""
         # Newer programs get the keys with the log.
         return self.team.readable_by(person) if knows_only_rosters(agent) else []
 
@@ -146,9 +147,9 @@ class TeamMembership:
     def shared_invitation(
         self, db: Connection, env: Environment, key: bytes, saved: SavedInvitation | None
     ) -> JoinState | None:
-        """Decide whether a guest may join with the invitation `key`. None if it is not in the team's log."""
+        """Decide whether a guest may join with an invitation that any of the circle's admins made."""
         if key not in self.team.links:
-            return None
+            return None  # It is not in the team's log.
         state = self.team.link_state(key, env.now())
         is_new = saved is not None and is_recent(db, saved.made, env.now())
         if state is JoinState.ADMITTED and not (is_new or may_act(db, env, self.team)):
@@ -165,7 +166,7 @@ class TeamMembership:
         return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(add)
 
     def change_seat(self, db: Connection, env: Environment, person: AuthorId, *, back: bool) -> Decision:
-        """Let a member leave or, with `back`, let a member who left return."""
+        """Carry out a member's request to leave the circle or to return to it."""
         if not may_act(db, env, self.team):
             return JoinState.NOT_NOW, None
         if back:
@@ -173,16 +174,13 @@ class TeamMembership:
         return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(Remove(person, quit=True))
 
     def check_leaving(self, db: Connection, view: PeopleView, connected: set[AuthorId], *, yes: bool) -> None:
-        """Raise DomainError if the user is an admin and cannot leave because no other admin is connected.
-
-        The circle's creator must also confirm with `yes` if members with an older pkn would stop getting
-        its new items.
-        """
+        """Raise DomainError if the user may not leave the circle now."""
         team, me = self.team, view.me
         if team.admins == {me}:
             raise conflict(
                 f"you are the last admin of {team.name}", "name another admin first, or delete the circle"
             )
+        # The creator must confirm if members with an older pkn would stop getting new items.
         if me == team.owner and has_rosters(team) and not yes:
             _ask_for_outdated(db, view, team)
         if me in team.admins and not connected & team.admins:
@@ -201,7 +199,7 @@ class TeamMembership:
             put_setting(db, f"leaving:{team.id}", seats.encode())
 
     def is_request_due(self, db: Connection, me: AuthorId, *, back: bool) -> bool:
-        """Tell whether the user's request to leave the circle (or rejoin, if `back`) is unanswered."""
+        """Tell whether the user's request to leave or rejoin the circle still waits for an answer."""
         log, given_up = self.team.log, (get_setting(db, f"leaving:{self.team.id}") or b"").decode().split()
         if back:
             # A choice from a backup may be older than the user's last seat.
@@ -260,13 +258,13 @@ def conflict(message: str, hint: str | NextStep) -> DomainError:
 def refuse(
     view: PeopleView, people: Collection[AuthorId], fact: str, hint: str = "nothing was changed"
 ) -> None:
-    """Raise the DomainError "<name> is <fact>" about one of `people`. Do nothing if `people` is empty."""
+    """Raise an error such as "Ann is not in Family" if `people` is not empty."""
     if people:
         raise conflict(f"{view.name(min(people))[0]} is {fact}", hint)
 
 
 def question(consequence: str, otherwise: str) -> DomainError:
-    """Build the error that asks for confirmation. `otherwise` advises what to do instead."""
+    """Build the error that asks the user to confirm a risky action."""
     return DomainError(ErrorCode.UNCONFIRMED, consequence, Notice(otherwise, NextStep(Step.CONFIRM)))
 
 

@@ -67,9 +67,9 @@ def answer_pull(
 def take_pulled(
     db: sqlite3.Connection, env: Environment, peer: PeerAuthenticated, pulled: Pulled, *, wanted: bool
 ) -> tuple[bool, bool]:
-    """Store a peer's reply to a team sync. Return (anything was new, this machine is now up to date).
+    """Store the member changes and keys that a peer sent for a circle.
 
-    If the user did not ask for this team (`wanted=False`), drop the reply when too many changes are stored.
+    Return two flags: whether anything was new, and whether this machine is now up to date.
     """
     me, now, before = env.keys.author, env.now(), team_of(db, pulled.circle)
     changes, followed = list(pulled.changes), ORIGINAL if before is None else before.log.root
@@ -78,6 +78,7 @@ def take_pulled(
     other = team_from(db, pulled.circle, root)
     held = ChangeLog(pulled.circle, root) if other is None else other.log
     log = held.extended(changes) if peer.author == me else held.received(changes, peer.author, peer.device)
+    # `wanted` means that the user asked for this team. Other teams are stored only while there is room.
     if _is_lost(db, log, peer) or not log.all_seats(me) or not (wanted or _has_room(db, len(changes))):
         return False, False
     new = log.changes[len(held.changes) :]
@@ -100,11 +101,9 @@ def take_pulled(
 
 
 def _is_witness(db: sqlite3.Connection, env: Environment, team: Team, peer: PeerAuthenticated) -> bool:
-    """Tell whether syncing with this peer is enough to consider a team's member list up to date.
-
-    It is not if this machine has just admitted the peer, because the peer then knows only what we sent.
-    """
+    """Tell whether a sync with this peer proves that a circle's member list is up to date."""
     seats = [seat for seat, _ in team.log.seats(peer.author)]
+    # A peer whom this machine has just admitted knows only what we sent, and so proves nothing.
     if is_behind(db, env, team) and peer.author not in team.admins:
         # An own change that came back after a restore has arrived later than it was made.
         since, arrivals = max(compared_at(db, team.id), env.now() - ABSENCE_MS), arrivals_of(db, team.id)
@@ -121,7 +120,7 @@ def _is_lost(db: sqlite3.Connection, log: ChangeLog, peer: PeerAuthenticated) ->
 
 
 def _has_room_beside(db: sqlite3.Connection, log: ChangeLog, followed: bytes) -> bool:
-    """Tell whether to store an offer to take over a circle: its author must be known, and it must fit."""
+    """Tell whether this machine should store a person's offer to become a circle's new admin."""
     known, founder = known_circle(db, log.circle), log.changes[0].author
     changes, roots = db.execute(
         "SELECT count(*), count(DISTINCT root) FROM circle_change WHERE circle = ? AND root NOT IN (?, ?)",

@@ -84,8 +84,8 @@ def rosters_due(db: sqlite3.Connection, me: AuthorId, team: Team) -> bool:
 
 
 def repeat_in_rosters(db: sqlite3.Connection, env: Environment, team: Team) -> list[Record]:
-    """Sign a pkn 0.1/0.2 member list for each team key without one. The team's log must not be forked."""
-    before, [head] = _rostered(db, team), team.log.heads
+    """Sign member lists in the old format, for circle members who run pkn 0.1 or 0.2."""
+    before, [head] = _rostered(db, team), team.log.heads  # The team's log must not be forked.
     if before is None or team.writing_tag is None:
         return []
     tags = [

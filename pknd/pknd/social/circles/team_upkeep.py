@@ -32,13 +32,14 @@ def note_compared(db: sqlite3.Connection, circle: str, now: int) -> None:
 
 
 def is_recent(db: sqlite3.Connection, time: int, now: int, within: float = ABSENCE_MS) -> bool:
-    """Tell whether `time` is at most `within` ms from now, and after the last restore of a backup."""
+    """Tell whether a time is recent. A time before the last restore of a backup is never recent."""
     rollback = last_rollback(db)
     return abs(now - time) <= within and (rollback is None or _is_after(time, rollback.time, now))
 
 
 def _is_after(time: int, event: int, now: int) -> bool:
-    """Tell whether `time` follows `event`. An event far in the future is a clock error, and is ignored."""
+    """Tell whether `time` is at or after the time `event`."""
+    # An event far in the future is a clock error, and is ignored.
     return time >= event or event > now + ABSENCE_MS
 
 
@@ -67,10 +68,11 @@ def note_loss(
 def intruders(
     db: sqlite3.Connection, team: Team, device: DeviceId, time: int | None, received: int | None, now: int
 ) -> set[AuthorId]:
-    """Find the people whom a lost device added to a team or made admins, between its loss and removal."""
+    """Find the people whom a thief may have added to a circle or made admins, using a lost device."""
     arrivals = arrivals_of(db, team.id)
     # A thief can date changes back. A machine that had the circle at the named loss goes by arrival alone.
     last = float("inf") if time == received and min(arrivals.values()) <= (time or 0) else now
+    # Only changes between the device's loss and its removal count.
     late = [
         one.id
         for one in team.log.changes

@@ -55,7 +55,7 @@ class TeamWriter:
         return team_of(self._db, self._circle) or Team(ChangeLog(self._circle), {})
 
     def write(self, *acts: Act) -> None:
-        """Sign changes into the team's log. First add an entry for each newly removed member device."""
+        """Sign member changes and add them to the circle's log."""
         db, keys, team, now = self._db, self._env.keys, self.team, self._env.now()
         log, device = team.log, device_block(db, keys.device)
         if device is None or removed_at(db, keys.author, keys.device) is not None:
@@ -64,6 +64,7 @@ class TeamWriter:
             )
         self._seen |= team.people
         try:
+            # Members' newly removed devices go into the log first.
             for act in (*_unnoted_losses(db, team), *acts):
                 log = log.signed(act, author=keys.author, key=keys.device_key, time=now)
         except NotEntitled:

@@ -55,7 +55,7 @@ def circle_work(db: sqlite3.Connection, view: PeopleView, circle: str, *, now: i
 
 
 def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Collection[str]) -> list[Alert]:
-    """Build the status alerts for circles. `without_room` names circles whose texts did not fit on disk."""
+    """Build the alerts about circles for the user's status report."""
     more = Notice(
         "the rest comes when there is room",
         NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"}),
@@ -63,6 +63,7 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
     alerts = []
     for audience, circle in view.circles.items():
         name, cut = circle_label(view, circle), _cut(db, view, audience)
+        # `without_room` names the circles whose texts did not fit on disk.
         if cut or audience in without_room:
             whose = view.name(cut[0])[0] if len(cut) == 1 else f"{len(cut)} people"
             missing = f"older items of {whose}" if cut else "some texts"
