@@ -163,12 +163,10 @@ class Items:
             await self._env.store.write(lambda db: note_standalone(db, record.item_id))
 
     async def edit(self, ref: str, request: EditRequest, *, is_suggested: bool = False) -> Published:
-        """Publish an edit as an item's next version, or send it to the author if it needs their approval.
-
-        Set `is_suggested` when the edit is a reader's suggestion that the user has accepted.
-        """
+        """Publish an edit as the item's next version. An edit that needs approval goes to the author."""
         named = await self._env.store.read(lambda db: find_record(db, ref))
         change = await self.attaching.from_disk(named, request)
+        # `is_suggested` marks a reader's suggestion that the user has accepted.
         published = await self._edit(ref, named, change.request, request.path, is_suggested=is_suggested)
         await change.publish_files()
         return replace(published, warnings=(*change.notes, *published.warnings))
@@ -354,7 +352,7 @@ class Items:
         return (_PLACE,) if keeps_place(draft.captured) else ()
 
     async def told(self, record: Record, notes: tuple[str, ...], *, unchanged: bool = False) -> Published:
-        """Build the API reply to a publish. Add to `notes` any link, mention, conflict or clock warning."""
+        """Build the API reply that describes a newly published record, with warnings for the user."""
         item = record.body
         notes += () if unchanged else await self.links.warnings(record)
         if record.item is not None:

@@ -34,11 +34,8 @@ SHOWN_CHARS = 8
 
 
 def find_item(db: sqlite3.Connection, typed: str) -> Held:
-    """Find the version of an item that a typed id, link or title names. Raises DomainError if none fits.
-
-    An item's id means its newest version, and a later version's id means that version. `ID@3` means version
-    3.
-    """
+    """Find the item that the user means by a typed id, link or title. Raises DomainError if none fits."""
+    # An item's id means its newest version. A later version's id means that version; `ID@3`, version 3.
     held = find_record(db, typed)
     if held.record.kind not in ABOUT_KINDS:
         return held
@@ -51,11 +48,9 @@ def find_item(db: sqlite3.Connection, typed: str) -> Held:
 
 
 def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> Held:
-    """Find the item or remark (such as a comment) that a typed id, link or title names, or raise DomainError.
-
-    An item gets a new id when its audience changes. With `follow`, the old id finds the new item.
-    """
+    """Find the record that the user means by a typed id, link or title. Raises DomainError if none fits."""
     try:
+        # An item gets a new id when its audience changes. With `follow`, the old id finds the new item.
         return _by_id(db, without_address(typed), follow=follow)
     except DomainError as error:
         if error.code not in (ErrorCode.NO_SUCH_ITEM, ErrorCode.BAD_REFERENCE):
@@ -78,7 +73,7 @@ def is_old_id(db: sqlite3.Connection, typed: str) -> bool:
 
 
 def check_certain(db: sqlite3.Connection, typed: str) -> None:
-    """Before a deletion, raise DomainError if `typed` is an inexact title or could mean several items."""
+    """Guard against deleting the wrong item. Raise DomainError if the typed title is inexact or ambiguous."""
     if not (found := titled(db, " ".join(typed.split()))):
         return
     meant = find_record(db, typed).record
@@ -237,7 +232,8 @@ def _new_item(db: sqlite3.Connection, found: list[Cid], low: bytes, high: bytes)
 
 
 def _without_first(db: sqlite3.Connection, low: bytes, high: bytes) -> Held | None:
-    """Find an item by an id range, even if its first version is gone. Return None unless just one fits."""
+    """Find the only item whose id lies between `low` and `high`."""
+    # This works even if the item's first version is gone.
     items = db.execute(
         "SELECT DISTINCT item FROM record WHERE item >= ? AND item <= ? LIMIT 2", (low, high)
     ).fetchall() or [(item,) for item in items_of_dropped(db, low, high)]
@@ -256,7 +252,7 @@ def _first(db: sqlite3.Connection, held: Held) -> Held:
 
 
 def current_version(db: sqlite3.Connection, item: Cid) -> Held | None:
-    """Return an item's newest version that no edit has replaced, or failing that its newest version."""
+    """Return an item's current version, or None if the item is not stored."""
     held = versions(db, item)
     return next((one for one in held if one.head), held[0] if held else None)
 

@@ -126,7 +126,7 @@ def _comment(
     audience: str,
     readers: Readers,
 ) -> tuple[Comment, tuple[str, ...]]:
-    """Build the comment that carries an edit as a patch. Return it with warnings for the user. Blocking."""
+    """Build the comment that carries a suggested edit. Also return warnings for the user. Blocking."""
     held = base.versions[0]
     if not isinstance(item := held.record.body, Item):
         raise TypeError(f"a {held.record.kind} is no item")

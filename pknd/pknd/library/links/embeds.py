@@ -39,18 +39,15 @@ class Text:
 
 
 class Embeds:
-    """Loader of the notes that an item embeds by `![[Note]]`.
-
-    The callback `load` takes an item id and returns that note, or None if it must not be shown.
-    """
+    """Loader of the notes that an item embeds by `![[Note]]`."""
 
     def __init__(self, load: Callable[[str], Awaitable[Text | None]]) -> None:
-        self._load = load
+        self._load = load  # takes an item id; returns None for a note that must not be shown
         self._loaded: dict[str, Text | None] = {}
         self._count = self._chars = 0
 
     async def gather(self, text: Text, around: tuple[tuple[str, str], ...] = ()) -> Text:
-        """Load the notes that a text embeds, recursively, and put placeholders for them in its HTML."""
+        """Load the notes that a text embeds. The text's HTML gets a placeholder for each note."""
         if "<img" not in text.html:
             return text
         around = (*around, (text.item, text.part))

@@ -33,10 +33,11 @@ _Numbers = int | tuple[int, ...]
 
 
 class Names:
-    """Index that finds the file a link points to. `roots` are folders that links may be relative to."""
+    """Index that finds the file to which a link points."""
 
     def __init__(self, roots: Iterable[str] = ()) -> None:
         self.paths: list[str] = []
+        # Links may be relative to any of these folders.
         self._roots = tuple(dict.fromkeys(_folded(_slashed(root)) for root in roots))
         self._called: list[Sequence[str]] = []
         self._folded: list[str] = []
@@ -47,14 +48,14 @@ class Names:
         self._loose: dict[str, _Numbers] | None = None
 
     def add(self, path: str) -> int:
-        """Add a file to the index. Return its position in `paths`, by which other methods refer to it."""
+        """Add a file to the index and return the file's number."""
         self.paths.append(path)
         self._called.append(())
         return len(self.paths) - 1
 
     def call(self, number: int, names: Sequence[str]) -> None:
-        """Set the aliases and titles by which links may refer to a file. Do so before the next `find`."""
-        self._called[number] = names
+        """Register other names for a file, such as its title, so that links can use them."""
+        self._called[number] = names  # must be set before the next `find`
 
     def _index(self, number: int) -> None:
         path = _slashed(self.paths[number])
@@ -82,7 +83,7 @@ class Names:
         return None if found is None else self._as_written(found, link, path)
 
     def _as_written(self, found: int, link: str, path: str) -> int:
-        """Choose among files whose paths differ only in letter case, by the link's spelling."""
+        """Choose between files such as `Plan.md` and `plan.md`, by how the link spells the name."""
         same = self._folded[found]
         twins = [one for one in _numbers(self._by_path.get(_key(same))) if self._folded[one] == same]
         if len(twins) < 2:
@@ -135,7 +136,7 @@ class Names:
         return None
 
     def _at_path(self, target: str, place: str) -> int | None:
-        """Find a linked file. Try its path from the linking file, then from each root, then anywhere."""
+        """Find the file for a link that gives a path, such as `../notes/plan.md`."""
         folder, rest = posixpath.dirname(place), target.strip("/")
         bases = [folder, _without_suffix(place)] if not target.startswith("/") else []
         if target.startswith("/"):
@@ -162,7 +163,8 @@ class Names:
         return None
 
     def _by_any_name(self, name: str, place: str, *, only: bool) -> int | None:
-        """Find a file by name or alias in any folder. If `only` is true, several matches give None."""
+        """Search all folders for a file with this name or alias."""
+        # With `only`, a name that matches several files finds nothing.
         if "/" in name:
             for base in (posixpath.dirname(place), *self._roots):
                 if (one := self._exactly(posixpath.normpath(f"{base}/{name}"), place)) is not None:
@@ -191,7 +193,7 @@ class Names:
         return self._best(found, place, name)
 
     def _loosely(self) -> dict[str, _Numbers]:
-        """Return the index of names with spaces and underscores as hyphens, as in URLs."""
+        """Return an index of the file names in URL style, where `my note` becomes `my-note`."""
         if self._loose is None:
             self._loose = {}
             for name, numbers in self._by_name.items():
@@ -295,7 +297,8 @@ _MONTHS = ("jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct",
 
 
 def _readings(href: str) -> Sequence[str]:
-    """List the paths that a link may mean. `a#b` may be the file `a#b`, or a heading in the file `a`."""
+    """List the file paths that a link may mean."""
+    # `a#b` may be the file `a#b`, or a heading in the file `a`.
     plain = href.partition("#")[0]
     bare = plain.partition("?")[0]
     found = [one for each in (href, plain, bare) for one in (unquote(each), each) if one]

@@ -1,6 +1,6 @@
-"""Guessing of link targets in texts that older releases of pkn published.
+"""Guessing of where the links in old texts lead.
 
-Those releases stored which items a text links to, in order, but not which link leads to which item.
+Older releases of pkn stored only a list of the linked items. They did not pair each link with its item.
 """
 
 from __future__ import annotations
@@ -19,10 +19,7 @@ _MOST_SPELLINGS = 100
 
 
 def guessed(hrefs: Sequence[str], items: Mapping[Cid, Item], *, in_order: bool) -> dict[str, Cid]:
-    """Guess which of `items` each link leads to, by name. Leave out links that are in doubt.
-
-    Set `in_order` if `items` has the same order as the links.
-    """
+    """Guess which item each link leads to, by comparing names. Skip links with no clear match."""
     names, ids = Names(), list(items)
     members: dict[str, list[Cid]] = {}
     for cid, item in items.items():
@@ -44,6 +41,7 @@ def guessed(hrefs: Sequence[str], items: Mapping[Cid, Item], *, in_order: bool) 
         if len(paths) > len(meant) + _MOST_SPELLINGS:
             continue
         files = list(paths.values()) if len(paths) == len(meant) else _by_file(paths)
+        # `in_order` says that `items` has the same order as the links.
         if len(files) == len(meant) and (in_order or len(meant) == 1):
             found |= {href: cid for same, cid in zip(files, meant, strict=True) for href in same}
     return found
@@ -60,8 +58,8 @@ def _has_suffix(href: str) -> bool:
 
 
 def _group(name: str) -> str:
-    """Return the key that groups files by name. `index` and `readme` share the empty key."""
-    return "" if name in FOLDER_NOTES else name
+    """Return the key for grouping files that have the same name."""
+    return "" if name in FOLDER_NOTES else name  # `index` and `readme` count as one name
 
 
 def _without_index(path: _Path) -> _Path:

@@ -35,7 +35,7 @@ class Named:
 
 
 class Names:
-    """Index from `@Name` to person. If two people share a name, it prefers the one who can read the text."""
+    """Index that finds the person whom an `@Name` means."""
 
     def __init__(
         self,
@@ -44,6 +44,7 @@ class Names:
         audience: str,
         readers: Collection[AuthorId] = (),
     ) -> None:
+        # If two people share a name, the one who can read the text is preferred.
         self._view, self._readers = view, readers
         self._in_circle = view.circles[audience].names if audience in view.circles else {}
         self._keys = {did_key(one)[-KEY_CHARS:]: one for one in people}
@@ -109,9 +110,10 @@ class Names:
 def mentions_in(
     view: PeopleView, text: str | None, keys: Collection[AuthorId], audience: str | None
 ) -> tuple[Mention, ...]:
-    """Match each `@Name` in a received text to one of `keys`, the ids of the people it says it mentions."""
+    """Work out which person each `@Name` in a received text means."""
     if not (keys and text):
         return ()
+    # The only candidates are `keys`: the people whom the sender listed as mentioned.
     found = Names(view, keys, audience or "").in_text(text)
     return tuple({Mention(one.written, did_key(one.people[0])): 0 for one in found if len(one.people) == 1})
 

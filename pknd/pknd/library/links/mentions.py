@@ -33,7 +33,7 @@ _MOST_OFFERED, _MOST_WARNINGS = 8, 10
 
 @value_class
 class Readers:
-    """People who can read a text. Only they are notified when the text mentions them by `@Name`."""
+    """People who can read a text. A mention by `@Name` notifies only these people."""
 
     audience: str
     known: frozenset[AuthorId]
@@ -72,7 +72,7 @@ def _names(view: PeopleView, readers: Readers) -> Names:
 
 
 def mentioned(view: PeopleView, text: str, readers: Readers) -> tuple[AuthorId, ...]:
-    """List the ids of the people that a text mentions by `@Name`. Leave out those who cannot read it."""
+    """List the readers whom a text mentions by `@Name`."""
     if "@" not in text:
         return ()
     found = _names(view, readers).in_text(text)
@@ -81,7 +81,8 @@ def mentioned(view: PeopleView, text: str, readers: Readers) -> tuple[AuthorId, 
 
 
 def with_mentions(body: Item, captured: Captured, audience: str, view: PeopleView) -> Item:
-    """Add to an item the people mentioned in its title and text. Attachments and code have none."""
+    """Record in an item which people it mentions by `@Name`."""
+    # An `@` in an attachment or in code is not a mention.
     text = (
         _with_title(body, (captured.text or "")[:SHOWN_TEXT_BYTES]) if _is_prose(captured.kind, body) else ""
     )
@@ -91,10 +92,8 @@ def with_mentions(body: Item, captured: Captured, audience: str, view: PeopleVie
 
 
 def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: AuthorId) -> Item:
-    """Keep only mentions of the user, the item's authors and commenters, and people it already mentions.
-
-    Use it on text that others wrote. There, matching any other `@Name` would reveal whom the user trusts.
-    """
+    """Remove the mentions of people who are not yet involved with an item."""
+    # For text that others wrote: matching any other `@Name` would show them whom the user trusts.
     known = {me}
     for row in db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND shown", (item,)):  # noqa: S608
         record = held_of_row(row).record
@@ -117,18 +116,19 @@ def _is_prose(kind: str, item: Item) -> bool:
 
 
 def without_petnames(view: PeopleView, text: str, *, before: str = "") -> str:
-    """Replace each private `@nickname` by the public name, unless it was in the old text, `before`."""
+    """Replace the user's private nicknames in `@Name` mentions by the people's public names."""
     if "@" not in text:
         return text
     names = _names(view, readers_for(view, PUBLIC))
     for one in reversed(list(names.in_text(text))):
+        # `before` is the text before an edit. Its mentions stay as they are.
         if one.private and len(one.people) == 1 and one.written not in before:
             text = text[: one.start] + names.to_write(one.people[0]) + text[one.start + len(one.written) :]
     return text
 
 
 def mention_warnings(view: PeopleView, text: str, readers: Readers) -> tuple[str, ...]:
-    """Return warnings about each `@Name` that may notify no one, such as a name that two people share."""
+    """Warn about each `@Name` in a text that may fail to notify the person meant."""
     if "@" not in text:
         return ()
     names, told = _names(view, readers), mentioned(view, text, readers)
@@ -166,7 +166,7 @@ def comment_mentions(
 class Mentions:
     """Service that completes and checks `@Name` mentions as the user types.
 
-    Methods take either the `item` that the text belongs to, or the audience `to` of a new text.
+    For an existing text, pass its `item`. For a new text, pass its audience as `to`.
     """
 
     def __init__(self, env: Environment, people: CurrentView) -> None:
@@ -211,7 +211,7 @@ class Mentions:
         )
 
     async def warnings_on(self, record: Record) -> tuple[str, ...]:
-        """Return warnings about each `@Name` that may notify no one, except those of the previous version."""
+        """Warn about each `@Name` in a published text that may fail to notify the person meant."""
         view = self._people.view
         readers = readers_for(view, record.audience or PUBLIC)
 
@@ -219,6 +219,7 @@ class Mentions:
             new = mention_warnings(view, self._text(db, record.id), readers)
             before = (self._text(db, cid) for cid in record.replaces if new)
             old = {line for text in before for line in mention_warnings(view, text, readers)}
+            # Do not repeat the warnings of the previous version.
             return tuple(line for line in new if line not in old)
 
         return await self._store.read(work)

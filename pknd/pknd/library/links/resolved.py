@@ -27,15 +27,13 @@ _SCHEME = "pkn:"
 
 
 class Links:
-    """Map from each link in one text to the item that it leads to, for rendering the text.
-
-    `missing` has the links to pages that do not exist yet, each with a URL to create the page ("" if none).
-    """
+    """Map from each link in a text to the item that it leads to. Used to render the text."""
 
     def __init__(
         self, linked: Sequence[Linked], targets: Mapping[str, str], missing: Mapping[str, str] | None = None
     ) -> None:
         self._explains = missing is not None
+        # Links to pages that do not exist yet, each with a URL to create the page, or "".
         self._missing = {link_key(href): address for href, address in (missing or {}).items()}
         self._linked = {one.id: one for one in linked}
         self._targets = {link_key(href): item for href, item in targets.items()}
@@ -60,14 +58,12 @@ class Links:
         return item in self._linked and self._linked[item].media_type in _NOTES
 
     def in_place(self, rendered: str) -> str:
-        """Turn `<img>` tags for audio and video into players, and those for other non-pictures into links.
-
-        Markdown renders every embed as a picture. The result still has to be sanitized.
-        """
+        """Adapt a text's links and embedded files for the web interface. The HTML still needs sanitizing."""
+        # Markdown renders every embed as `<img>`. Audio and video need players, and other files need links.
         return _LINK.sub(self._link, EMBEDDED.sub(self._embedded, rendered))
 
     def _link(self, link: re.Match[str]) -> str:
-        """Turn a pasted item URL into a `pkn:` link, or add a tooltip that explains a broken link."""
+        """Rewrite one HTML link for display. A broken link gets a tooltip that explains the problem."""
         href, rest, words = link.groups()
         if address := ITEM_LINK.fullmatch(href):
             if address[1] in words and (target := self._linked.get(address[1])):
@@ -105,7 +101,7 @@ class Links:
 
 
 def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[Linked, ...], dict[str, str]]:
-    """Return the items that a text links to, and a map from each link as written to an item id."""
+    """Describe the items that a text links to. Also return a map from each link to its item's id."""
     linked, targets = described_targets(db, targets_in(db, record, text), linked_ids(db, record))
     return tuple(one for one in linked if one.id != cid_text(record.item_id)), targets
 
@@ -113,7 +109,7 @@ def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[L
 def described_targets(
     db: sqlite3.Connection, targets: Mapping[str, Cid], others: Sequence[Cid] = ()
 ) -> tuple[tuple[Linked, ...], dict[str, str]]:
-    """Return the title and type of each linked item that is stored, and a map from link to item id."""
+    """Look up the title and type of each linked item. Also return a map from each link to its item's id."""
     items = current_items(db, dict.fromkeys((*others, *targets.values())))
     linked = tuple(
         Linked(cid_text(cid), item.title, item.name, None if item.payload is None else item.payload.type)

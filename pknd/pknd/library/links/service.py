@@ -55,7 +55,7 @@ class DraftLinks:
 class Linking:
     """Service that completes and resolves links as the user types.
 
-    Methods take either the `item` that the text belongs to, or a new text's audience `to` and `folder`.
+    For an existing text, pass its `item`. For a new text, pass its `folder` and its audience as `to`.
     """
 
     def __init__(self, store: Store, people: CurrentView) -> None:

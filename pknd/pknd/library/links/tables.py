@@ -80,10 +80,7 @@ def missing_in(db: sqlite3.Connection, record: Record, text: str, found: Collect
 def draft_targets(
     db: sqlite3.Connection, hrefs: Sequence[str], origin: Origin, before: Record | None = None
 ) -> tuple[dict[str, Cid], tuple[str, ...]]:
-    """Find where an unsaved text's links lead. Return those targets, and the links to missing pages.
-
-    If the text is an edit, `before` is the version being edited.
-    """
+    """Find the items that an unsaved text links to. Also return the links to pages that do not exist."""
     stated = next_targets(db, hrefs, None, [before.id] if before else [])
     titles, found, missing = Titles(db, origin, friends=True), {}, []
     for href in hrefs:
@@ -116,10 +113,7 @@ def with_titles(
     is_import: bool,
     is_by_others: bool,
 ) -> Targets:
-    """Complete `targets`, a map from link to item, by looking up links such as `[[Budget]]` by title.
-
-    If no item has that title, the map keeps the name, so that the link works once such a page exists.
-    """
+    """Look up links such as `[[Budget]]` by title, and add the items found to `targets`."""
     found = dict(targets)
     titles = Titles(db, origin, friends=True)
     has_uploads = any((item := named_item(href)) and get(db, item) is None for href in hrefs)
@@ -136,12 +130,13 @@ def with_titles(
         wanted = wanted_target(name_key(name))
         # A link that another person wrote must not tell them what else this machine holds.
         meant = None if target == wanted or is_by_others else titles.find(href)
+        # Without a match, store the name, so that the link works once such a page exists.
         found[href] = meant.item if meant and origin.may_name(meant.audience) else wanted
     return {href: found[href] for href in (*hrefs, *targets) if href in found}
 
 
 def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bool:
-    """Tell whether a stored version has a missing or outdated link target, compared with the map `wanted`."""
+    """Tell whether a published text's links need updating to lead to the items in `wanted`."""
     table = _table(db, record)
     doubted = [
         href
@@ -158,14 +153,12 @@ def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bo
 def next_targets(
     db: sqlite3.Connection, hrefs: Sequence[str], path: Path | None, before: Iterable[Cid]
 ) -> Targets:
-    """Map a new version's links to items, using the published files near its source file, `path`.
-
-    Other links keep the targets that they had in the earlier versions, whose ids are in `before`.
-    """
+    """Decide which item each link in a text's new version leads to."""
     found: dict[str, bytes] = {href: item for href in hrefs if (item := named_item(href))}
     if path is not None and len(found) < len(hrefs):
         files = PublishedNames(db, path)
         found |= {href: item for href in hrefs if (item := files.find(href, path))}
+    # The other links keep their targets from the earlier versions.
     for cid in before:
         if len(found) < len(hrefs) and (held := get(db, cid)) is not None:
             # Entries stay also where this machine does not hold their items.
@@ -188,13 +181,14 @@ def next_targets(
 
 
 def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
-    """Add a table of link targets to an item. Call it last: the table is cut to fit the record size limit."""
+    """Store in an item the table that says where each of its links leads."""
     ids = (Cid(target) for target in targets.values() if _is_id(target) and target != item)
     links = tuple(dict.fromkeys((*body.links, *ids)))[: limits.LINKS]
     if item is None and not links and set(targets.values()) <= {NOWHERE}:
         return body
     hrefs = [href for href in targets if named_item(href) not in links]
     body = replace(body, links=links)
+    # The table gets only the space that is left in the record, so callers must add it last.
     room = limits.INNER_BYTES - _ENVELOPE_BYTES - len(encode_checked(write_body(body)))
     if len(hrefs) * ENTRY_BYTES > room:
         # Readers find by name what has no room, so equal names come first.
@@ -208,7 +202,7 @@ def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
 
 
 def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
-    """Return an item's handle, if any: a random id that lets notes link to it before it has its real id."""
+    """Return an item's handle: a random id by which notes can link to the item before it is published."""
     row = db.execute(
         "SELECT handle FROM record JOIN handle ON handle.record = record.rowid"
         " WHERE item = ? AND shown ORDER BY id <> item, time LIMIT 1",
@@ -242,8 +236,9 @@ def _for_any_reader(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]
 
 
 def _table(db: sqlite3.Connection, record: Record) -> dict[bytes, bytes]:
-    """Read the link-to-item map stored in a version. Older releases store none, so try earlier versions."""
+    """Read the table that says where each link in a record's text leads."""
     packed = record.body.targets if isinstance(record.body, Item) else None
+    # Older releases store no table, so try the earlier versions.
     if packed is None and record.replaces:
         earlier = (
             one.record.body
@@ -255,7 +250,7 @@ def _table(db: sqlite3.Connection, record: Record) -> dict[bytes, bytes]:
 
 
 def _by_own_files(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> dict[str, Cid]:
-    """Resolve links by the paths of the linked items' source files, which only the author knows."""
+    """Resolve the links in the user's own text by the paths of the original files on disk."""
     place = path_of(db, record.item_id)
     if place is None:
         return {}
@@ -268,7 +263,7 @@ def _by_own_files(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) 
 
 
 def _neighbours(db: sqlite3.Connection, record: Record) -> dict[Cid, Item]:
-    """Read likely link targets: items of the same author and audience, closest in time to this one."""
+    """Read the items that the same author published around the same time, as likely link targets."""
     first = versions(db, record.item_id)[-1].record
     rows = db.execute(
         f"SELECT item FROM record WHERE author = ? AND audience IS ? AND {VISIBLE}"  # noqa: S608
@@ -285,10 +280,11 @@ def _page_links(hrefs: Sequence[str]) -> tuple[str, ...]:
 
 
 def _goes_by_name(db: sqlite3.Connection, href: str, item: Cid | None, stated: bytes | None) -> bool:
-    """Tell whether to find a link's target by title. False if its item is known but has not arrived yet."""
+    """Tell whether a link should be resolved by searching for its title."""
     target = item or stated or NOWHERE
     if target != NOWHERE and is_open(target):
         return True
+    # A link that already names its item waits for that item to arrive.
     return bool(_page_links([href])) and (target == NOWHERE or _is_deleted(db, target))
 
 

@@ -57,10 +57,8 @@ class Origin:
     owner: AuthorId | None = None  # The person who created the item.
 
     def may_name(self, audience: str) -> bool:
-        """Tell whether this text may link by id to an item with the given audience.
-
-        A shared text must not reveal the id of a private item, or of an item of another circle (team).
-        """
+        """Tell whether this text may reveal the id of an item that has the given audience."""
+        # A shared text must not reveal the id of a private item, or of another circle's item.
         return self.audience in (PRIVATE, audience) or (audience != PRIVATE and name_in(audience) is None)
 
 
@@ -82,7 +80,7 @@ class Namesake(NamedTuple):
 
 
 def name_in_link(href: str, folder: str = TOP) -> str:
-    """Return the title or path in a link, or "". A relative path is resolved against `folder`."""
+    """Extract the title or path that a link names. Return "" if the link names neither."""
     if _NO_NAME.match(href):
         return ""
     is_wiki = href.startswith("[[")
@@ -100,21 +98,18 @@ def names_file(href: str) -> bool:
 
 
 class Titles:
-    """Finder of the items that one text links to by title, as in `[[Budget]]`.
-
-    It searches the items of the text's author and owner, and of the author's circles (teams). If `friends` is
-    true it also searches those of the user's contacts, so the result differs between machines.
-    """
+    """Finder of the items that a text links to by title, as in `[[Budget]]`."""
 
     def __init__(self, db: sqlite3.Connection, origin: Origin, *, friends: bool = False) -> None:
         self._db = db
         self.origin = origin
         self._circle = origin.audience if name_in(origin.audience) else None
+        # Search the items of the text's author and owner, and of the author's circles (teams).
         self._scope = {
             "author": origin.author,
             "owner": origin.owner,
             "circle": self._circle,
-            "friends": friends,
+            "friends": friends,  # also the user's contacts' items, so results differ between machines
         }
         self._folders = folder_key(origin.folder).split("/")
         self._namesakes: dict[tuple[str, str], list[Namesake]] = {}
@@ -141,17 +136,19 @@ class Titles:
         return len({one.folder for one in self._named(name_key(name)) if one.is_current}) > 1
 
     def _named(self, name: str, above: str = "") -> list[Namesake]:
-        """List item versions with this title or file name. Their folder must contain the string `above`."""
+        """List the item versions that have this title or file name."""
         if (name, above) not in self._namesakes:
+            # The path of the item's folder must contain `above`.
             rows = self._db.execute(_NAMESAKES, {**self._scope, "name": name, "above": above or TOP})
             found = (self._present(Namesake(*row)) for row in rows.fetchall())
             self._namesakes[name, above] = list(filter(None, found))
         return self._namesakes[name, above]
 
     def _present(self, one: Namesake) -> Namesake | None:
-        """Update a found item's id, which changes when its audience does. Return None if the item is gone."""
+        """Bring a search match up to date with its item's current id. Return None if the item is gone."""
         if one.is_current or has_head(self._db, one.item):
             return one
+        # An item gets a new id when its audience changes.
         head = "SELECT item, coalesce(audience, 'public') FROM record WHERE item = ? AND +head"
         new = self._db.execute(head, (new_item_of(self._db, one.item),)).fetchone()
         return None if new is None else one._replace(item=new[0], audience=new[1])

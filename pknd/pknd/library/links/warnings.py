@@ -46,7 +46,7 @@ def comment_warnings(db: sqlite3.Connection, view: PeopleView, about: Record, te
 
 
 def _fewer(db: sqlite3.Connection, view: PeopleView, origin: Origin, target: Record) -> str | None:
-    """Say in words who can read a linked item. Return None if all readers of the linking text can."""
+    """Describe who can read a linked item, if some readers of the link cannot open that item."""
     audience, owner = target.audience or PUBLIC, owner_of(db, target.item_id) or target.author
     writer = origin.owner or origin.author
     if audience == PUBLIC or origin.audience == PRIVATE or (audience, owner) == (origin.audience, writer):

@@ -1,6 +1,6 @@
 """Text analysis of new items: finds the language, a short preview, and the word stems for search.
 
-A large import waits for a process to load this module, so it imports little.
+Keep this module's imports few. A bulk import of files waits for a process to load it.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from pknd.formats.capture.syntax.html import seen_text
 
 
 class Wording(NamedTuple):
-    """The parts of an item that text analysis reads. `default_lang` applies if no language is detected."""
+    """The parts of an item that text analysis reads."""
 
     title: str
     text: str | None
@@ -28,7 +28,7 @@ class Wording(NamedTuple):
     media_type: str
     url: str | None
     lang: str | None
-    default_lang: str
+    default_lang: str  # used if no language is detected
 
 
 class Analysed(NamedTuple):
@@ -49,7 +49,7 @@ def analyse_items(items: Sequence[Wording]) -> list[Analysed]:
 
 
 def _read(item: Wording) -> tuple[Analysed, list[int] | None]:
-    """Analyse one item. Return its word stems separately, so that the caller can encode them in bulk."""
+    """Analyse one item's text. Return the result and the text's word stems."""
     # The title as it will be signed: others make the sketch again from the record and the text.
     title = clipped(" ".join(item.title.split()), limits.TITLE_BYTES) or "Untitled"
     if (text := item.text) is None:
@@ -64,4 +64,4 @@ def _read(item: Wording) -> tuple[Analysed, list[int] | None]:
     if seen is not text:
         index = read_stems(item_text(title, seen, item.url), lang)
     indexed = stems_for_index(index, listed_words(seen), both_stems(title, lang))
-    return Analysed(title, lang, excerpt, indexed), stems
+    return Analysed(title, lang, excerpt, indexed), stems  # the caller encodes many items' stems in bulk

@@ -28,7 +28,7 @@ _MOST_NOTES = 10_000
 
 @value_class
 class Attachment:
-    """Picture or file that is embedded in a note being deleted, and what will happen to that file."""
+    """Plan for what happens to an attached file when its note is deleted."""
 
     held: Held
     item: Item
@@ -75,19 +75,17 @@ def attachments_of(
 
 
 def _narrowed(audience: str, showing: Collection[str], people: PeopleView) -> str:
-    """Shrink a file's audience to the readers of the notes that embed it, whose audiences are in `showing`.
-
-    Return `audience` unchanged if no smaller audience covers all those readers.
-    """
+    """Restrict an attached file's audience to the people who can read the notes that embed the file."""
     now = at_most(audience, showing)
     serves_all = not any(widens(now, one, people) for one in showing)
+    # `showing` has those notes' audiences. Change nothing if no smaller audience covers them all.
     return now if serves_all and not widens(audience, now, people) else audience
 
 
 def _shown_by(
     db: sqlite3.Connection, note: list[Record], but: Collection[Cid]
 ) -> Iterator[tuple[Held, Item]]:
-    """Yield the files that any version of a note links to, if by the same author. `but` has ids to skip."""
+    """Yield the attachments of all versions of a note. Skip the ids in `but`."""
     targets: dict[Cid, str] = {}
     for record in note:
         if isinstance(body := record.body, Item) and body.payload is not None:
@@ -111,7 +109,8 @@ def _shown_by(
 
 
 def _came_with(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool:
-    """Tell whether a file was published only as an attachment. In doubt say no, since deletion is final."""
+    """Tell whether a file was published only as an attachment of this note."""
+    # In doubt say no: the file would be deleted with the note, and that is final.
     if is_standalone(db, file):
         return False
     if is_marked_attached(db, file):
@@ -128,5 +127,5 @@ def _came_with(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool
 
 
 def _counts(note: Record, audience: str, people: PeopleView) -> bool:
-    """Tell whether a note justifies keeping a file: it is the user's, or is in the file's circle (team)."""
+    """Tell whether a note that embeds a file is a reason to keep that file."""
     return note.author == people.me or (note.audience == audience and name_in(audience) is not None)

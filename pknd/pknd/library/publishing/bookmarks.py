@@ -89,12 +89,13 @@ def note_of(db: sqlite3.Connection, files: BlockFiles, item: Item) -> str:
 
 
 def carried_bookmark(before: Held, item: Item, note: str, *, is_new: bool) -> Captured:
-    """Build a bookmark's next version, keeping its URL, title and tags. `is_new` says that `note` changed."""
+    """Build the next version of a bookmark with the given note."""
     return replace(
         bookmark(item.url or "", note, item.title),
         kind=ItemKind(before.record.kind),
         name=item.name,
         tags=item.tags,
+        # `is_new` says that the note has changed.
         lang=None if is_new and item.page_sketch is None else item.lang,
         dated=before.record.dated,
     )

@@ -35,7 +35,7 @@ def notes_on(captured: Captured) -> tuple[str, ...]:
 
 
 def note_on_hidden(count: int) -> tuple[str, ...]:
-    """Return a notice that a text's hidden comments (`<!-- -->`) are not sent to readers, if it has any."""
+    """Build the notice that a text's `<!-- -->` comments stay private."""
     if count == 1:
         return ("its hidden comment stays on your machines",)
     return (f"its {count} hidden comments stay on your machines",) if count else ()

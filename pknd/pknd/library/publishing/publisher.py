@@ -118,10 +118,10 @@ class Draft:
 
 @value_class
 class Made:
-    """Signed draft, ready to store. `wire` is what peers get: `record` itself, or its encrypted wrapper."""
+    """Signed draft that is ready to be stored."""
 
     record: Record
-    wire: Record
+    wire: Record  # what peers get: `record` itself, or its encrypted wrapper
     plan: PlannedPayload | None
     draft: Draft
     sketch: Sketch | None
@@ -129,11 +129,7 @@ class Made:
 
 
 class Publisher:
-    """Service that signs the user's records, stores them and announces them to peers.
-
-    It calls `announce` with records once they are on disk. It calls `check_room` from threads with a size in
-    bytes, and expects DomainError if the disk is too full.
-    """
+    """Service that signs the user's records, stores them and announces them to peers."""
 
     def __init__(
         self,
@@ -148,8 +144,8 @@ class Publisher:
         self._env = env
         self._people = people
         self._config = config
-        self._announce = announce
-        self.check_bytes = check_room
+        self._announce = announce  # called with records once they are on disk
+        self.check_bytes = check_room  # called from threads; raises DomainError if the disk is too full
         self._media = media
 
     async def publish(self, drafts: Sequence[Draft]) -> list[Made]:
@@ -185,12 +181,13 @@ class Publisher:
         return described(captured, self._media)
 
     def make_all(self, drafts: Sequence[Draft], epochs: Mapping[str, EpochKey]) -> list[Made]:
-        """Analyse and sign drafts, and check that they fit on disk. Do not store them yet. Blocking.
+        """Turn drafts into signed records, without storing them. Blocking.
 
-        `epochs` has the encryption key of each non-public audience. Raises CaptureError or DomainError.
+        Raises CaptureError or DomainError if a draft cannot be published.
         """
         drafts = [replace(draft, captured=self.described(draft.captured)) for draft in drafts]
         analysed = analyse_items([wording_of(draft.content, self.default_lang) for draft in drafts])
+        # `epochs` has the encryption key of each non-public audience.
         made = [
             self.make(draft, one, epochs.get(draft.audience))
             for draft, one in zip(drafts, analysed, strict=True)
@@ -199,7 +196,7 @@ class Publisher:
         return made
 
     def make(self, draft: Draft, analysed: Analysed, epoch: EpochKey | None) -> Made:
-        """Sign a draft, and encrypt it with the key `epoch` unless the draft is public. Blocking.
+        """Turn a draft into a signed record. A non-public draft is also encrypted. Blocking.
 
         Raises CaptureError if the file cannot be read, and DomainError if the record would be invalid.
         """
@@ -235,7 +232,8 @@ class Publisher:
         return Made(record, wire, plan, draft, analysed.sketch, hidden)
 
     def make_copy(self, draft: Draft, body: Item, epoch: EpochKey | None) -> Made:
-        """Sign a version that copies `body` and changes only its folder or who may edit it. Blocking."""
+        """Sign a new version of an item whose content stays the same. Blocking."""
+        # Only the folder changes, or who may edit the item.
         kind, dated, body = draft.captured.kind.value, draft.captured.dated, self._with_lasting(body, draft)
         signed = self._sign(
             kind, body, draft.audience, epoch, draft.item, draft.replaces, dated, draft.expires
@@ -245,7 +243,7 @@ class Publisher:
     async def write(
         self, made: Sequence[Made], *, along: Callable[[sqlite3.Connection], object] | None = None
     ) -> None:
-        """Store signed drafts in one transaction and announce them. `along` runs in the same transaction."""
+        """Store signed drafts in one transaction, then announce them to peers."""
         now, near, files = self._env.now(), self._people.view.near, self._env.store.files
         large = [
             (cid, block)
@@ -308,11 +306,7 @@ class Publisher:
         hidden: Sequence[Insertion] = (),
         extra: dict[str, Value] | None = None,
     ) -> tuple[Record, Outcome]:
-        """Sign, store and announce a record that has no file content, such as a profile or a comment.
-
-        `along` runs in the same transaction. `hidden` has private passages cut from the text, to store for
-        the user alone. `extra` has further fields for the record.
-        """
+        """Publish a record that has no file content, such as a profile or a comment."""
         # What was written into a circle can be taken back by somebody who has left it.
         has_left = kind == "retraction"
         epoch = (
@@ -321,6 +315,7 @@ class Publisher:
         record, wire = await asyncio.to_thread(
             self._sign, kind, body, audience, epoch, item, replaces, None, extra=extra
         )
+        # `hidden` has the private passages cut from the text. They are stored for the user alone.
         kept = await self._sign_hidden([(record, hidden)] if hidden else [])
         now, near = self._env.now(), self._people.view.near
 
@@ -342,11 +337,9 @@ class Publisher:
         self._announce(records)
 
     async def epoch(self, audience: str, *, has_left: bool = False) -> EpochKey:
-        """Get an audience's current encryption key. If there is none, create it and send it to the members.
-
-        Set `has_left` to accept the last known key of a circle (team) that the user has left.
-        """
-        # Mostly there is one, and reading need not wait for what is being written.
+        """Get the current encryption key for an audience. Create the key if it does not exist yet."""
+        # With `has_left`, the last known key of a circle that the user has left will do.
+        # Usually the key exists, and reading need not wait for what is being written.
         known = await self._env.store.read(lambda db: self.known_epoch(db, audience, has_left=has_left))
         if known is not None:
             return known
@@ -424,8 +417,9 @@ class Publisher:
         return await asyncio.to_thread(lambda: [Arrival(wire, record) for record, wire in signed])
 
     def _time_after(self, item: Cid, replaces: Sequence[Cid]) -> int:
-        """Choose a new version's timestamp, later than any conflicting edit, since readers see the newest."""
+        """Choose a timestamp that makes a new version the item's newest."""
         now = self._env.now()
+        # Readers see the newest version, so this one must be later than any conflicting edit.
         heads = self._env.store.read_now(lambda db: head_times(db, item))
         # Readers would hide a version that is further ahead.
         return max(
@@ -475,9 +469,9 @@ class Publisher:
 def _circle_key(
     db: sqlite3.Connection, view: PeopleView, audience: str, *, has_left: bool
 ) -> EpochKey | None:
-    """Get the encryption key of a circle (team), if it has one yet. Raises DomainError for a non-member."""
+    """Get the encryption key of a circle (team). Raises DomainError if the user is not a member."""
     if audience in view.circles:
-        return writing_key(db, view, audience)
+        return writing_key(db, view, audience)  # None until the circle has a key
     members = stored_membership(db, audience) if has_left else None
     epoch = None if members is None else members.last_key(db)
     if epoch is None:

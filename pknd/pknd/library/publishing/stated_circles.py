@@ -13,20 +13,17 @@ from pknd.social.trust.view import PeopleView
 
 
 def with_circle(captured: Captured, view: PeopleView, asked: str | None) -> Captured:
-    """Set a text's audience to the circle (team) or person that its front matter names.
-
-    The text stays private if the name is unknown. It also does if someone else chose the name, since a friend
-    could pick a name that old notes use and so receive them. The user lifts that by joining the circle, or by
-    requesting the audience explicitly (`asked`).
-    """
+    """Give a text the audience that its front matter names, as in `audience: family`."""
     if captured.circle is None:
         return captured
     try:
         audience = find_audience(view, captured.circle, members=False)
     except DomainError:
-        return captured
+        return captured  # an unknown name leaves the text private
     # The warning that there is no such audience begins with the reason.
     warnings = tuple(one for one in captured.warnings if not one.startswith(captured.audience_reason))
+    # A friend could choose a name that old notes use, and so receive them. Such a name counts only
+    # once the user has joined the circle, or has requested the audience explicitly (`asked`).
     if audience != asked and (doubt := _doubt(view, captured.circle, audience)) is not None:
         reason, advice = doubt
         warning = f"{reason}; the text is kept private: {advice}"
@@ -41,7 +38,8 @@ def with_circle(captured: Captured, view: PeopleView, asked: str | None) -> Capt
 
 
 def _doubt(view: PeopleView, stated: str, audience: str) -> tuple[str, str] | None:
-    """Return (reason, advice) if a note's audience name was chosen by someone else, and so may mislead."""
+    """Check whether the audience name in a note could mislead the user. If so, return a reason and advice."""
+    # A name may mislead if someone other than the user chose it.
     if (person := only_member(audience)) is not None:
         name = _unconfirmed_petname(view, person)
         if name is None or name.casefold() != " ".join(stated.split()).casefold():

@@ -42,7 +42,7 @@ def embedded_names(text: str) -> list[str]:
 
 
 def hidden_names(text: str) -> set[str]:
-    """Collect the file names that are linked only inside comments such as `<!-- -->`, and so stay private."""
+    """Collect the file names that a text links to only inside its private `<!-- -->` comments."""
     return names_in(text) - names_in(without_comments(text))
 
 

@@ -1,4 +1,7 @@
-"""Fetches a bookmark's web page. Peers get only a preview and word stems for search, not the full text."""
+"""Fetching of bookmarked web pages, so that search can find a bookmark by its page's words.
+
+Peers never get the full text. They get only a preview and the word stems.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,7 @@ _TYPES = (*_HTML, "text/plain", "text/markdown", PDF)
 
 @value_class
 class WebPage:
-    """Title and text of a fetched web page, or the `problem` that left it without text."""
+    """Result of fetching a web page: its title and text, or an error message."""
 
     title: str = ""
     text: str = ""
@@ -95,7 +98,8 @@ class WebPageFetcher:
 
 
 def entry_as_web_page(title: str, markdown: str) -> WebPage:
-    """Use a feed entry's text in place of its web page. Strip URLs, since a paid feed's hold a secret."""
+    """Build a WebPage from the text of an RSS or Atom entry."""
+    # Strip the URLs: in a paid feed they contain a secret.
     return WebPage(title, clipped(_LINK_OR_MARK.sub("", markdown), WEB_PAGE_TEXT_BYTES).strip())
 
 
@@ -109,7 +113,7 @@ def with_web_page(item: Item, text: str) -> Item:
 
 
 def with_web_page_of(db: sqlite3.Connection, item: Item, version: Cid) -> Item:
-    """Copy a web page's preview and word stems from a bookmark's earlier version, if the URL is the same."""
+    """Copy the web page's preview and search words from a bookmark's earlier version to its new one."""
     held = get(db, version)
     before = None if held is None else held.record.body
     if not isinstance(before, Item) or before.page_sketch is None or before.url != item.url:

@@ -38,10 +38,11 @@ class _Kept(NamedTuple):
 
 
 class BookmarkList:
-    """List of bookmarks grouped by URL. Each one's URL and date are cached, since decoding is slow."""
+    """Service that lists bookmarks, grouped by URL."""
 
     def __init__(self, files: BlockFiles) -> None:
         self._files = files
+        # Cache of each bookmark's URL and date, since decoding is slow.
         self._known: dict[bytes, tuple[str | None, int]] = {}
 
     def listed(self, db: sqlite3.Connection, wanted: BookmarkFilter, view: PeopleView, now: int) -> Bookmarks:

@@ -49,7 +49,7 @@ class Level:
 
 @value_class
 class Branch:
-    """Listings of each folder on a path (`/`, `/a`, `/a/b`), for one author or circle (team)."""
+    """Contents of a folder and of every folder above it."""
 
     circle: str | None
     author: str | None
@@ -100,15 +100,17 @@ class Collections:
         return await self._env.store.read(work)
 
     async def branch(self, request: TreeRequest, *, skip: int = 0) -> Branch:
-        """List the contents of each folder on a path: `/`, `/a`, `/a/b`. `skip` is an offset in the last."""
+        """List the contents of a folder and of every folder above it."""
+        # `skip` is an offset into the items of the deepest folder.
         return await self._env.store.read(lambda db: self._branch(db, request, skip))
 
     async def branch_of(self, ref: str, *, limit: int) -> Branch | None:
-        """List each folder on the path to an item. For an attachment, use the note that embeds it."""
+        """List the contents of an item's folder and of every folder above it."""
         view = self._publisher.people
 
         def work(db: sqlite3.Connection) -> Branch | None:
             held = find_item(db, ref)
+            # An attachment is shown in the folder of the note that embeds it.
             record = (note_of(db, held.record.item_id) or held).record
             place = place_of(db, record.item_id)
             folder = TOP if place is None else place.path or TOP

@@ -138,7 +138,7 @@ def detail_of(
 
 
 def cuttings_of(db: sqlite3.Connection, held: Sequence[Held], view: PeopleView) -> tuple[Cutting, ...]:
-    """List the excerpts that known people made from an item, newest first. `held` has the item's versions."""
+    """List the excerpts that people in the user's network have made from an item, newest first."""
     if not held:
         return ()
     item = held[0].record.item_id
@@ -153,7 +153,7 @@ def cuttings_of(db: sqlite3.Connection, held: Sequence[Held], view: PeopleView) 
 
 
 def origin_of(db: sqlite3.Connection, item: Item, view: PeopleView) -> Cutting | None:
-    """Describe the item that an excerpt was taken from. None for other items, or if it is missing."""
+    """Describe the item from which an excerpt was taken. Return None if no such item is stored."""
     if item.derived_from is None:
         return None
     # The version that was cut may be missing; then another one names the item.

@@ -1,7 +1,6 @@
-"""Forwarding of comments and other remarks on the user's non-public items to all their readers.
+"""Forwarding of comments and ratings on the user's non-public items to all their readers.
 
-Readers do not know each other, so they send remarks to the author. Pending work is derived from the stored
-records, so a restart neither repeats nor loses any.
+The readers do not know each other, so they send their comments to the author.
 """
 
 from __future__ import annotations
@@ -41,7 +40,7 @@ _GATHER_SECONDS = 0.05
 
 
 class RemarkRelay:
-    """Task that forwards each reader's remarks to the other readers. `announce` sends to peers."""
+    """Forwarder of comments and ratings on the user's items to the items' other readers."""
 
     def __init__(
         self,
@@ -54,9 +53,10 @@ class RemarkRelay:
         self._people = people
 
     async def run(self) -> None:
-        """Forward new remarks, and withdraw the outdated ones, for as long as the daemon runs."""
+        """Keep forwarding readers' comments and ratings until the daemon stops."""
         changed = self._env.store.changes.wakeup(Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
         while True:
+            # Pending work is derived from the stored records, so a restart neither repeats nor loses any.
             while await self._env.store.read(self._is_due):
                 await self._env.store.pause.wait()
                 written = await self._env.store.write(self._write)
@@ -70,7 +70,7 @@ class RemarkRelay:
         return bool(due_remarks(db, me, most=1) or outdated_relays(db, me, most=1))
 
     def _write(self, db: sqlite3.Connection) -> list[Record]:
-        """Store one batch of relayed remarks and retractions. Return the records to send to peers."""
+        """Prepare the next batch of comments and ratings to forward. Return the records to send to peers."""
         me = self._env.keys.author
         written: list[Record] = []
         for due in due_remarks(db, me, most=_AT_ONCE):

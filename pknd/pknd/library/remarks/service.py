@@ -71,7 +71,7 @@ class Remarks:
         self._clock_warning = clock_warning
 
     async def comment(self, ref: str, request: CommentRequest) -> Remark:
-        """Comment on an item, or reply to the comment that `ref` or the request names."""
+        """Post a comment on an item, or a reply to another comment."""
         text = request.text if request.mark is None else _with_mark(request.text, request.mark)
         text = _checked_text(without_petnames(self._people.view, text), "comment")
 
@@ -109,7 +109,7 @@ class Remarks:
         return await self._write(held, "comment", Comment(about, text))
 
     async def _mark(self, held: Held, body: Comment, mark: str, named: Sequence[str]) -> Remark:
-        """Write a comment that marks an item as, say, out of date. Skip a repeat within a minute."""
+        """Post a comment that gives a verdict on an item, such as "out of date"."""
         view, now = self._people.view, self._env.now()
 
         def work(db: sqlite3.Connection) -> tuple[Comment, Held | None]:
@@ -121,12 +121,13 @@ class Remarks:
             return replace(body, mark=mark, base=base), recent
 
         marked, recent = await self._env.store.read(work)
+        # Do not post the same verdict twice within a minute.
         if recent is not None and recent.shown and recent.record.body == marked:
             return self._told(recent.record, held, unchanged=True)
         return await self._write(held, "comment", marked)
 
     async def edit(self, held: Held, request: EditRequest) -> Published:
-        """Write the next version of a comment; `held` is its current one."""
+        """Change the text of one of the user's comments."""
         record, body = held.record, held.record.body
         if record.author != self._env.keys.author:
             raise DomainError(ErrorCode.NOT_YOURS, "only its author can edit a comment", "answer it instead")
@@ -297,7 +298,7 @@ class Remarks:
         return replace(told, warnings=(*told.warnings, *warnings))
 
     async def _take_back(self, held: Held, own: Sequence[Held], nothing: str) -> Remark:
-        """Delete the user's remarks listed in `own`. `nothing` is the error message for an empty list."""
+        """Delete the given comments, ratings or shares of the user."""
         if not own:
             raise DomainError(ErrorCode.CONFLICT, nothing)
         names = {name_of(one.record): one.record.audience for one in own}
@@ -332,15 +333,13 @@ class Remarks:
 
 
 def audience_of_remark(db: sqlite3.Connection, held: Held, view: PeopleView) -> str:
-    """Choose to whom a comment or other remark is sent, so that all readers of the item get it.
-
-    If an item is shared with "trusted people", only its author knows them, so the author forwards the remark.
-    """
+    """Choose the recipients of a comment or rating, so that it reaches all readers of the item."""
     first = get(db, held.record.item_id) or held
     if first.record.audience is None:
         return PUBLIC
     if first.record.author == view.me or name_in(first.record.audience) is not None:
         return first.record.audience
+    # Only the author knows who their "trusted people" are, so the author forwards the remark.
     return circle_of_one(first.record.author)
 
 

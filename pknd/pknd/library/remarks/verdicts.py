@@ -36,11 +36,12 @@ _MARKED = f"kind = 'comment' AND {REMARKS} AND shown AND instr(block, CAST('dmar
 def verdicts_on(
     db: sqlite3.Connection, held: Held, view: PeopleView, shown: Collection[Cid] = ()
 ) -> tuple[Verdict, ...]:
-    """List people's verdicts (still true, out of date, solved) on the displayed versions, newest first."""
+    """List who has marked an item as still true, out of date or solved, newest first."""
     item, is_question = held.record.item_id, held.record.kind == "question"
     rows = db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND {_MARKED}", (item,)).fetchall()  # noqa: S608
     if not rows:
         return ()
+    # Only verdicts on the displayed versions count.
     origins = {
         one.record.id: line[-1].record.id
         for line in (folder_moves(db, cid) for cid in shown or _read_as_one(db, held))
@@ -80,7 +81,7 @@ def verdicts_on(
 
 
 def _time(db: sqlite3.Connection, comment: Held) -> int:
-    """Return when a comment was first written or received, whichever is earlier. Edits do not count."""
+    """Return the time of a comment's first version."""
     first = (comment.record.replaces and get(db, name_of(comment.record))) or comment
     return min(first.record.time, first.received)
 
@@ -102,12 +103,9 @@ def _read_as_one(db: sqlite3.Connection, held: Held) -> list[Cid]:
 def base_of_mark(
     db: sqlite3.Connection, held: Held, about: Cid, mark: str, named: Sequence[str], me: AuthorId
 ) -> tuple[Cid, ...]:
-    """Return the ids that a verdict is about.
+    """Find the records that a verdict such as "solved" is about. Raises DomainError if it is not allowed.
 
-    For "solved" that is the answer. For "still true" and "out of date" it is the versions that the user read.
-
-    Raises:
-        DomainError: the verdict does not fit this item, or the user may not give it.
+    "Solved" is about an answer. "Still true" and "out of date" are about the versions that the user read.
     """
     is_question, answer = held.record.kind == "question", None if about == held.record.id else get(db, about)
     if mark == SOLVED:

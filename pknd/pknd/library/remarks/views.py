@@ -31,7 +31,7 @@ from pknd.storage.store.records.remarks import Remarks, name_of, times_of
 def comments_of(
     db: sqlite3.Connection, comments: Sequence[Held], view: PeopleView, *, versions: Collection[Cid]
 ) -> tuple[Comment, ...]:
-    """Convert an item's comments for the API, oldest first. `versions` has the item's version ids."""
+    """Convert an item's comments to the API's format, oldest first."""
     newest: dict[tuple[AuthorId, Cid], model.Record] = {}
     names: dict[Cid, Cid] = {}
     for held in comments:
@@ -70,7 +70,7 @@ def comments_of(
 def with_marks(
     db: sqlite3.Connection, detail: ItemDetail, shown: Sequence[Held], view: PeopleView
 ) -> ItemDetail:
-    """Add the displayed versions' `@Name` mentions and verdicts (such as "out of date") to `detail`."""
+    """Add an item's `@Name` mentions and its verdicts, such as "out of date", to the item's description."""
     keys = {
         key for one in shown if isinstance(one.record.body, model.Item) for key in one.record.body.mentions
     }
