@@ -1,4 +1,7 @@
-"""Drafts for changing who can read an item: a copy for the new readers, and a redirect to that copy."""
+"""Drafts the records that change who can read an item.
+
+The new readers get a copy of the item. The old item can then link to that copy.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +46,7 @@ _MARK = " (moved)"
 
 
 def loses_readers(had: str, now: str, people: PeopleView) -> bool:
-    """Tell whether changing the audience from `had` to `now` takes the item from any reader."""
+    """Tell whether anyone loses access when an item's readers change from `had` to `now`."""
     if had == TRUSTED and name_in(now) is not None and people.trusted:
         return not people.trusted <= people.readers(now)
     return widens(now, had, people)
@@ -56,10 +59,8 @@ def body_of(held: Held) -> Item:
 
 
 def stored(store: Store, held: Held, people: PeopleView) -> Captured:
-    """Load a version for republishing, merged with concurrent edits. Binary content is left out. Blocking.
-
-    Raises DomainError if the text is not on this machine.
-    """
+    """Load a stored version of an item in order to publish it again. Blocking."""
+    # Binary content is not loaded. Concurrent edits of a text are merged in.
     item, request = body_of(held), EditRequest()
     if joined := store.read_now(lambda db: joined_heads(db, store.files, held)):
         text = store.read_now(lambda db: joined.own_text(db, store.files, people.me))
@@ -93,7 +94,8 @@ def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) 
 
 
 def with_ids(captured: Captured, new: Mapping[Cid, Cid]) -> Captured:
-    """Replace old item ids in a text with their new ids. Earlier releases cannot follow an old id."""
+    """Replace old item ids in a text with their new ids."""
+    # Earlier releases cannot follow an old id.
     for before, after in ((cid_text(old), cid_text(now)) for old, now in new.items()):
         if captured.text is not None and before in captured.text:
             text = captured.text.replace(before, after)
@@ -103,7 +105,8 @@ def with_ids(captured: Captured, new: Mapping[Cid, Cid]) -> Captured:
 
 
 def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
-    """Draft an old item's "This has moved" version. It links to the copy, but names no readers or folder."""
+    """Draft the "This has moved" notice that points from an old item to its new copy."""
+    # The notice must name neither the copy's readers nor its folder.
     record = heads[0].record
     title = clipped(body_of(heads[0]).title, TITLE_BYTES - len(_MARK)) + _MARK
     text = f"This has moved. [Read it in its new place](pkn:{cid_text(new)}).\n"
@@ -119,7 +122,7 @@ def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
 
 
 def restored_draft(store: Store, notice: Held, people: PeopleView) -> Draft:
-    """Draft a version that brings back the content that a "This has moved" version replaced. Blocking."""
+    """Draft a version that gives a moved item its old content back. Blocking."""
     item = notice.record.item_id
     before, found = store.read_now(lambda db: (version_before(db, notice), versions(db, item)))
     captured, body = stored(store, before, people), body_of(before)

@@ -1,4 +1,4 @@
-"""Saves an item's old versions and comments in a private note, before a change of readers deletes them."""
+"""Saves an item's old versions and comments in a private note before the item is deleted."""
 
 from __future__ import annotations
 
@@ -32,10 +32,7 @@ def past_of(db: sqlite3.Connection, item: Cid, now: int) -> tuple[list[Held], li
 def history_drafts(
     db: sqlite3.Connection, files: BlockFiles, item: Cid, people: PeopleView, now: int
 ) -> list[Draft]:
-    """Draft private notes that save the versions and comments of an item that is about to be deleted.
-
-    Return no notes if the item has no history, or if no new item replaces it.
-    """
+    """Draft private notes that save the versions and comments of an item that is about to be deleted."""
     old, comments = past_of(db, item, now)
     new = next((current_version(db, one) for one in later_items(db, item)), None)
     if new is None or not (old or comments):
@@ -65,8 +62,9 @@ def history_drafts(
 
 
 def _section(what: str, record: Record, text: str, people: PeopleView) -> str:
-    """Quote a text as code, so that its links and tags do not count as the user's."""
+    """Format one old version or comment as a section of a Markdown note."""
     day = datetime.fromtimestamp(record.time / 1000, UTC).date()
     name = re.sub(r"[^\w .-]", "", people.name(record.author)[0])
+    # Quoted as code, so that its links and tags do not count as the user's.
     fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", text))])
     return f"\n## {what} by {name}, {day}\n\n{fence}\n{text.rstrip()}\n{fence}\n"

@@ -1,4 +1,4 @@
-"""Planning of an audience change: which attachments are copied too, and what happens to the old item."""
+"""Plans what to copy and delete when the user changes who can read an item."""
 
 from __future__ import annotations
 
@@ -42,20 +42,20 @@ _TEXT_KINDS = {ItemKind.NOTE, ItemKind.PAGE}
 
 
 class Ending(Enum):
-    """Fate of the old item once it is copied for new readers: kept, made a link to the copy, or deleted."""
+    """What happens to an old item after it is copied for new readers."""
 
     STAYS = auto()
-    NOTICE = auto()
-    RETRACTED = auto()
+    NOTICE = auto()  # It becomes a link to the copy.
+    RETRACTED = auto()  # It is deleted.
 
 
 @value_class
 class ReplacedItem:
-    """Item to be copied for new readers. If an earlier attempt already made the copy, it is in `done`."""
+    """Item that will be copied for new readers."""
 
     heads: list[Held]
     ending: Ending
-    done: Held | None
+    done: Held | None  # The copy, if an earlier attempt already made it.
 
     @property
     def held(self) -> Held:
@@ -107,10 +107,7 @@ def plan_audience_change(
     asked: ReadersRequest,
     people: PeopleView,
 ) -> AudienceChangePlan:
-    """Work out what giving an item a new audience will copy and delete. Raise DomainError if not allowed.
-
-    `text` is the item's text without the comments that are hidden from readers.
-    """
+    """Work out what must be copied and deleted to give an item new readers."""
     old, had, now = held.record.item_id, held.record.audience or PUBLIC, find_audience(people, asked.audience)
     kind, is_wider = ItemKind(asked.kind or held.record.kind), widens(had, now, people)
     if kind != held.record.kind and not {kind, ItemKind(held.record.kind)} <= _TEXT_KINDS:
@@ -123,6 +120,7 @@ def plan_audience_change(
     item = _replaced_item(db, held, now, people, stays=asked.keep)
     if item.ending is not Ending.STAYS:
         _check_file(db, old, now, people)
+    # `text` is the item's text without the comments that are hidden from readers.
     linked = {
         href: cid for one in reversed(item.heads) for href, cid in targets_in(db, one.record, text).items()
     }
@@ -167,7 +165,8 @@ def _replaced_item(
 
 
 def _is_copy(later: Held, held: Held, now: str) -> bool:
-    """Tell whether an existing copy (`later`) is reusable: its audience is `now`, and `held` is unedited."""
+    """Tell whether an existing copy of an item can be reused for the new readers."""
+    # The copy must have the audience `now`, and the original must be unedited.
     return (later.record.audience or PUBLIC) == now and held.record.item is None
 
 
@@ -188,7 +187,7 @@ def _retracted(db: sqlite3.Connection, one: ReplacedItem, now: str, people: Peop
 def _attachments(
     db: sqlite3.Connection, note: ReplacedItem, linked: set[Cid], now: str, people: PeopleView
 ) -> list[ReplacedItem]:
-    """Choose which attachments to copy when a note gets new readers. Originals still in use are kept."""
+    """Choose which attachments to copy when a note gets new readers."""
     found = []
     for one in attachments_of(db, [note.id], people):
         is_embedded = one.item.payload is not None and one.item.payload.type.startswith(_EMBEDDED)
@@ -207,7 +206,7 @@ def _attachments(
 
 
 def _check_origin(db: sqlite3.Connection, held: Held, now: str, people: PeopleView) -> None:
-    """Refuse to widen the audience of an excerpt that may quote another person's restricted text."""
+    """Refuse to share an excerpt more widely if it may quote another person's non-public text."""
     while (source := body_of(held).derived_from) is not None:
         origin = get(db, source)
         if origin is not None and origin.record.audience in (None, now if name_in(now) else None):
@@ -222,7 +221,7 @@ def _check_origin(db: sqlite3.Connection, held: Held, now: str, people: PeopleVi
 
 
 def _check_file(db: sqlite3.Connection, item: Cid, now: str, people: PeopleView) -> None:
-    """Refuse a new audience if the item's source file states a different one. An import would undo it."""
+    """Refuse to give an item new readers if its source file names different readers."""
     path = file_of(db, item)
     if path is None or not path.name.lower().endswith(MARKUP):
         return
@@ -230,6 +229,7 @@ def _check_file(db: sqlite3.Connection, item: Cid, now: str, people: PeopleView)
         stated = with_circle(capture_file(path), people, now).audience
     except CaptureError:
         return  # An import cannot read it either.
+    # The next import of the file would undo the change.
     if stated is not None and audience_of(now, stated, now) != now:
         raise DomainError(
             ErrorCode.CONFLICT,

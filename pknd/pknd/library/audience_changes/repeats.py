@@ -1,7 +1,7 @@
-"""Makes items private again if they were made private after the backup that the user restored.
+"""Makes items private again after the user restores an older backup.
 
-Making an item private means writing a private copy and deleting the shared item. After a restore, peers may
-send back only the deletion. So the deletion waits until the copy is made again.
+To make an item private, pkn writes a private copy and deletes the shared item. After a restore, peers may
+send back only the deletion. That deletion waits until pkn has written the private copy again.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class RepeatedAudienceChanges:
         return self._failures
 
     async def run(self, caught_up: Callable[[float], Awaitable[None]]) -> None:
-        """Loop forever, making items private again where restoring a backup lost their private copy."""
+        """Keep recreating the private copies of items that were lost when the user restored a backup."""
         store, waiting = self._env.store, partial(waiting_retractions, me=self._env.keys.author)
         changed = store.changes.wakeup(Topic.REMARKS, Topic.PEOPLE)
         while True:

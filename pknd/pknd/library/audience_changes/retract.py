@@ -1,4 +1,4 @@
-"""Retraction: deleting the user's items and remarks (such as comments) here and on readers' machines."""
+"""Deletes the user's items and comments from this machine and from the readers' machines."""
 
 from __future__ import annotations
 
@@ -64,11 +64,11 @@ _AT_ONCE = 32
 
 @value_class
 class _Planned:
-    """Item or remark (such as a comment) about to be deleted. `audience` is None if it is public."""
+    """Something that the user is about to delete, such as an item or a comment."""
 
     item: Cid
     title: str
-    audience: str | None
+    audience: str | None  # None if it is public.
     versions: int
     archive: bool = False
 
@@ -80,7 +80,7 @@ class Retracting:
         self._people = people
 
     async def one(self, ref: str, *, archive: bool = False) -> Retracted:
-        """Delete the user's item or remark (such as a comment) for all readers. Return once it is erased."""
+        """Delete one of the user's items or comments for all readers."""
         planned = await self._env.store.read(lambda db: _planned(db, self._own(db, ref)))
         if archive:
             [planned] = await self._sparing([planned])
@@ -103,10 +103,9 @@ class Retracting:
         )
 
     async def several(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
-        """Delete for all readers everything that a request names, newest first. A dry run only lists it.
-
-        Closing the generator stops the work. Finished deletions stay, and are erased from disk when idle.
-        """
+        """Delete several of the user's items for all readers, and yield progress."""
+        # The newest go first. Closing the generator stops the work. Finished deletions stay, and are erased
+        # from disk when the store is idle.
         paths = await asyncio.to_thread(lambda: [canonical(Path(path)) for path in request.paths])
         planned = await self._env.store.read(partial(self._plan, request=request, paths=paths))
         if request.archive:
@@ -155,7 +154,8 @@ class Retracting:
         yield RetractSummary(tuple(done), readers, attachments=tuple(followed), former_readers=former)
 
     async def _earlier(self, planned: Sequence[_Planned], *, archive: bool) -> list[_Planned]:
-        """Find the old copies left behind when these items changed readers, to delete them too."""
+        """Find the older copies of items that are about to be deleted."""
+        # An item leaves such a copy behind when it gets other readers.
         view, named = self._people.view, {one.item for one in planned}
         return await self._env.store.read(
             lambda db: [
@@ -175,7 +175,7 @@ class Retracting:
             await self._publisher.publish(drafts)
 
     async def _undo_audience_change(self, item: Cid) -> None:
-        """Undo an import's change of an item's readers, by restoring the item that `item` replaced."""
+        """Give an item back the readers that it had before an import."""
         store = self._env.store
         notices, was = await store.read(lambda db: (notices_before(db, item), lasting_fields(db, item).was))
         for notice in notices:
@@ -185,7 +185,7 @@ class Retracting:
                 await store.write(partial(return_files, item=item, version=made.record))
 
     async def _sparing(self, planned: Sequence[_Planned]) -> list[_Planned]:
-        """Mark the wiki pages that others have edited, to archive those pages instead of deleting them."""
+        """Mark the wiki pages that must be archived rather than deleted, because other people edited them."""
         view = self._people.view
         return await self._env.store.read(
             lambda db: [
@@ -206,7 +206,7 @@ class Retracting:
         return await self._env.store.read(lambda db: attachments_of(db, items, view))
 
     async def _follow(self, one: Attachment) -> AttachmentOutcome:
-        """Limit an attachment to the readers of the notes that still embed it. If none do, delete it."""
+        """Take an attachment away from the people who can no longer read any note that embeds it."""
         outcome = self._outcome(one)
         if one.now == one.audience:
             return outcome
@@ -309,12 +309,10 @@ class Retracting:
 
 
 def _undone(db: sqlite3.Connection, request: RetractRequest) -> set[Cid]:
-    """If a request undoes the last import, find the items whose readers that import changed.
-
-    Such a request sets `last_import`, or lists all the import's ids, as clients do after a confirmation.
-    """
+    """Find the items that get their previous readers back if the last import is undone."""
     last = last_import(db)
     items = () if last is None else last.items
+    # After a confirmation, clients list all the import's ids instead of setting `last_import`.
     if request.last_import or (not request.dry_run and set(request.items) == set(map(cid_text, items))):
         return {item for item in items if notices_before(db, item)}
     return set()
@@ -328,7 +326,8 @@ def _instead_of_retracting(held: Held) -> NextStep | str:
 
 
 def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[tuple[SourceFile, bytes]]:
-    """Fingerprint the files that an item was published from, to recognise them even if renamed and edited."""
+    """Compute a text fingerprint for each file that an item was published from."""
+    # A fingerprint recognises the file even after it is renamed and edited.
     return [
         (source.file, fingerprint(captured.text))
         for source in sources_of(db, item)
@@ -339,7 +338,7 @@ def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[
 
 
 def _newest(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Held | None:
-    """Find the user's newest version of an item, preferring one that no later version replaces."""
+    """Find the newest version of an item that the user wrote."""
     own = [one for one in versions(db, item) if one.record.author == me]
     return next((one for one in own if one.head), own[0] if own else None)
 

@@ -84,7 +84,7 @@ class ItemReaders:
             return ReadersChanged(tuple(lines), await self._items.told(record, (*notes_on(captured), *notes)))
 
     async def check_not_replaced(self, item: str) -> None:
-        """Raise DomainError if an audience change has replaced the item with this full id."""
+        """Refuse an item's old id. An item gets a new id when its readers change."""
         old = named_item(f"pkn:{item}")
         if old is not None and await self._env.store.read(lambda db: new_item_of(db, old) is not None):
             step = NextStep(Step.SHOW_ITEM, {"item": item})
@@ -98,11 +98,9 @@ class ItemReaders:
             raise DomainError(ErrorCode.UNCONFIRMED, f"{past} would be deleted", NextStep(Step.CONFIRM))
 
     async def _apply(self, plan: AudienceChangePlan) -> tuple[Record, list[str]]:
-        """Publish the copies for the new readers. Only then delete or redirect the old items.
-
-        In this order, an interruption loses nothing. Return the new item's record and warnings for the user.
-        """
+        """Carry out a plan to change who can read an item. Return the new item's record and any warnings."""
         await self._fetch_past(plan)
+        # The copies are published before the old items end, so an interruption loses nothing.
         new: dict[Cid, Cid] = {}
         notes = []
         for one in (*plan.attachments, plan.item):
@@ -159,7 +157,8 @@ class ItemReaders:
             )
 
     async def _fetch_past(self, plan: AudienceChangePlan) -> None:
-        """Download old versions before they are deleted, so that a private note can save their text."""
+        """Download the old versions of the items that are about to be deleted."""
+        # A private note will save their text.
         past = await self._env.store.read(
             lambda db: [one for cid in plan.retracted for one in versions(db, cid)]
         )

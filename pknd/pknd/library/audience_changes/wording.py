@@ -1,4 +1,4 @@
-"""Sentences that explain a planned audience change to the user before they confirm it."""
+"""Tells the user what will happen if they change who can read an item."""
 
 from __future__ import annotations
 

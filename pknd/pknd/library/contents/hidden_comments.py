@@ -1,4 +1,4 @@
-"""Hidden comments (`%%…%%`, `<!-- -->`): removed from a text for readers, and restored for its author."""
+"""Keeps an author's hidden comments, such as `<!-- -->`, out of the text that readers get."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ _MOST_BYTES = 128 * 1024 * 1024
 
 
 def split(data: bytes, media_type: str | None) -> tuple[bytes, list[Insertion]]:
-    """Split a text into the bytes that readers get and its hidden comments, each with its offset."""
+    """Separate a text's hidden comments, such as `<!-- -->`, from the part that readers get."""
     text = data.decode("utf-8", "surrogateescape")
     shared, found, done = bytearray(), [], 0
     for begin, end in comment_spans(text, media_type):
@@ -51,7 +51,7 @@ def split(data: bytes, media_type: str | None) -> tuple[bytes, list[Insertion]]:
 
 
 def for_others(captured: Captured) -> tuple[Captured, list[Insertion]]:
-    """Return parsed content without its hidden comments, and those comments. Blocking.
+    """Take the hidden comments, such as `<!-- -->`, out of content that is about to be shared. Blocking.
 
     Raises:
         CaptureError: the file cannot be read.
@@ -94,7 +94,7 @@ def _shared_excerpt(text: str, excerpt: str) -> str:
 
 
 def insertions_of(db: sqlite3.Connection, record: Record) -> list[Insertion]:
-    """List the author-only comments (`<!-- -->`) removed from the user's text, with their offsets."""
+    """List the hidden comments, such as `<!-- -->`, that pkn removed from a text before sharing it."""
     return read_insertions(one.record for one in hidden_records(db, record.item_id, record.id))
 
 
@@ -105,7 +105,7 @@ def as_written(db: sqlite3.Connection, record: Record, text: str) -> str:
 
 
 def own_text(db: sqlite3.Connection, files: BlockFiles, held: Held, text: str, me: AuthorId) -> str:
-    """Put the user's hidden comments (`<!-- -->`) back into a text, even if another person edited it."""
+    """Put the user's hidden comments, such as `<!-- -->`, back into a shared text."""
     if held.record.author == me:
         return as_written(db, held.record, text)
     return with_earlier_comments(db, files, [held], text, me)

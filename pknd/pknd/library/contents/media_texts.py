@@ -22,7 +22,7 @@ from pknd.storage.store.index.document_texts import DocumentText, put_text, read
 
 @contextmanager
 def opened(captured: Captured) -> Iterator[tuple[Read, int]]:
-    """Open a parsed file or text for reading. Yield a `read(offset, count)` function and the size."""
+    """Open a file or text for reading. Yield a `read(offset, count)` function and the size in bytes."""
     if captured.path is None:
         data = captured.data or b""
         yield reader_of(data), len(data)
@@ -33,12 +33,10 @@ def opened(captured: Captured) -> Iterator[tuple[Read, int]]:
 
 
 def described(captured: Captured, reader: MediaReader) -> Captured:
-    """Add the title, date and text extracted from a media or document file. Blocks up to 25 seconds.
-
-    Content that cannot be parsed is returned unchanged.
-    """
+    """Fill in the title, date and text of a media file or document by parsing it."""
     if captured.text is not None or (captured.data is None and captured.path is None):
         return captured
+    # This blocks for up to 25 seconds.
     facts = _facts(captured, reader)
     if facts is None:
         return captured

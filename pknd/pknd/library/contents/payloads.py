@@ -33,11 +33,11 @@ PAYLOAD_KEY_BYTES = 32
 
 @value_class
 class FileReference:
-    """Pointer to a user's file that pkn reads in place instead of copying. Valid until the file changes."""
+    """Pointer to a user's file that pkn reads in place instead of copying it."""
 
     path: Path
     size: int
-    mtime_ns: int
+    mtime_ns: int  # The pointer is valid until the file changes.
     key: bytes | None
     chunks: tuple[Cid, ...]
     pieces: tuple[Piece, ...] = ()  # The parts to serve, if camera metadata is left out.
@@ -89,13 +89,11 @@ def plan_payload(
 
 
 def is_content_of(captured: Captured, payload: Payload, *, traces: bool) -> bool:
-    """Tell whether a file or text is the same as the already published content `payload`. Blocking.
-
-    Camera metadata and hidden comments are removed before comparing, unless `traces` is true.
-    """
+    """Tell whether a file or text is the same as some already published content. Blocking."""
     # Sealed under the same key, the same content has the same name.
     key = payload.key
     try:
+        # Unless `traces` is set, camera metadata and hidden comments do not count.
         plan = plan_payload(
             captured if traces else for_others(captured)[0],
             sealed=key is not None,
@@ -108,9 +106,10 @@ def is_content_of(captured: Captured, payload: Payload, *, traces: bool) -> bool
 
 
 def content_sizes(captured: Captured) -> set[int]:
-    """Return the byte sizes that a file can have once published: whole, or without metadata or comments."""
+    """List the sizes in bytes that a file could have after it is published."""
     try:
         with opened(captured) as (read, size):
+            # Whole, without camera metadata, and without hidden comments.
             return {size, length_of(cleaned(read, size).pieces, size), for_others(captured)[0].size}
     except (OSError, CaptureError):
         return {captured.size}

@@ -58,7 +58,7 @@ class Media:
         return None if found is None else found.text or None
 
     async def document(self, held: Held) -> DocumentText | None:
-        """Extract a document's text, noting any problem. None for other items, or if not downloaded."""
+        """Extract the text of a stored document, such as a PDF."""
         if (kind := document_of(held.record)) is None:
             return None
         if (kept := await self._store.read(lambda db: document_text(db, held.rowid))) is not None:
@@ -69,10 +69,11 @@ class Media:
             facts = self.reader.document(kind, part, payload.size)
             return DocumentText(facts.text, facts.missing_text)
 
+        # None if the document is not downloaded.
         return await self._read_now(held, read)
 
     async def with_document(self, detail: ItemDetail, held: Held) -> ItemDetail:
-        """Add a document's extracted text to `detail`, with the reason if some could not be extracted."""
+        """Add a document's extracted text to the details shown for an item."""
         found = await self.document(held)
         if found is None:
             return detail

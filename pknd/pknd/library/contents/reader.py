@@ -33,24 +33,25 @@ _TELL_EVERY_S = 0.1
 
 
 class ContentReader:
-    """Reader of items' contents that downloads missing parts. `online()` lists the connected people."""
+    """Reads the contents of items, and downloads the missing parts from peers."""
 
     def __init__(
         self, env: Environment, fetcher: Fetcher, *, online: Callable[[], Collection[AuthorId]]
     ) -> None:
         self._env = env
         self._fetcher = fetcher
-        self._online = online
+        self._online = online  # Lists the connected people.
 
     async def bring(self, held: Held, timeout_s: float) -> bool:
-        """Download an item's content. Return False after `timeout_s`, while the download continues.
+        """Download an item's content. Tell whether the download finished within `timeout_s`.
 
         Raises:
-            DomainError: the user's file behind the content has changed, and no peer is connected.
+            DomainError: the item's source file has changed, and no peer is connected.
         """
         # Who only wants to see what is here does not wait until a film was read.
         await self._look_at_original(held, reads_again=False)
         await self._let_go_of_spoiled(held)
+        # After a timeout, the download continues in the background.
         return await self._fetcher.fetch(held, timeout_s)
 
     async def need(self, held: Held, timeout_s: float) -> None:
@@ -61,10 +62,7 @@ class ContentReader:
     async def payload(
         self, ref: str, *, timeout_s: float, first: int = 0, last: int | None = None, saves: bool = False
     ) -> PayloadContent:
-        """Open the byte range `first:last` of an item's content, and wait for the first bytes.
-
-        Set `saves` if they may be saved as a file. Importing that file then cannot widen the audience.
-        """
+        """Open a byte range of an item's content for streaming."""
         held, item, payload = await self._item(ref)
         first = min(first, payload.size)
         last = payload.size if last is None else min(last, payload.size)
@@ -76,6 +74,7 @@ class ContentReader:
         except TimeoutError:
             await chunks.aclose()
             raise _unreachable(lost) from None
+        # The caller may save the bytes as a file. Importing that file must not widen the audience.
         if saves and not first and last == payload.size:
             audience = allowed_by(held.record, self._env.keys.author)
             await note_saved(
@@ -86,7 +85,7 @@ class ContentReader:
         )
 
     async def fetch(self, ref: str, *, timeout_s: float) -> AsyncGenerator[Progress | FetchSummary, None]:
-        """Download an item's content, yielding progress. After a timeout it continues in the background."""
+        """Download an item's content, and yield progress."""
         held, item, payload = await self._item(ref)
         await self._look_at_original(held)
         await self._let_go_of_spoiled(held)
@@ -105,18 +104,16 @@ class ContentReader:
             if fetching.is_over:
                 complete = fetching.result()
             else:
-                fetching.goes_on, complete = True, False
+                fetching.goes_on, complete = True, False  # It continues in the background.
             yield FetchSummary(complete, payload.size, payload.size if complete else download.done)
 
     async def _look_at_original(self, held: Held, *, reads_again: bool = True) -> OriginalChanged | None:
-        """Check that the user's file from which an item was published is still there and unchanged.
-
-        If not, return the error, since a peer may have a copy. With no peer connected, raise DomainError.
-        """
+        """Check that the file from which the user published an item is still there and unchanged."""
         lost = await self._env.store.read(lambda db: lost_original(db, held.rowid))
         if lost is not None and reads_again:
             await readopt(self._env.store, (held.rowid,))
             lost = await self._env.store.read(lambda db: lost_original(db, held.rowid))
+        # A connected peer may have a copy, so the error is then only returned.
         if lost is not None and not self._online():
             raise _unreachable(lost)
         return lost
@@ -138,7 +135,7 @@ class ContentReader:
     async def _chunks(
         self, held: Held, payload: Payload, first: int, last: int, lost: OriginalChanged | None
     ) -> AsyncGenerator[bytes, None]:
-        """Yield a byte range of the decrypted content, waiting for chunks that are being fetched."""
+        """Yield the decrypted bytes of one range of an item's content as they arrive."""
         files = self._env.store.files
         step = BLOCK_BYTES if payload.key is None else SEALED_CHUNK_BYTES
         begin, end = first // step, max(first // step + 1, -(-last // step))
@@ -175,7 +172,7 @@ class ContentReader:
             ahead.close()
 
     async def _changed_by_author(self, held: Held) -> DomainError:
-        """Build the error for a failed download whose author is online but changed or removed the file."""
+        """Build the error that says that an item's author has changed or removed its file."""
         now = await self._env.store.read(lambda db: get(db, held.record.id))
         return DomainError(
             ErrorCode.UNREACHABLE,
@@ -191,7 +188,7 @@ class ContentReader:
     async def _blocks(
         self, walk: PayloadWalk, ahead: ReadAhead, fetching: SharedDownload | None
     ) -> AsyncGenerator[tuple[int, bytes], None]:
-        """Yield a content's data blocks with their positions (0, 1, …). Stop if one cannot be fetched."""
+        """Yield the numbered data blocks of an item's content as they become available."""
         while (wanted := walk.wanted) is not None:
             over = fetching is None or fetching.is_over
             count = 0 if fetching is None else fetching.download.changes.count

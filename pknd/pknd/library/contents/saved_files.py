@@ -1,4 +1,7 @@
-"""Remembers which non-public items were saved as files, so that importing one cannot leak it to others."""
+"""Remembers which non-public items the user saved as files.
+
+Importing such a file later must not share it with more people.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,7 @@ _BUNDLE = b"\xa2\x65roots"
 
 
 def allowed_by(record: Record, me: AuthorId) -> str:
-    """Return the widest audience that the user may give a copy of a record's content."""
+    """Find the widest group of readers with whom the user may share a copy of an item."""
     audience = record.audience or PUBLIC
     return audience if record.author == me or audience == PUBLIC or name_in(audience) else PRIVATE
 
@@ -37,9 +40,10 @@ def allowed_by(record: Record, me: AuthorId) -> str:
 async def note_saved(
     store: Store, begin: bytes, size: int, audience: str, *, item: bytes = b"", is_text: bool = False
 ) -> None:
-    """Remember who may read an item being saved as a file. Its size and first bytes (`begin`) identify it."""
+    """Remember who may read an item that the user saves as a file."""
     if audience == PUBLIC or not size:
         return
+    # The file is later recognised by its size and its first bytes (`begin`).
     key = _SAVED + _digest(begin, size) + item.hex()
 
     def write(db: sqlite3.Connection) -> None:
@@ -68,7 +72,8 @@ class SavedFiles:
         self._texts = Fingerprints(texts)
 
     def limit(self, db: sqlite3.Connection, captured: Captured, source: Source | None) -> str | None:
-        """Return the widest audience for a file that pkn once exported. None means no limit. Blocking."""
+        """Find the widest group of readers allowed for a file that pkn once exported. Blocking."""
+        # A result of None means that there is no limit.
         if captured.text is not None and not self._exact:
             return None
         try:

@@ -14,7 +14,7 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 
 
 def check_secret(path: str | None, text: str | None, audience: str) -> None:
-    """Raise DomainError if a file or text that is not private contains keys or passwords. Blocking."""
+    """Refuse to share a file or text that contains keys or passwords. Blocking."""
     if audience == PRIVATE:
         return
     found, name = None, "the text"

@@ -45,7 +45,7 @@ class Verifier:
         yield VerifySummary(len(rows), payloads, tuple(bad), gone)
 
     def _check(self, rows: list[int]) -> tuple[int, int, list[BadThing]]:
-        """Verify records. Return the counts of contents checked and of lost old files, and the problems."""
+        """Check a batch of stored records for damage."""
 
         def work(db: sqlite3.Connection) -> tuple[int, int, list[BadThing]]:
             payloads, gone = 0, 0
@@ -65,14 +65,15 @@ class Verifier:
                 if problem is not None:
                     hint = _PUT_BACK if lost is not None else _FETCH if problem == SPOILED else _RESTORE
                     bad.append(BadThing(cid_text(cid), title, problem, hint))
-            return payloads, gone, bad
+            return payloads, gone, bad  # `gone` counts old versions whose file is lost.
 
         return self._env.store.read_now(work)
 
     def _check_record(
         self, db: sqlite3.Connection, row: int, cid: Cid, block: bytes
     ) -> tuple[str | None, str, int]:
-        """Check one record. Return its problem, its title, and the number of payloads checked."""
+        """Check one stored record and its content for damage."""
+        # The result is the problem, the item's title, and the number of contents checked.
         if not matches(cid, block):
             return "the record does not have the digest that its id says", "", 0
         try:

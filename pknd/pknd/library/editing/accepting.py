@@ -48,7 +48,7 @@ _GATHER_SECONDS = 0.05
 
 
 class Accepting:
-    """Service that accepts or declines suggestions. `run` accepts friends' edits automatically."""
+    """Service that accepts or declines the edits that readers suggest."""
 
     def __init__(self, env: Environment, publisher: Publisher, items: ItemService) -> None:
         self._env = env
@@ -61,12 +61,7 @@ class Accepting:
     async def accept(
         self, ref: str, request: MergeRequest, *, timeout_s: float, waits: bool = False
     ) -> Merged:
-        """Publish a suggested edit as the item's next version. If it conflicts, only report the conflicts.
-
-        To resolve them, pass the final text in `request.text` and the merged versions in `request.others`.
-        Set `waits` when accepting automatically. A missing attachment or a title conflict then raises
-        DomainError.
-        """
+        """Publish a reader's suggested edit as the item's next version."""
         store = self._env.store
         async with self._deciding:
             one, _ = await store.read(partial(self._undecided, ref=ref))
@@ -86,8 +81,10 @@ class Accepting:
                 cid_text(one.record.id),
                 *(cid_text(cid) + (FIRST_VERSION if cid == item else "") for cid in now.ids),
             )
+            # To resolve conflicts, the caller passes the final text, and the merged versions in `others`.
             if (text := request.text) is None:
                 then = await self._base(one, now, timeout_s)
+                # `waits` marks automatic acceptance: a title conflict or a missing attachment stops it.
                 if waits and merge_values(then.title, [now.title, one.patch.title or then.title])[1]:
                     raise DomainError(ErrorCode.CONFLICT, "the text has got another title meanwhile")
                 found = await _applied(one, then, now)
@@ -103,15 +100,16 @@ class Accepting:
             return Merged(cid_text(item), merged, published=published, accepted=True)
 
     async def decline(self, ref: str) -> CommentShape:
-        """Decline a suggestion by a reply that all readers see. The owner can still accept it later."""
+        """Decline a reader's suggested edit."""
         async with self._deciding:
             one, head = await self._env.store.read(partial(self._undecided, ref=ref))
+            # All readers see this reply. The owner can still accept the suggestion later.
             if one.state == OPEN:
                 await self._reply(one, head, DECLINED, ())
         return await self._items.comment(ref)
 
     async def run(self, sync: Sync) -> None:
-        """Loop forever, accepting friends' wiki edits that merge cleanly. The user decides on the rest."""
+        """Keep accepting the edits that friends make to the user's wiki pages."""
         store, topics = self._env.store, (Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
         changed = store.changes.wakeup(*topics)
         changed_or_files = store.changes.wakeup(*topics, Topic.ITEMS, Topic.CONNECTIONS)
@@ -123,6 +121,7 @@ class Accepting:
             for record in due:
                 ref = cid_text(record.id)
                 try:
+                    # An edit that does not merge cleanly is left for the user to decide.
                     await self.accept(ref, MergeRequest(), timeout_s=_FETCH_SECONDS, waits=True)
                 except DomainError as error:
                     if error.code == ErrorCode.UNREACHABLE:
@@ -157,7 +156,7 @@ class Accepting:
         return seen, due
 
     def _undecided(self, db: sqlite3.Connection, ref: str) -> tuple[Suggested, Held]:
-        """Look up the suggestion `ref` and its item's current version. Raise if the user cannot accept it."""
+        """Look up a suggested edit that the user may still accept. Also return the item's current version."""
         held = find_record(db, ref)
         found, head = suggestions_among(db, [held]), current_version(db, held.record.item_id)
         if not found or head is None:
@@ -170,7 +169,7 @@ class Accepting:
         return found[0], head
 
     async def _base(self, one: Suggested, now: Joined, timeout_s: float) -> Joined:
-        """Read the text that a suggestion was written against. Fall back to the current text `now`."""
+        """Read the text as it was when a reader suggested an edit to it."""
         store = self._env.store
         found = await store.read(partial(versions, item=one.record.item_id))
         bases = [held for held in found if held.record.id in one.base]
@@ -207,7 +206,8 @@ class Accepting:
 
 
 async def _applied(one: Suggested, then: Joined, now: Joined) -> MergedText:
-    """Apply a suggested edit to the current text (`now`). It was written for an older text (`then`)."""
+    """Merge a reader's suggested edit into the item's current text."""
+    # The reader wrote the suggestion for the older text `then`.
     wanted = await asyncio.to_thread(patched, then.text, one.patch.diff)
     if wanted is None:
         raise DomainError(

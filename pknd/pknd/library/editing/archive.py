@@ -1,4 +1,4 @@
-"""Archives a shared wiki page instead of deleting it, so that the other authors' versions survive."""
+"""Archives a shared wiki page that the user wants to delete. Other authors' versions then survive."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _TEXT = "This page is archived. Its history has all versions, and any member can
 
 
 def is_joint_page(db: sqlite3.Connection, view: PeopleView, item: Cid) -> bool:
-    """Tell whether an item is a team's (circle's) wiki page that the user created and another edited."""
+    """Tell whether other members of a team have edited a wiki page that the user created."""
     return owner_of(db, item) == view.me and any(
         one.shown and one.record.author != view.me and one.record.audience in view.circles
         for one in versions(db, item)

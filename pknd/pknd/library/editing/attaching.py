@@ -50,13 +50,14 @@ _FRIENDS_BYTES = 2 * MOST_COPIED_BYTES
 
 @value_class
 class WithFiles:
-    """Edit request with the new attachments that its text links to. Call `publish_files` after the edit."""
+    """Edit request together with the new attachments that its text links to."""
 
     request: EditRequest
     uploads: tuple[Upload, ...] = ()
     notes: tuple[str, ...] = ()
 
     async def publish_files(self) -> None:
+        # Called after the edit itself is published.
         for upload in self.uploads:
             await upload.publish()
 
@@ -71,13 +72,10 @@ class Attaching:
         self._contents = contents
 
     async def upload(self, request: PublishRequest, item: str | None = None) -> Upload:
-        """Sign a copy of a file as an attachment, but do not store it yet.
-
-        Its readers are those in the request, or else those of `item`. If `item` is another person's and its
-        list of readers is secret, only that person gets the file.
-        """
+        """Prepare a file as a signed attachment, without storing it yet."""
         publisher, view = self._publisher, self._publisher.people
         if request.audience is None and item is not None:
+            # If another person's item has a secret list of readers, only that person gets the file.
             audience = await self._store.read(lambda db: audience_of_remark(db, find_item(db, item), view))
         else:
             audience = find_audience(view, request.audience or PRIVATE)
@@ -178,7 +176,7 @@ class Attaching:
             return await self.upload(PublishRequest(path=str(path), widen=True), item)
 
     def _names_before(self, db: sqlite3.Connection, held: Held) -> set[str] | None:
-        """Collect the file names linked in any version of an item. None if `held` has no readable text."""
+        """Collect the names of the files that any version of an item links to."""
         files = self._store.files
         if join(db, files, [held]) is None:
             return None
@@ -200,7 +198,7 @@ class Attaching:
 
 
 def _files_shown(text: str, folder: Path) -> Iterator[tuple[str, Path | None]]:
-    """Yield the name of each file that a text embeds, with its path or None if it is missing."""
+    """Look on disk for each file that a text embeds, such as a picture."""
     for name in local_hrefs(embedded_names(without_comments(text))):
         # On Windows, a look at \\host\share would call that host.
         is_remote = unquote(name).replace("\\", "/").startswith("//")

@@ -59,11 +59,8 @@ def cutting_draft(
     people: PeopleView,
     default: str,
 ) -> tuple[Draft, tuple[str, ...]]:
-    """Draft a passage of the item `held` as a new item. Also return warnings about its audience.
-
-    Raises DomainError if it would leak another person's non-public text, or if it would reach more readers
-    than the original and the user has not confirmed that.
-    """
+    """Draft a new item from a passage of another item. Also return warnings about who can read it."""
+    # This refuses to leak another person's non-public text. A wider audience needs the user's confirmation.
     audience, notes = _readers(held, captured, request.audience, me=people.me, default=default)
     was, item = held.record.audience or PUBLIC, held.record.body
     check_widening(people, "this text", was, audience, confirmed=request.widen, or_else=_WITHOUT_YES)

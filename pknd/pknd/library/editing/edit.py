@@ -73,12 +73,12 @@ def edited(store: Store, held: Held, item: Item, request: EditRequest, view: Peo
 
 
 def links_after(item: Item, request: EditRequest) -> tuple[Cid, ...]:
-    """Return the links to keep in an edit. If the text is replaced, keep only an excerpt's source link."""
+    """Choose which of an item's links to keep after an edit."""
     return item.links if request.path is None and request.text is None else origin_of(item)
 
 
 def origin_of(item: Item) -> tuple[Cid, ...]:
-    """Return a tuple with the id of the item that this excerpt was taken from. Empty if it is no excerpt."""
+    """Find the id of the item that an excerpt was taken from."""
     return () if item.derived_from is None else item.links[:1]
 
 
@@ -95,10 +95,7 @@ def _written(item: Item, request: EditRequest) -> Captured:
 
 
 def _title(store: Store, item: Item, captured: Captured) -> str:
-    """Choose an edited item's title. A title stated in the new text wins.
-
-    Otherwise use the new heading if the old title came from a heading. Failing that, keep the old title.
-    """
+    """Choose the title that an item gets after an edit."""
     if captured.stated_title:
         return captured.stated_title
     if captured.heading and _is_headed(store, item):

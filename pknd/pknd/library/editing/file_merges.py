@@ -1,7 +1,4 @@
-"""Merges two sets of edits to an item: those made to its source file on disk, and those made in pkn.
-
-The file's unmerged text is kept as a version too, to serve as the base of the next merge.
-"""
+"""Merges the edits in an item's source file with the edits made in pkn."""
 
 from __future__ import annotations
 
@@ -24,7 +21,7 @@ _MERGED = "merged with edits that are not in the file"
 
 
 async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid) -> str | None:
-    """Merge a `version` just published from a file with edits made in pkn. Return a message for the user."""
+    """Merge a newly imported version of a file with the edits made in pkn. Return a message for the user."""
     files, me = env.store.files, env.keys.author
 
     def plan(db: sqlite3.Connection) -> Draft | Notice | None:
@@ -35,6 +32,7 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
         if (joined := join(db, files, heads) or _across_audience_change(db, files, held, heads)) is None:
             step = NextStep(Step.MERGE_VERSIONS, {"item": item})
             return Notice("its change could not be merged with an edit, so both versions are current", step)
+        # The file's unmerged text stays a version too, to serve as the base of the next merge.
         merging = plan_merge(db, item, [cid_text(cid) for cid in joined.ids], me)
         return merged_draft(db, merging, joined.own_text(db, files, me), joined.title, lambda _: None)[0]
 
@@ -50,7 +48,8 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
 def _across_audience_change(
     db: sqlite3.Connection, files: BlockFiles, new: Held, heads: list[Held]
 ) -> Joined | None:
-    """Merge edits to an item's source file with edits made in pkn, after a change of readers (and id)."""
+    """Merge the edits in a file with the edits made in pkn, for an item whose id has changed."""
+    # The item got other readers, and so a new id. The merge's base is a version under the old id.
     earlier = {one.record.item_id for one in notices_before(db, new.record.item_id)}
     came = next((get(db, cid) for cid in new.record.replaces), None)
     if came is None or came.record.item_id not in earlier or is_notice(came.record):

@@ -56,13 +56,13 @@ async def file_items(
 
 
 def _placing_head(found: Sequence[Held]) -> Held | None:
-    """Pick which of an item's concurrent versions to move: one in the folder where the user sees the item."""
+    """Choose which of an item's concurrent versions to move to another folder."""
     shown, heads = [one.record for one in found if one.shown], [one for one in found if one.head]
 
     def path_at(*some: Held) -> str | None:
         return inherited(shown, [one.record.id for one in some], lambda body: body.path)
 
-    present = path_at(*heads)
+    present = path_at(*heads)  # The folder in which the user sees the item.
     return next((one for one in heads if path_at(one) == present), None)
 
 

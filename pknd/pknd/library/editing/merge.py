@@ -46,10 +46,11 @@ class Merging:
         return (*self.own, *self.others)
 
     def cut_from(self, held: Held) -> Cid | None:
-        """Return the version that the excerpt `held` was taken from. None if `held` is the original."""
+        """Find the version that an excerpt was taken from."""
         item, other = self.held.record.body, held.record.body
         if not (isinstance(item, Item) and isinstance(other, Item)):
             return None
+        # None if `held` is itself the original.
         return None if origin_of(item) == (held.record.item_id,) else other.derived_from
 
     @property
@@ -58,10 +59,7 @@ class Merging:
 
 
 def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], me: AuthorId) -> Merging:
-    """Find the versions to merge into the item `ref`: those in `others`, or else all its current ones.
-
-    Raises DomainError if the user may not edit the item, nothing needs merging, or a version is unrelated.
-    """
+    """Find the versions that a merge into an item will combine."""
     held = find_item(db, ref)
     check_may_continue(db, held, me)
     item = held.record.item_id

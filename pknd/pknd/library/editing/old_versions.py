@@ -1,4 +1,4 @@
-"""Deletes the user's old versions. Also reports old versions that exposed private comments to readers."""
+"""Deletes the old versions of the user's items."""
 
 from __future__ import annotations
 
@@ -92,7 +92,7 @@ class OldVersions:
         return [f"the changes sent by {who} quote old lines: each writer retracts their own"] if who else []
 
     async def _drop_before(self, notice: Held) -> list[Cid]:
-        """Delete the user's versions of a moved item, except its "This has moved" version (`notice`)."""
+        """Delete the user's old versions of a moved item. The "This has moved" notice stays."""
         found = await self._env.store.read(partial(versions, item=notice.record.item_id))
         me = self._env.keys.author
         own = [one.record.id for one in reversed(found) if one.record.author == me and one != notice]
@@ -111,7 +111,7 @@ class OldVersions:
             )
 
     async def alerts(self) -> list[Alert]:
-        """Report the items whose private comments, such as `<!-- -->`, an earlier release sent to readers."""
+        """Warn about items whose author-only comments an earlier pkn release sent to readers."""
         store, found = self._env.store, dict[Cid, str]()
         own = "SELECT rowid FROM record WHERE author = ? AND audience IS NOT ? AND kind IN "
         own += f"({ITEM_KIND_LIST})"
@@ -133,7 +133,7 @@ class OldVersions:
         return alerts
 
     def _plan(self, db: sqlite3.Connection, ref: str) -> tuple[Held, list[Cid], list[Held]]:
-        """Return an item's current version, the user's old versions (oldest first), and those by others."""
+        """Group an item's versions: the current one, the user's old ones, and other people's."""
         item, me = find_item(db, ref).record.item_id, self._env.keys.author
         found = versions(db, item)
         others = [one for one in found if one.record.author != me]

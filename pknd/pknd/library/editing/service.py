@@ -191,7 +191,7 @@ class Editing:
 
 
 def _check_new(merging: Merging, texts: VersionTexts) -> None:
-    """Raise DomainError if an item already has every line of the texts to be merged into it."""
+    """Refuse a merge that would add no new line to the item."""
     if not merging.others or len(merging.own) > 1:
         return
     whole = texts.known[merging.own[0].record.id] or ""
@@ -200,7 +200,8 @@ def _check_new(merging: Merging, texts: VersionTexts) -> None:
 
 
 async def _add_left_out(texts: VersionTexts, cutting: Held, origin: Cid | None) -> None:
-    """Add the omitted lines back to an excerpt in `texts`, so that a merge does not see them as deleted."""
+    """Expand an edited excerpt to a full text by adding the rest of the original."""
+    # Otherwise a merge would take the lines outside the excerpt as deleted.
     if origin is not None:
         await texts.look_for(origin)
         whole, part = texts.known[origin], texts.known[cutting.record.id]

@@ -1,9 +1,4 @@
-"""Decoding of text files that are not UTF-8.
-
-A byte order mark, a declaration or the zero bytes of UTF-16 settle the encoding. Otherwise chardet suggests
-code pages. Short notes mislead it, so each candidate is also scored by the odd characters that it puts inside
-words.
-"""
+"""Decodes text files that are not UTF-8."""
 
 from __future__ import annotations
 
@@ -76,10 +71,8 @@ _ALPHABETS = ("\u0300", "\u0400", "\u0530", "\u0590", "\u0600", "\u0700")
 
 
 def decode_html(data: bytes, charset: str | None) -> str:
-    """Decode a web page or feed. `charset` is the server's claim, which may be wrong. Blocking.
-
-    Invalid bytes become replacement characters.
-    """
+    """Decode the bytes of a web page or feed into text. Blocking."""
+    # `charset` is the server's claim, which may be wrong.
     # Many servers say Latin-1 of everything, and no other encoding gives valid UTF-8 by chance.
     for name in (charset, "utf-8") if data.isascii() else ("utf-8-sig", charset):
         codec = None if name is None else _text_codec(name)
@@ -94,7 +87,7 @@ def decode_html(data: bytes, charset: str | None) -> str:
 
 
 def _text_codec(name: str) -> str | None:
-    """Find the codec that browsers use for an encoding name. None if it is not a text encoding."""
+    """Find the Python codec that reads a named text encoding as browsers do."""
     try:
         codec = codecs.lookup(name).name
     except (LookupError, ValueError):
@@ -103,7 +96,7 @@ def _text_codec(name: str) -> str | None:
 
 
 def decode_other(data: bytes) -> tuple[str, str] | None:
-    """Decode text that is not UTF-8, and return it with a notice for the user. None if that fails."""
+    """Decode text that is not UTF-8. Return the text and a message about the conversion."""
     for mark, codec in _MARKS:
         if data.startswith(mark):
             return data[len(mark) :].decode(codec, errors="replace"), "converted from UTF-16 to UTF-8"
@@ -137,7 +130,7 @@ def _without_zeros(data: bytes) -> tuple[str, str] | None:
 
 
 def _without_mark(data: bytes) -> tuple[str, str] | None:
-    """Decode UTF-16 without a byte order mark. Return None unless the result is plausible text."""
+    """Decode UTF-16 text that has no byte order mark."""
     head = data[:_CHECKED_BYTES]
     # The high bytes of spaces, line ends and Latin letters are zero.
     even, odd = head[::2].count(0), head[1::2].count(0)
@@ -155,7 +148,7 @@ def _without_mark(data: bytes) -> tuple[str, str] | None:
 
 
 def _declared(data: bytes) -> tuple[str, str] | None:
-    """Decode XML or HTML by the encoding that it declares, and change that declaration to UTF-8."""
+    """Decode XML or HTML by the encoding that the document declares."""
     match = _DECLARED.search(data[:_DECLARED_BYTES]) if data.lstrip()[:1] == b"<" else None
     if match is None:
         return None
@@ -188,7 +181,7 @@ def _mended(stray: str) -> str:
 
 
 def _weighed(data: bytes) -> str | None:
-    """Guess the legacy encoding of a text's bytes, such as Windows-1252. None if none is likely."""
+    """Guess which legacy encoding a text uses, such as Windows-1252."""
     # Few files need it, and it takes a while to load.
     import chardet
 
@@ -203,6 +196,7 @@ def _weighed(data: bytes) -> str | None:
             text = codecs.getincrementaldecoder(codec)().decode(data, len(data) < _CHECKED_BYTES)
         except UnicodeDecodeError:
             continue
+        # Short notes mislead chardet, so odd characters inside words lower the score.
         weight = one["confidence"] * (1 - _oddity(text)) ** 4
         # Only Icelandic has þ, where the Turkish code page has ş.
         weight *= 1 if "þ" in text else _COMMON.get(codec, 1)
@@ -238,5 +232,5 @@ def _oddity(text: str) -> float:
 
 
 def _script(char: str) -> int:
-    """Return a number for a letter's alphabet, such as Latin or Greek; -1 for one not listed."""
+    """Return a number that identifies a letter's alphabet, such as Latin or Greek."""
     return next((number for number, end in enumerate(_ALPHABETS) if char < end), -1)

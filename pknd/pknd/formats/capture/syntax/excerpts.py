@@ -39,14 +39,15 @@ def markdown_excerpt(text: str, title: str) -> str:
 
 
 def shown_excerpt(excerpt: str, media_type: str | None) -> str:
-    """Strip Markdown syntax from a stored excerpt. Earlier releases stored excerpts with that syntax."""
+    """Strip Markdown syntax from a stored excerpt."""
+    # Earlier releases stored excerpts with that syntax.
     if media_type != MARKDOWN or _RAW.search(excerpt) is None:
         return excerpt
     return " ".join(plain_prose(_FOLDED_MARKS.sub("", excerpt)).split())
 
 
 def excerpt_of(text: str, title: str) -> str:
-    """Join a text's first lines into a short excerpt, skipping a heading that repeats the title."""
+    """Join a text's first lines into a short excerpt."""
     lines: list[str] = []
     length = 0
     for line in text.splitlines():
@@ -65,7 +66,7 @@ def excerpt_of(text: str, title: str) -> str:
 
 
 def clipped(text: str, most_bytes: int) -> str:
-    """Truncate a text to `most_bytes` of UTF-8 without splitting a character, and remove NULs."""
+    """Shorten a text to at most `most_bytes` bytes of UTF-8."""
     encoded = text.replace("\0", "").encode("utf-8", errors="replace")
     if len(encoded) <= most_bytes:
         return encoded.decode("utf-8")

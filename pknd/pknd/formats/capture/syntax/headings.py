@@ -47,7 +47,7 @@ def heading_of(body: str) -> str:
 
 
 def plain_title(text: str) -> str:
-    """Strip the Markdown syntax from a title. Return "" for a template placeholder."""
+    """Strip the Markdown syntax from a title."""
     text = _CLOSING.sub("", text.strip()) if "#" in text else text.strip()
     text = plain_inline(text[:_LOOKED_AT_CHARS])
     return "" if is_placeholder(text) else " ".join(text.split())

@@ -1,8 +1,7 @@
-"""Extraction of the title and the visible text from HTML, for lists and the local search index.
+"""Extracts the title and the visible text from HTML."""
 
-The HTML is untrusted, and Python's html.parser takes quadratic time on broken input. These regular
-expressions take linear time. An unclosed element hides the rest, as in a browser (HTML, 13.2.5).
-"""
+# The HTML is untrusted, and Python's html.parser takes quadratic time on broken input. These regular
+# expressions take linear time. An unclosed element hides the rest, as in a browser (HTML, 13.2.5).
 
 from __future__ import annotations
 
@@ -49,7 +48,7 @@ def body_text(source: str) -> str:
 
 
 def seen_text(source: str, media_type: str) -> str:
-    """Return the visible text of HTML, and any other text unchanged. This is what search indexes."""
+    """Return the text that the search index stores for a document. HTML loses its markup."""
     return visible_text(source) if media_type.partition(";")[0].strip() == "text/html" else source
 
 

@@ -63,7 +63,7 @@ class _Block:
 
 
 def markdown_of_xhtml(source: str, replace: Replace = lambda _: None) -> str:
-    """Convert XHTML to Markdown. Ignore its `<!DOCTYPE>`, and any custom `&name;` defined there."""
+    """Convert XHTML to Markdown."""
     from html.entities import html5
 
     from lxml import etree
@@ -87,11 +87,8 @@ def markdown_of_html(source: str, replace: Replace = lambda _: None) -> str:
 def markdown_of_element(
     element: Element, replace: Replace = lambda _: None, *, is_foreign: bool = False
 ) -> str:
-    """Convert a parsed HTML element to Markdown.
-
-    Text such as "- milk" turns into a Markdown list. Set `is_foreign` for other people's HTML, to escape
-    all such syntax.
-    """
+    """Convert a parsed HTML element to Markdown."""
+    # Text such as "- milk" becomes a Markdown list. `is_foreign` escapes such syntax in other people's HTML.
     return _joined(_Converter(replace, is_foreign=is_foreign).blocks(element, 0))
 
 
@@ -276,11 +273,12 @@ def _list_entries(element: Element) -> Iterator[Element]:
 
 
 def _grid(rows: Sequence[Sequence[Element]]) -> Iterator[list[Element | None]]:
-    """Lay out a table's cells in columns. Positions that a merged cell covers stay empty."""
+    """Arrange the cells of an HTML table in rows and columns."""
     covered_until: dict[int, int] = {}
     for number, row in enumerate(rows):
         line: list[Element | None] = []
         for cell in row:
+            # Positions that a merged cell covers stay empty.
             while covered_until.get(len(line), 0) > number:
                 line.append(None)
             for column in range(len(line), min(len(line) + _number(cell, "colspan"), _MOST_SPAN)):
@@ -295,10 +293,11 @@ def _number(element: Element, attribute: str) -> int:
 
 
 def _run(parts: Iterable[str]) -> str:
-    """Join pieces of Markdown without forming new syntax: `!` and `[a](b)` must not become a picture."""
+    """Join pieces of Markdown so that they form no new syntax by accident."""
     found: list[str] = []
     for part in filter(None, parts):
         meeting = found[-1][-1] + part[0] if found else ""
+        # `!` and `[a](b)` must not become a picture.
         if meeting == "![":
             found[-1] = found[-1][:-1] + "\\!"
         found.append(f" {part}" if meeting == "``" else part)
@@ -369,7 +368,7 @@ def _indented(text: str, indent: str) -> str:
 
 
 def _joined(blocks: Sequence[_Block]) -> str:
-    """Join Markdown blocks with blank lines. Two list items, or two plain lines, get only a line break."""
+    """Join Markdown blocks, such as paragraphs and list items, into one text."""
     parts: list[str] = []
     before: _Block | None = None
     for block in blocks:

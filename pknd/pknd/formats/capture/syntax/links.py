@@ -1,7 +1,6 @@
-"""Extraction of the links in a text: Markdown, HTML, wiki links, Org, and site generators' tags.
+"""Finds the links in a text.
 
-Each link is returned as written: an href, a `pkn:` id, or `[[…]]` with its brackets. The file or item that it
-means is found later.
+Each link is returned as its author wrote it. Other modules look up the file or item that it points to.
 """
 
 from __future__ import annotations
@@ -77,17 +76,18 @@ class LinkForm(Enum):
 
 
 class FoundLink(NamedTuple):
-    """Link found in a text. `at` is the link's offset, and `text[begin:end]` is where it points."""
+    """Link found in a text, with its position."""
 
-    at: int
+    at: int  # Where the link starts.
     target: str
-    begin: int
+    begin: int  # `text[begin:end]` is the link's target.
     end: int
     form: LinkForm
 
 
 def links_of(body: str) -> tuple[str, ...]:
-    """List the distinct links in a text, and the files that its front matter names. Skip code."""
+    """List the distinct targets that a text links to."""
+    # Files that the front matter names count as links.
     named: list[str] = []
     if body.lstrip()[:3] in ("---", "+++") and (fields := _FIELDS.match(body[:_FIELDS_CHARS])):
         named = _FIELD.findall(fields[2])
@@ -107,11 +107,12 @@ def _links_of(body: str) -> tuple[str, ...]:
 
 
 def found_links(body: str) -> list[FoundLink]:
-    """Find the links of a text with their offsets, in order. Skip those in code or in another link."""
+    """Find every link in a text, with its position."""
     if not _may_link(body):
         return []
     found: list[FoundLink] = []
     for one in sorted(_found(body), key=lambda one: (one.begin, -one.end)):
+        # A link inside another link is skipped.
         if one.target and (not found or one.begin >= found[-1].end):
             found.append(one)
     # Code is told by the whole text. So each target is replaced by a word of its own, and it is seen which of

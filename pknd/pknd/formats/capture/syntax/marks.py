@@ -1,7 +1,6 @@
-"""Stripping of Markdown syntax for titles, excerpts and passages. Code stays as written.
+"""Turns Markdown into plain text for titles and excerpts."""
 
-It uses regular expressions, since the input may be any fragment of a text. A parser would need all of it.
-"""
+# The input may be any fragment of a text. A parser needs the whole text, so this uses regular expressions.
 
 from __future__ import annotations
 
@@ -76,7 +75,8 @@ def plain_inline(text: str) -> str:
 
 
 def plain_markdown(text: str) -> str:
-    """Strip block and inline Markdown syntax. Keep pictures' alt text, since searches match it."""
+    """Convert Markdown to plain text."""
+    # Pictures' alt text stays, since searches match it.
     return _plain(text, (*_BLOCKS, *_INLINE))
 
 

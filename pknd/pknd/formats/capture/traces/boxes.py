@@ -28,11 +28,11 @@ _MOST_CHUNKS = 16_384
 
 
 class Box(NamedTuple):
-    """Section (box) of an MP4-like file. Its header is at the offset `at`, and its content at `begin`."""
+    """One section of an MP4-like file. The MP4 format calls its sections boxes."""
 
     kind: bytes
-    at: int
-    begin: int
+    at: int  # The offset of the header.
+    begin: int  # The offset of the content.
     end: int
 
 
@@ -148,18 +148,17 @@ def _chunks(read: Read, track: Box) -> Iterator[tuple[int, int]]:
 
 
 def _blank(box: Box) -> tuple[Change, Change]:
-    """Return the edits that erase an MP4 section (box): zero it, and mark it `free` so players skip it."""
+    """Return the edits that erase one section of an MP4 file."""
+    # Players skip a box of the type `free`.
     return Change(box.at + 4, box.at + 8, b"free"), blanked(box.begin, box.end)
 
 
 def _of_picture(read: Read, meta: Box) -> Iterator[Change]:
-    """Yield the edits that erase Exif and XMP metadata from the `meta` section of a HEIC or MP4-like file.
-
-    If the section has no table of contents, erase all of it.
-    """
+    """Yield the edits that erase the Exif and XMP metadata of a HEIC or MP4-like file."""
     if meta.end - meta.begin > _MOST_META_BYTES:
         raise BadFormat
     found = {box.kind: box for box in boxes(read, meta.begin + 4, meta.end)}
+    # Without a table of contents the metadata cannot be located, so the whole box is erased.
     if b"iinf" not in found or b"iloc" not in found:
         yield from _blank(meta)
         return
@@ -171,8 +170,8 @@ def _of_picture(read: Read, meta: Box) -> Iterator[Change]:
 
 
 def _told_items(read: Read, info: Box) -> dict[int, bytes]:
-    """Find the Exif and XMP entries in a HEIC picture's index. Map each id to empty data to replace it."""
-    told = {}
+    """Find the ids of the Exif and XMP metadata entries in a HEIC picture."""
+    told = {}  # For each id, the empty metadata that will replace the entry.
     count_bytes = 2 if read(info.begin, 1) == b"\0" else 4
     for box in boxes(read, info.begin + 4 + count_bytes, info.end):
         entry = read(box.begin, min(box.end - box.begin, 64))
@@ -187,10 +186,8 @@ def _told_items(read: Read, info: Box) -> dict[int, bytes]:
 
 
 def _extents(read: Read, places: Box, data: int) -> Iterator[tuple[int, int, int]]:
-    """Yield the id, start and end of each piece of data in a HEIC picture's location table (`iloc`).
-
-    `data` is the file offset of the embedded data section (`idat`), from which some positions are counted.
-    """
+    """Yield the id and the byte range of each piece of data in a HEIC picture."""
+    # `places` is the location table (`iloc`). Some positions count from `data`, the offset of the `idat` box.
     table = _Table(read(places.begin, places.end - places.begin))
     version = table.number(4) >> 24
     sizes = table.number(2)

@@ -16,22 +16,23 @@ class BadFormat(Exception):
 
 
 class Change(NamedTuple):
-    """Edit to a file: the bytes `begin:end` are replaced by `instead + bytes(zeros)`."""
+    """Edit that replaces one byte range of a file with new bytes."""
 
     begin: int
     end: int
     instead: bytes = b""
-    zeros: int = 0
+    zeros: int = 0  # The number of zero bytes that follow `instead`.
 
 
 def blanked(begin: int, end: int, head: bytes = b"") -> Change:
-    """Make an edit that overwrites a file's bytes `begin:end` with `head`, padded with zeros."""
+    """Make an edit that overwrites a byte range of a file with zeros."""
+    # `head` is written before the zeros, if it fits.
     head = head if len(head) <= end - begin else b""
     return Change(begin, end, head, end - begin - len(head))
 
 
 def pieces_of(changes: Sequence[Change], size: int) -> tuple[Piece, ...]:
-    """Describe an edited file as a sequence of kept byte ranges and new bytes. () if there are no edits."""
+    """Describe an edited file as a sequence of original byte ranges and new bytes."""
     pieces: list[Piece] = []
     at = 0
     for change in sorted(changes):

@@ -26,7 +26,7 @@ class Cleaned:
 
 
 def cleaned(read: Read, size: int) -> Cleaned:
-    """Work out which parts of a file remain without its camera metadata. Other files are unchanged."""
+    """Work out how to remove the camera metadata from a file."""
     head = read(0, _HEAD_BYTES)
     try:
         if head.startswith(JPEG):
@@ -53,7 +53,7 @@ def tells_place(read: Read, size: int) -> bool:
 
 
 def has_traces(read: Read, size: int) -> bool:
-    """Tell whether a file has camera metadata to remove. Of a JPEG, read only the beginning."""
+    """Tell whether a file has camera metadata to remove."""
     is_jpeg = read(0, _HEAD_BYTES).startswith(JPEG)
     return bool(cleaned(read, min(size, _METADATA_BYTES) if is_jpeg else size).pieces)
 

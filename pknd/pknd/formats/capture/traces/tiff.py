@@ -27,7 +27,8 @@ def is_tiff(head: bytes) -> bool:
 
 
 def tiff_changes(read: Read) -> list[Change]:
-    """List the changes that blank a TIFF's location. Maker and model stay, since raw decoders need them."""
+    """List the edits that erase the GPS location from a TIFF picture."""
+    # The camera's maker and model stay, since raw decoders need them.
     order = _ORDERS[read(0, 2)]
     (at,) = struct.unpack(f"{order}I", read(4, 4))
     gone: list[Change] = []
@@ -56,7 +57,7 @@ def _place_changes(read: Read, order: str, at: int) -> Iterator[Change]:
 
 
 def _preview_changes(read: Read, begin: int, end: int) -> list[Change]:
-    """List the changes that remove an embedded JPEG's metadata, padding it to its old length."""
+    """List the edits that erase the metadata of a JPEG preview inside a TIFF file."""
 
     def part(at: int, count: int) -> bytes:
         return read(begin + at, max(min(count, end - begin - at), 0))
@@ -66,7 +67,7 @@ def _preview_changes(read: Read, begin: int, end: int) -> list[Change]:
     if shorter < 0:
         raise BadFormat
     moved = [one._replace(begin=begin + one.begin, end=begin + one.end) for one in changes]
-    return [*moved, Change(end, end, zeros=shorter)]
+    return [*moved, Change(end, end, zeros=shorter)]  # Padding keeps the preview's old length.
 
 
 def _length(kind: int, count: int) -> int:
@@ -74,10 +75,7 @@ def _length(kind: int, count: int) -> int:
 
 
 def _folder(read: Read, order: str, at: int) -> tuple[list[tuple[int, int, int, int, int]], int]:
-    """Read a TIFF directory (IFD). Return its entries and the offset of the next directory.
-
-    Each entry is its tag, type, count, own offset, and its value or the value's offset.
-    """
+    """Read one table of tags from a TIFF file. Return its entries and the offset of the next table."""
     head = read(at, 2)
     if len(head) < 2:
         raise BadFormat
@@ -85,6 +83,7 @@ def _folder(read: Read, order: str, at: int) -> tuple[list[tuple[int, int, int, 
     table = read(at + 2, 12 * count + 4)
     if count > _MOST_ENTRIES or len(table) < 12 * count:
         raise BadFormat
+    # An entry of this table (IFD) is: tag, type, count, its own offset, and the value or the value's offset.
     entries = [
         (
             *struct.unpack_from(f"{order}HHI", table, 12 * n),
