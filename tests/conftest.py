@@ -20,7 +20,7 @@ from hypothesis import HealthCheck, settings
 
 from pkn_protocol.control.references import PAGE_PORT
 from pkn_system import system
-from tests.support import compiled_templates, settling
+from tests.support import compiled_templates, one_core, settling
 from tests.support.forking import Forks
 from tests.windows import wine
 
@@ -122,6 +122,8 @@ def pytest_configure(config: pytest.Config) -> None:
     compiled_templates.install()
     if os.environ.get("PKN_JITTER") == "1":
         import_module("tests.support.jitter").install()
+    elif hasattr(config, "workerinput"):
+        one_core.install()
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
@@ -145,6 +147,7 @@ def _forked_processes() -> Iterator[None]:
 
 
 def pytest_runtest_logfinish() -> None:
+    one_core.release()
     # Not imported above: most tests need no daemon.
     if nodes := sys.modules.get("tests.support.inside_node"):
         nodes.Background.end_if_unused()

@@ -57,7 +57,7 @@ def test_who_dialled_us_and_has_forgotten_us_is_dialled(tmp_path: Path) -> None:
         with contextlib.closing(sqlite3.connect(ben.home / "pkn.db")) as db, db:
             db.execute("DELETE FROM peer")
         ben.start()
-        settle()
+        settle(seconds=30)  # Ann's pauses between dials have grown, each by a random part
         assert ann.online() == ben.online() == 1
         assert found(ann) == ["inbound"]
 

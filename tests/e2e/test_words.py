@@ -48,7 +48,7 @@ def test_what_is_no_language_is_refused_where_it_is_typed_and_told_of_a_file(
     lang: str, ann: InsideNode, tmp_path: Path
 ) -> None:
     note = tmp_path / "note.md"
-    note.write_text(f"---\nlang: {lang}\n---\ntext\n")
+    note.write_text(f"---\nlang: {lang}\n---\nAbout {lang}\n")
     taken = ann.run("publish", str(note))
     assert taken.returncode == 0
     assert "a tag such as en" in taken.stderr

@@ -94,7 +94,9 @@ def test_an_installation_needs_no_compiler(wheel: Path, tmp_path: Path) -> None:
 
 @pytest.mark.long
 def test_the_same_with_each_other_python_of_this_machine(wheel: Path, tmp_path: Path) -> None:
-    for number, python in enumerate(one for one in _pythons() if one != sys.executable):
+    if not (others := [one for one in _pythons() if one != sys.executable]):
+        pytest.skip("this machine has no other Python")
+    for number, python in enumerate(others):
         print(python)
         (folder := tmp_path / str(number)).mkdir()
         _install_and_use(python, wheel, folder)

@@ -71,6 +71,8 @@ def _enter(namespace: str) -> None:
 
 
 def main(package: str, descriptor: str) -> None:
+    # The thread that started this server may have been pinned to one core.
+    os.sched_setaffinity(0, range(os.cpu_count() or 1))
     _load(package)
     with socket.socket(fileno=int(descriptor)) as requests:
         first, *streams = _serve(requests)

@@ -18,6 +18,7 @@ from pknd.storage.home import open_home
 from pknd.storage.keys.secrets import open_keys
 from pknd.storage.store.engine.database import ALWAYS_CHECKED_BYTES, DATABASE_NAME
 from pknd.storage.store.store import Store
+from tests.support import one_core
 from tests.support.empty_store import copy_database
 
 DEADLINE_SECONDS = 40.0
@@ -44,6 +45,7 @@ class Inside:
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[Daemon]:
+        one_core.pin()
         self._loop = loop = asyncio.get_running_loop()
         home = open_home(self.folder)
         settings = {**self.settings, "listen": self.listen, "mdns": "false"}
