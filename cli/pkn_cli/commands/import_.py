@@ -381,7 +381,7 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
         way = app.typed(f"{verb} PATH --folder-names")
         _note(app, f"readers do not see the subfolders of {short_path(path)}; to show their names: {way}")
     if summary.skipped:
-        _note(app, f"to import such files too: {app.typed('import PATH --again')}")
+        _note(app, f"to import and share such a file: {app.typed('import FILE --again')}")
     if not (asking or summary.dry_run):
         _say_moves(app, summary)
     left = [one for one in summary.left if not (one.moves or (asking and _is_too_wide(one)))]
