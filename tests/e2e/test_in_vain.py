@@ -18,9 +18,9 @@ from pknd.network.contents.fetcher import BACKGROUND_EVERY_S
 from pknd.network.contents.withheld_texts import ROUNDS
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import get
-from tests.support.inside import Inside
+from tests.support.inside import Inside, until
 from tests.support.liar import Liar
-from tests.support.links import linked, taken
+from tests.support.links import linked
 from tests.support.settling import settle
 
 TEXT = "turbulence turbulence, said twice"
@@ -132,12 +132,12 @@ async def test_who_lets_requests_stall_does_not_keep_the_texts_of_others_back(
         await daemon.social.people.trust(did_key(liar.party.author), petname="liar")
         await daemon.social.people.trust(did_key(friend.party.author), petname="friend")
         await liar.push(link, newer)
-        await taken(ann, newer[-1])
+        # The threads of stalled requests never settle.
+        await until("a stalled request", lambda: bool(liar.party.heard.blocks))
         async with linked(friend, daemon) as other:
             await friend.push(other, [honest])
             # The network gives a silent transfer up only after half a minute.
-            await settle()
-            assert ann.env.store.read_now(lambda db: is_here(db, honest))
+            await until("the honest text", lambda: ann.env.store.read_now(lambda db: is_here(db, honest)))
 
 
 def is_here(db: sqlite3.Connection, record: Record) -> bool:
