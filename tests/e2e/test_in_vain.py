@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import sqlite3
 from dataclasses import replace
 from pathlib import Path
@@ -137,7 +138,8 @@ async def test_who_lets_requests_stall_does_not_keep_the_texts_of_others_back(
         async with linked(friend, daemon) as other:
             await friend.push(other, [honest])
             # The network gives a silent transfer up only after half a minute.
-            await until("the honest text", lambda: ann.env.store.read_now(lambda db: is_here(db, honest)))
+            async with asyncio.timeout(15):
+                await until("the text", lambda: ann.env.store.read_now(lambda db: is_here(db, honest)))
 
 
 def is_here(db: sqlite3.Connection, record: Record) -> bool:
