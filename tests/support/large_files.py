@@ -9,7 +9,7 @@ from pathlib import Path
 import pkn_client
 from pkn_client.transport import JsonObject
 from tests.support.disk import bytes_in
-from tests.support.harness import Node, trust_each_other, wait_for
+from tests.support.harness import Node
 
 MB = 1024 * 1024
 PIECE = 4 * MB
@@ -44,11 +44,3 @@ def until_some_came(node: Node, item: str, least: int) -> None:
 def on_disk(node: Node) -> int:
     """Bytes of blocks, whole or begun."""
     return bytes_in(node.home / "blocks")
-
-
-def published(ann: Node, ben: Node, path: Path, audience: str) -> str:
-    ben.connect(ann)
-    trust_each_other(ann, ben)
-    ann.pkn("publish", str(path), "--to", audience)
-    wait_for("the item", lambda: bool(ben.pkn("list")["items"]))
-    return str(ben.pkn("list")["items"][0]["id"])
