@@ -57,7 +57,8 @@ class EditRequest:
     its heading does where the old text's heading was the title.
 
     `base` is the id of the version that the change was made from: what others wrote since stays beside the
-    new version. `restore` makes the named version the current one again, whatever is current now.
+    new version. `restore` makes the named version the current one again, whatever is current now. Naming a
+    head of an item in the trash only takes the item out.
     """
 
     path: str | None = None
@@ -300,7 +301,7 @@ class ItemDetail:
     joint: bool = False
     """The user began this page of a circle, and others wrote on it."""
     shown: tuple[str, ...] = ()
-    """The versions that `text` stands for: all `heads` if their changes fit together, else `id` alone."""
+    """The versions that `text` stands for. The other `heads` cannot be merged, and stand beside it."""
     folder: str = "/"
     attached_to: ParentNote | None = None
     missing_links: tuple[str, ...] = ()
@@ -326,6 +327,15 @@ class ItemDetail:
     """The item's first writer, if `author` is a later editor."""
     author_left: bool = False
     """The item is for a circle that `author` is no longer in."""
+    conflicts: int = 0
+    """The places where `text` has two wordings, between lines of `<<<<<<<`, `=======` and `>>>>>>>`."""
+    awaited: tuple[Contributor, ...] = ()
+    """The writers of newer versions whose texts have not arrived. An edit is merged with these later."""
+    trashed: int | None = None
+    """The time at which it was put into its circle's trash."""
+    trashed_by: Contributor | None = None
+    admin: bool = False
+    """The user is an admin of its circle."""
 
     def for_editor(self) -> ItemDetail:
         if (waiting := self.waiting) is None:

@@ -28,7 +28,7 @@ from pkn_protocol.records.model import (
     Vector,
     Vouch,
 )
-from pkn_protocol.records.paths import path_problem
+from pkn_protocol.records.paths import is_rank, path_problem
 from pkn_protocol.records.signing import SIGNATURE_BYTES
 from pkn_protocol.records.targets import ENTRY_BYTES, HANDLE_BYTES
 
@@ -39,6 +39,7 @@ TAG_BYTES = 16
 NONCE_BYTES = 24
 _GRANT_OWNER = "!owner"
 """Programs that do not know the field would take the key for one of the sender's own circles."""
+_FORMERLY_SIZES = range(HANDLE_BYTES, HANDLE_BYTES * limits.FORMER_NAMES + 1, HANDLE_BYTES)
 _EARLIER_MOST = NONCE_BYTES + 32 * limits.EARLIER_KEYS + 16
 
 
@@ -95,19 +96,43 @@ def _read_item(fields: Fields) -> Item:
         page_sketch=_read_added(fields, "page_sketch", lambda _: True),
         targets=_read_added(fields, "targets", lambda size: size % ENTRY_BYTES == 0),
         handle=_read_added(fields, "handle", lambda size: size == HANDLE_BYTES),
-        path=fields.added("path", _read_path, limits.PATH_BYTES),
+        path=fields.added("path", read_path, limits.PATH_BYTES),
         was=fields.added("was", Fields.records, limits.EARLIER_ITEMS) or (),
         mentions=fields.added("mentions", Fields.authors, limits.MENTIONS) or (),
         editors=fields.added("editors", Fields.text, limits.NAME_BYTES),
+        owner=read_owner(fields),
+        formerly=_read_added(fields, "formerly", lambda size: size in _FORMERLY_SIZES),
+        rank=fields.added("rank", read_rank, limits.RANK_BYTES),
+        placed=_read_placed(fields),
+        source=_read_added(fields, "source", lambda size: size == HANDLE_BYTES),
+        joined=fields.rest.get("joined") is True and fields.flag("joined"),
     )
     if item.sketch is not None and item.lang is None:
         raise BadField("lang: obligatory beside a sketch")
     return item
 
 
-def _read_path(fields: Fields, name: str, most: int) -> str | None:
+def read_path(fields: Fields, name: str, most: int) -> str | None:
     path = fields.text(name, most)
     return None if path_problem(path) else path
+
+
+def read_rank(fields: Fields, name: str, most: int) -> str | None:
+    rank = fields.text(name, most)
+    return rank if is_rank(rank) else None
+
+
+def read_owner(fields: Fields) -> AuthorId | None:
+    key = _read_added(fields, "owner", lambda size: size == KEY_BYTES)
+    return None if key is None else AuthorId(key)
+
+
+def _read_placed(fields: Fields) -> int | None:
+    value = fields.rest.get("placed")
+    if type(value) is not int or not 0 <= value <= limits.TIME_MOST:
+        return None
+    fields.take("placed")
+    return value
 
 
 def _read_added(fields: Fields, name: str, is_size: Callable[[int], bool]) -> bytes | None:
@@ -152,6 +177,12 @@ def _write_item(body: Body) -> dict[str, Value]:
         "was": [CidLink(cid) for cid in body.was] or None,
         "mentions": list(body.mentions) or None,
         "editors": body.editors,
+        "owner": body.owner,
+        "formerly": body.formerly,
+        "rank": body.rank,
+        "placed": body.placed,
+        "source": body.source,
+        "joined": body.joined or None,
         "url": body.url,
         "name": body.name,
         "vectors": {vector.model: vector.data for vector in body.vectors} or None,

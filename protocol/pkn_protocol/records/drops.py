@@ -1,16 +1,61 @@
-"""Records that delete old versions by their author (SPEC, Records, Dropped versions).
+"""Records that delete versions and remarks (SPEC, Pages, Erasing).
 
 Earlier programs keep this kind unread, so it has the form of an unknown kind here too.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from itertools import zip_longest
 
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.bodies import read_owner
+from pkn_protocol.records.cbor import CidLink, Value
+from pkn_protocol.records.fields import Fields
+from pkn_protocol.records.hidden import about_of
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REPLACES
+from pkn_protocol.records.model import Record
+from pkn_protocol.values import value_class
 
 KIND = "drop"
+
+
+@value_class
+class Drop:
+    """A drop of the records in `replaces`. The version `about` stays, and follows them and `over`."""
+
+    record: Record
+    about: Cid | None
+    over: tuple[Cid, ...]
+    owner: AuthorId | None
+
+    @property
+    def claimed_owner(self) -> AuthorId | None:
+        """The item's owner by this record. In a drop without `owner`, an author names only own versions."""
+        return self.owner or (self.record.author if self.record.item in self.record.replaces else None)
+
+
+def read_drop(record: Record) -> Drop:
+    """Read a record of this kind. A malformed field counts as absent."""
+    fields = Fields(dict(record.extra))
+    over = fields.added("over", Fields.records, REPLACES)
+    return Drop(record, about_of(record), over or (), read_owner(fields))
+
+
+def drop_fields(
+    named: Sequence[Record], about: Cid, owner: AuthorId | None
+) -> list[tuple[tuple[Cid, ...], dict[str, Value]]]:
+    """Make `replaces` and the other fields of each record that drops some versions or remarks."""
+    ids = [one.id for one in named]
+    replaced: Iterable[Cid] = (cid for one in named if one.is_item for cid in one.replaces)
+    over = sorted(set(replaced).difference(ids))
+    shared: dict[str, Value] = {"about": CidLink(about)}
+    if owner is not None:
+        shared["owner"] = owner
+    return [
+        (some, shared | ({"over": [CidLink(cid) for cid in others]} if others else {}))
+        for some, others in zip_longest(in_drops(ids), in_drops(over), fillvalue=())
+    ]
 
 
 def in_drops(versions: Sequence[Cid]) -> list[tuple[Cid, ...]]:

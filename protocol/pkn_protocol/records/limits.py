@@ -24,7 +24,10 @@ URL_BYTES = 2048
 SKETCH_BYTES = 6 * 1024
 """1,024 stems of 24 bits take less than 4 KiB; the rest is room for later analysers."""
 PATH_BYTES = 1024
+RANK_BYTES = 64
 EARLIER_ITEMS = 16
+FORMER_NAMES = 8
+TRASHED_HEADS = 64
 MENTIONS = 32
 LINKS = 64
 REPLACES = 16

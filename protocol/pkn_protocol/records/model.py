@@ -69,6 +69,18 @@ class Item:
     mentions: tuple[AuthorId, ...] = ()
     editors: str | None = None
     """Whose changes the author takes without a question."""
+    owner: AuthorId | None = None
+    """The first version's author, for members who lack that version."""
+    formerly: bytes | None = None
+    """Hashes of earlier titles and file names; see `pkn_protocol.records.targets`."""
+    rank: str | None = None
+    """Its position in its folder."""
+    placed: int | None = None
+    """The time at which `path` and `rank` were set."""
+    source: bytes | None = None
+    """A hash of the folder and name of the file that this version was made from."""
+    joined: bool = False
+    """This version only writes down the merge of those that it replaces."""
 
 
 @value_class

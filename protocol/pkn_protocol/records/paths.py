@@ -13,6 +13,12 @@ MOST_LEVELS = 32
 """Bounds the nesting of trees that a peer can cause."""
 # Controls, line ends, halves of characters, and marks that reverse the text around them.
 UNFIT = re.compile("[\\\\\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+_RANK = re.compile("[0-9a-z]*[1-9a-z]")
+
+
+def is_rank(text: str) -> bool:
+    """Tell whether a text is a position in a folder. None ends in 0, so there is room before each."""
+    return len(text) <= limits.RANK_BYTES and _RANK.fullmatch(text) is not None
 
 
 def names_in(path: str) -> list[str]:

@@ -38,6 +38,17 @@ def wanted_target(key: str) -> bytes:
     return _OPEN + blake2b(key.encode(), digest_size=HANDLE_BYTES - len(_OPEN)).digest()
 
 
+def former_name(key: str) -> bytes:
+    """Hash a `name_key` for the field `formerly`. So a title that was dropped or erased is not repeated."""
+    return blake2b(key.encode(), digest_size=HANDLE_BYTES).digest()
+
+
+def former_names(formerly: bytes | None) -> list[bytes]:
+    """Split the field `formerly` into its hashes."""
+    data = formerly or b""
+    return [data[at : at + HANDLE_BYTES] for at in range(0, len(data), HANDLE_BYTES)]
+
+
 def is_open(target: bytes) -> bool:
     """Tell whether a target names no item: it is `NOWHERE`, or a wanted name."""
     return target.startswith(_OPEN)

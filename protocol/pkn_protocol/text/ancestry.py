@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Mapping, Sequence
 from heapq import heapify, heappop, heappush
-from typing import Generic, TypeVar
+from typing import Generic, TypeAlias, TypeVar
 
 from pkn_protocol.text.merge import MergedText, merge_bases, merge_texts
 from pkn_protocol.values import value_class
@@ -63,12 +63,63 @@ class Ancestry(Generic[V]):
         return self.newest(self.upto(one) & self.upto(other))
 
 
+MergePlan: TypeAlias = tuple[tuple[V, "MergePlan[V]"], ...]
+"""Versions in the order of their merge, each with the plan of its base. An empty plan means no base."""
+
+
 @value_class
 class MergedVersions:
     """`is_based`: the text of each common ancestor was there. Else whatever differs has marks."""
 
     merged: MergedText
     is_based: bool
+
+
+def plan_merge(
+    ancestry: Ancestry[V], versions: Iterable[V], age: Callable[[V], tuple[int, bytes]]
+) -> MergePlan[V]:
+    """Plan a merge in the order of age, so that every machine gets the same text.
+
+    Where two people merged the same versions, there are several nearest ancestors. Their merge is the base.
+    """
+    left = MOST_BASES
+
+    def plan(some: Iterable[V]) -> MergePlan[V]:
+        ordered = sorted(some, key=age)
+        return tuple((one, base(ordered[:at], one) if at else ()) for at, one in enumerate(ordered))
+
+    def base(done: Collection[V], version: V) -> MergePlan[V]:
+        nonlocal left
+        nearest = ancestry.common(done, [version])
+        left -= len(nearest)
+        return plan(nearest) if left >= 0 else ()
+
+    return plan(versions)
+
+
+def versions_in(plan: MergePlan[V]) -> list[V]:
+    """List all versions whose texts a merge reads."""
+    return [one for version, base in plan for one in (version, *versions_in(base))]
+
+
+def run_merge(
+    plan: MergePlan[V], text_of: Callable[[V], str | None], name: Callable[[V], str] = lambda _: ""
+) -> MergedVersions:
+    """Merge the texts of a plan. `text_of` gives None for an ancestor whose text is missing.
+
+    Raises:
+        TooDifferent: comparing them would take too long.
+    """
+    (first, _), *others = plan
+    text, done, conflicts, is_based = text_of(first) or "", [first], 0, True
+    for version, of_base in others:
+        base = _base_text(of_base, text_of)
+        is_based = is_based and base is not None
+        names = (", ".join(filter(None, map(name, done))), name(version))
+        merged = merge_texts(base, text, text_of(version) or "", names)
+        text, conflicts = merged.text, conflicts + merged.conflicts
+        done.append(version)
+    return MergedVersions(MergedText(text, conflicts), is_based)
 
 
 def merge_versions(
@@ -79,49 +130,14 @@ def merge_versions(
     age: Callable[[V], tuple[int, bytes]],
     name: Callable[[V], str],
 ) -> MergedVersions:
-    """Merge two or more versions in the order of their age, so that every machine gets the same text.
-
-    `text_of` gives None for an ancestor whose text is missing.
-
-    Raises:
-        TooDifferent: comparing them would take too long.
-    """
-    bases = _Bases(ancestry, text_of, age)
-    first, *others = sorted(versions, key=age)
-    text, done, conflicts, is_based = text_of(first) or "", [first], 0, True
-    for version in others:
-        base = bases.between(done, [version])
-        is_based = is_based and base is not None
-        names = (", ".join(map(name, done)), name(version))
-        merged = merge_texts(base, text, text_of(version) or "", names)
-        text, conflicts = merged.text, conflicts + merged.conflicts
-        done.append(version)
-    return MergedVersions(MergedText(text, conflicts), is_based)
+    """Plan and run the merge of two or more versions. Raises TooDifferent."""
+    return run_merge(plan_merge(ancestry, versions, age), text_of, name)
 
 
-class _Bases(Generic[V]):
-    """The texts that merges start from. Where two people merged the same versions, there are several nearest
-    ancestors, and their own merge is the base."""
-
-    def __init__(
-        self, ancestry: Ancestry[V], text_of: Callable[[V], str | None], age: Callable[[V], tuple[int, bytes]]
-    ) -> None:
-        self._ancestry = ancestry
-        self._text_of = text_of
-        self._age = age
-        self._left = MOST_BASES
-
-    def between(self, one: Collection[V], other: Collection[V]) -> str | None:
-        nearest = sorted(self._ancestry.common(one, other), key=self._age)
-        self._left -= len(nearest)
-        if not nearest or self._left < 0:
+def _base_text(plan: MergePlan[V], text_of: Callable[[V], str | None]) -> str | None:
+    text = text_of(plan[0][0]) if plan else None
+    for version, base in plan[1:]:
+        if text is None or (further := text_of(version)) is None:
             return None
-        first, *others = nearest
-        text, done = self._text_of(first), [first]
-        for version in others:
-            further = self._text_of(version)
-            if text is None or further is None:
-                return None
-            text = merge_bases(self.between(done, [version]), text, further)
-            done.append(version)
-        return text
+        text = merge_bases(_base_text(base, text_of), text, further)
+    return text

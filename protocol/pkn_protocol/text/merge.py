@@ -6,7 +6,8 @@ A change that one side made is taken. Where both changed the same place, both wo
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeVar
 
 from pkn_protocol.text.diff3 import Conflict, diff3, narrowed
@@ -16,6 +17,7 @@ from pkn_protocol.values import value_class
 
 _BEGIN, _MIDDLE, _END = "<" * 7, "=" * 7, ">" * 7
 _MARK = re.compile(rf"^(?:{_BEGIN}|{_END})(?: .*)?$", re.MULTILINE)
+_PLAIN_MARK = re.compile(rf"^(?:{_BEGIN}|{_MIDDLE}|{_END})\r?$", re.MULTILINE)
 _SENTENCE = re.compile(r"(?<=[.!?…])(?= )|(?<=[。！？\n])")
 _DISPUTED = "\0 no version has this line"
 
@@ -40,15 +42,22 @@ def merge_texts(
     Raises:
         TooDifferent: comparing them would take too long.
     """
+    parts = list(_parts(base, one, other))
+    if base is not None and (doubled := _doubled(parts, base, one, other)):
+        again = list(_parts(base, _without(one, doubled), other))
+        # A line must never vanish for this.
+        parts = again if doubled <= set(_unmarked(again)) else parts
     lines: list[str] = []
-    conflicts = 0
-    for part in _parts(base, one, other):
-        if isinstance(part, Conflict):
-            conflicts += 1
-            lines += [f"{_BEGIN} {names[0]}", *part.one, _MIDDLE, *part.other, f"{_END} {names[1]}"]
-        else:
-            lines += part
-    return MergedText("\n".join(lines), conflicts)
+    begin, end = f"{_BEGIN} {names[0]}".rstrip(), f"{_END} {names[1]}".rstrip()
+    for part in parts:
+        lines += [begin, *part.one, _MIDDLE, *part.other, end] if isinstance(part, Conflict) else part
+    return MergedText("\n".join(lines), sum(isinstance(part, Conflict) for part in parts))
+
+
+def count_conflicts(text: str) -> int:
+    """Count the places of a text that have two wordings between marks without names."""
+    marks = _PLAIN_MARK.findall(text)
+    return "".join(mark[0] for mark in marks).count("<=>")
 
 
 def merge_cleanly(base: str, one: str, other: str) -> str | None:
@@ -107,6 +116,30 @@ def _parts(base: str | None, one: str, other: str) -> Iterator[Sequence[str] | C
         else:
             yield from narrowed(chunk)
     yield b_end if a_end == was_end else a_end
+
+
+def _unmarked(parts: Iterable[Sequence[str] | Conflict]) -> Iterator[str]:
+    return (line for part in parts if not isinstance(part, Conflict) for line in part)
+
+
+def _doubled(parts: Iterable[Sequence[str] | Conflict], *texts: str) -> set[str]:
+    """Find the lines that each text has once and the merge twice, because both sides moved them."""
+    found = {line for line, count in Counter(_unmarked(parts)).items() if count == 2 and line.strip()}
+    for text in texts if found else ():
+        counts = Counter(lines_of(text))
+        found = {line for line in found if counts[line] == 1}
+    return found
+
+
+def _without(text: str, unwanted: set[str]) -> str:
+    """Take lines out of a text. A paragraph that goes takes its blank line along."""
+    kept: list[str] = []
+    is_gap = False
+    for line in lines_of(text):
+        if line not in unwanted and not (is_gap and not line and kept[-1:] == [""]):
+            kept.append(line)
+        is_gap = line in unwanted
+    return "\n".join(kept)
 
 
 def _by_sentences(conflict: Conflict) -> list[str] | None:

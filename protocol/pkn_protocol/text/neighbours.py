@@ -1,4 +1,4 @@
-"""Merge of changes to neighbouring lines, and of entries that two people added to one list or table."""
+"""Merge of changes to neighbouring lines, and of two insertions at one place."""
 
 from __future__ import annotations
 
@@ -24,9 +24,9 @@ def merge_neighbours(conflict: Conflict) -> list[str] | None:
     for (begin, end), lines in _changes(conflict.base, conflict.other):
         first = changes.setdefault((begin, end), lines)
         if first != lines:
-            if begin != end or (both := _both(first, lines)) is None:
+            if begin != end:
                 return None
-            changes[begin, end] = both
+            changes[begin, end] = _both(first, lines)
     merged: list[str] = []
     done = 0
     last: list[str] = []
@@ -48,11 +48,12 @@ def _changes(base: list[str], changed: list[str]) -> Iterator[tuple[_Span, list[
             yield (begin, end), lines
 
 
-def _both(one: list[str], other: list[str]) -> list[str] | None:
-    """Join two runs of entries. An entry that both have stands once."""
+def _both(one: list[str], other: list[str]) -> list[str]:
+    """Join two insertions. An entry of a list or table that both have stands once."""
     first, second = _entries(one), _entries(other)
     if not first or not second:
-        return None
+        a, b = ("\n".join(["", *lines, ""]) for lines in (one, other))
+        return one if b in a else other if a in b else one + other
     known = {entry.strip("\n") for entry in first}
     return "\n".join(first + [entry for entry in second if entry.strip("\n") not in known]).split("\n")
 

@@ -64,7 +64,7 @@ def test_vectors_give_their_results() -> None:
         ("- [ ] a\n- [ ] b", "- [x] a\n- [ ] b", "- [ ] a\n- [x] b", "- [x] a\n- [x] b"),
         ("- a\n- b", "- a", "- a\n- b\n- c", "- a\n- c"),
         ("- a\n- b", "- a", "- a\n- B", None),
-        ("Lunch\n", "Lunch\nAt noon.\n", "Lunch\nAt one.\n", None),
+        ("Lunch\n", "Lunch\nAt noon.\n", "Lunch\nAt one.\n", "Lunch\nAt noon.\nAt one.\n"),
     ],
 )
 def test_changes_to_one_list_fit_together(base: str, one: str, other: str, merged: str | None) -> None:

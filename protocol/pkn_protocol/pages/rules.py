@@ -1,0 +1,224 @@
+"""The state of an item as a function of its records, whatever their order of arrival (SPEC, Pages).
+
+`item_state` is the definition. The other functions give its result for the usual steps, without the history.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+
+from pkn_protocol.pages.history import History, body_of, wording_of
+from pkn_protocol.pages.rights import Knowledge, Rights, rights_of
+from pkn_protocol.pages.state import PAGE, ItemState, Position, Trash, Wording
+from pkn_protocol.records import drops, places
+from pkn_protocol.records.drops import Drop, read_drop
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.inheritance import inherited
+from pkn_protocol.records.limits import FORMER_NAMES
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.places import read_placement
+from pkn_protocol.records.targets import former_name, former_names, name_key
+
+ATTACHED = "attached"
+"""Field of a file's first version: it was published because a note shows it (SPEC, Records, Links)."""
+MOVED = "moved"
+"""Field that marks an old item's last version as a redirect notice. Its retraction has it too if the new item
+is private."""
+_MOST_NAMES = FORMER_NAMES + 2
+"""The former names, the title and the file name."""
+
+
+def is_notice(record: Record) -> bool:
+    return record.is_item and record.item is not None and record.extra.get(MOVED) is True
+
+
+def item_state(item: Cid, records: Iterable[Record], known: Knowledge) -> tuple[ItemState, set[Cid]]:
+    """Compute an item's state, and the versions that count. A withheld record is passed as not understood."""
+    ordered = sorted(records, key=lambda one: (one.time, one.id))
+    versions = [one for one in ordered if one.is_item]
+    all_drops = [read_drop(one) for one in ordered if one.kind == drops.KIND and one.understood]
+    rights = rights_of(versions, all_drops, known)
+    valid_drops = [one for one in all_drops if rights.may_change(one.record)]
+    history = History(versions, valid_drops)
+    order = history.oldest_first()
+    counting = {cid: one for cid in order if (one := history.versions.get(cid)) and rights.may_change(one)}
+    state = ItemState(item, rights.owner, rights.owner, audience=rights.audience)
+    if not counting:
+        return state, set()
+    oldest = next(iter(counting.values()))
+    state = state._replace(begun_by=rights.owner or oldest.author, begun=oldest.time)
+    heads = [cid for cid in _heads(history, counting, rights) if not _is_owners_notice(counting[cid], rights)]
+    governing = [one for one in counting.values() if rights.governs(one)]
+    # Only the owner or an admin turns an item into a page, or a page into another kind.
+    state = state._replace(kind=(governing or list(counting.values()))[-1].kind)
+    if not heads:
+        return state, set(counting)
+    positions = _positions(history, order, counting)
+    placed, trash = _placements([one for one in ordered if one.kind == places.KIND], rights)
+    others_blank = [one if rights.governs(one) else replace(one, body=Item("")) for one in counting.values()]
+    over = {cid for drop in valid_drops for cid in drop.over}
+    state = state._replace(
+        heads=tuple(heads),
+        wording=_wording(history, heads, counting, valid_drops, rights),
+        stated=max(positions[cid] for cid in heads),
+        placed=placed,
+        trash=trash,
+        was=inherited(others_blank, heads, lambda body: body.was) or (),
+        editors=inherited(others_blank, heads, lambda body: body.editors),
+        names=_names(reversed(counting.values())),
+        is_attached=any(one.extra.get(ATTACHED) is True for one in governing or counting.values()),
+        expected=tuple(sorted(over - history.versions.keys() - history.dropped)),
+    )
+    return state, set(counting)
+
+
+def first_state(version: Record) -> ItemState:
+    """Return the state of an item whose only record is its first version."""
+    body = body_of(version)
+    return ItemState(
+        version.id,
+        version.author,
+        version.author,
+        version.time,
+        version.audience,
+        version.kind,
+        (version.id,),
+        wording_of(version),
+        _position(version, Position(), is_first=True),
+        was=body.was,
+        editors=body.editors,
+        names=_names([version]),
+        is_attached=version.extra.get(ATTACHED) is True,
+    )
+
+
+def after_version(
+    state: ItemState, version: Record, current: Mapping[Cid, Record], known: Knowledge
+) -> ItemState | None:
+    """Advance a state by a version that no held version follows. None means that `item_state` is needed.
+
+    `current` has the heads and the merged versions.
+    """
+    rights, body = Rights(state.owner, state.audience, state.kind == PAGE, known), body_of(version)
+    if not (
+        state.heads
+        and (version.kind, version.audience) == (state.kind, state.audience)
+        and (known.first_author is not None or (rights.in_circle and body.owner in (None, state.owner)))
+        and version.id not in state.expected
+        and not is_notice(version)
+        and ATTACHED not in version.extra
+        and rights.may_change(version)
+        and all(cid in version.replaces and rights.may_replace(version, current[cid]) for cid in state.heads)
+    ):
+        return None
+    wording, before = wording_of(version), state.wording
+    if rights.in_circle and not known.has_text(version) and known.has_text(current[before.merged[0]]):
+        wording = before._replace(
+            awaited=tuple(sorted({version.id, *before.awaited}.difference(state.heads)))
+        )
+    stated = body if rights.governs(version) else Item("")
+    return state._replace(
+        heads=(version.id,),
+        wording=wording,
+        stated=_position(version, state.stated, is_first=False),
+        was=stated.was or state.was,
+        editors=stated.editors or state.editors,
+        names=tuple(dict.fromkeys((*_names([version]), *state.names)))[:_MOST_NAMES],
+    )
+
+
+def after_text(state: ItemState, head: Record, known: Knowledge) -> ItemState | None:
+    """Advance a state after texts came or went. None means that `item_state` is needed."""
+    is_plain = state.heads == (head.id,) and known.has_text(head)
+    return state._replace(wording=wording_of(head)) if is_plain else None
+
+
+def names_of(body: Item) -> list[bytes]:
+    """Hash the names by which a link finds a version."""
+    return [former_name(key) for key in dict.fromkeys(map(name_key, (body.title, body.name or ""))) if key]
+
+
+def _is_owners_notice(version: Record, rights: Rights) -> bool:
+    return version.author == rights.owner and is_notice(version)
+
+
+def _heads(history: History, versions: Mapping[Cid, Record], rights: Rights) -> list[Cid]:
+    groups: dict[object, list[Record]] = {}
+    for one in versions.values():
+        groups.setdefault(rights.replacer(one), []).append(one)
+    replaced = {
+        cid
+        for group in groups.values()
+        for cid in history.before(one.id for one in group)
+        if cid in versions and rights.may_replace(group[0], versions[cid])
+    }
+    return history.heads(versions, replaced)
+
+
+def _wording(
+    history: History, heads: list[Cid], counting: Mapping[Cid, Record], valid: Sequence[Drop], rights: Rights
+) -> Wording:
+    has_text, readable = rights.known.has_text, heads
+    missing = {cid for cid in heads if not has_text(counting[cid])}
+    if missing and rights.in_circle:
+        there = {cid: one for cid, one in counting.items() if has_text(one) and not is_notice(one)}
+        readable = _heads(history, there, rights) or heads
+    by_admins = {one.about for one in valid if rights.in_circle and rights.known.has_admin_right(one.record)}
+    kept = {one.about for one in valid}
+
+    def lead(head: Cid) -> tuple[int, int, tuple[int, bytes]]:
+        # A head that missed an erasure may have the erased words.
+        past = history.upto([head]) if kept else set()
+        return len(by_admins & past), len(kept & past), history.age(head)
+
+    wording = history.wording(readable, max(readable, key=lead), has_text)
+    return wording._replace(awaited=tuple(sorted(missing.union(wording.awaited).difference(wording.merged))))
+
+
+def _positions(history: History, order: Sequence[Cid], counting: Mapping[Cid, Record]) -> dict[Cid, Position]:
+    found: dict[Cid, Position] = {}
+    for cid in order:
+        parents = history.parents[cid]
+        found[cid] = max((found[one] for one in parents if one in found), default=Position())
+        if cid in counting:
+            is_first = not any(one in counting for one in counting[cid].replaces)
+            found[cid] = _position(counting[cid], found[cid], is_first=is_first)
+    return found
+
+
+def _position(version: Record, before: Position, *, is_first: bool) -> Position:
+    """Find a version's setting. `is_first`: it replaces no held version, so it may not be a move."""
+    body = body_of(version)
+    if body.path is None or (body.placed is None and body.path == before.path):
+        return before
+    if body.placed is not None:
+        time = min(body.placed, version.time)
+    else:
+        time = 0 if is_first else max(version.time, before.time + 1)
+    return max(before, Position(time, version.id, body.path, body.rank))
+
+
+def _placements(records: Sequence[Record], rights: Rights) -> tuple[Position, Trash]:
+    """Find the settings that count among `place` records, which are oldest first."""
+    placed, trash = Position(), Trash()
+    for record in records:
+        if not record.understood or record.audience != rights.audience:
+            continue
+        said, may_change = read_placement(record), rights.may_change(record)
+        if said.path is not None and may_change:
+            placed = Position(record.time, record.id, said.path, said.rank)
+        # Any writer of the circle may restore.
+        if said.trash is not None and rights.in_circle and (may_change or not said.trash):
+            trash = Trash(record.time, record.id, record.author, said.trash)
+    return placed, trash
+
+
+def _names(newest_first: Iterable[Record]) -> tuple[bytes, ...]:
+    found: dict[bytes, None] = {}
+    seen = set[tuple[object, ...]]()
+    for body in map(body_of, newest_first):
+        if (said := (body.title, body.name, body.formerly)) not in seen and len(found) < _MOST_NAMES:
+            seen.add(said)
+            found |= dict.fromkeys((*names_of(body), *former_names(body.formerly)))
+    return tuple(found)[:_MOST_NAMES]
