@@ -7,7 +7,6 @@ from dataclasses import replace
 import click
 
 from pkn_cli import options
-from pkn_cli.asking import confirm
 from pkn_cli.command import command
 from pkn_cli.commenting import comment_named
 from pkn_cli.context import App
@@ -17,13 +16,13 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import item_ref
-from pkn_cli.output.terminal import can_ask
+from pkn_cli.readers import change_readers
 from pkn_cli.trees import move
 from pkn_cli.writing import text_from_editor, text_from_stdin
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import BY_SUGGESTION, EDIT, NOT_AT_ALL, EditRequest, Published
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.readers import CHANGE_READERS, ReadersRequest
+from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.references import split_version
 
 
@@ -101,7 +100,7 @@ def edit(
         if source or title or tags or no_tags or lang or suggest or message:
             raise click.UsageError("--to goes only with --kind and --folder: edit the item first")
         new_kind = None if kind is None else Kind(kind)
-        _change_readers(app, item, ReadersRequest(audience, new_kind, folder, keep, confirmed=yes))
+        change_readers(app, item, ReadersRequest(audience, new_kind, folder, keep, confirmed=yes), circle)
         return
     if message and not suggest:
         raise click.UsageError("--message needs --suggest")
@@ -161,18 +160,3 @@ def _from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditReques
         raise Failure(ErrorCode.CONFLICT, "this item is your own", "edit it without --suggest")
     text = text_from_editor(detail.text or "")
     return detail.id, EditRequest(text=text, base=None if detail.shown else detail.id, shown=detail.shown)
-
-
-def _change_readers(app: App, item: str, request: ReadersRequest) -> None:
-    """Give an own item other readers. Print the plan on stderr, and then the new item as any edit does."""
-    route, asks = CHANGE_READERS.of(item), not request.confirmed and can_ask()
-    with StatusLine("reading", enabled=not app.json):
-        planned = app.client.call(route, replace(request, dry_run=True))
-    if asks or not app.json:
-        for line in planned.plan:
-            app.note(f"{line[:1].upper()}{line[1:]}.")
-    if asks and planned.published is None:
-        confirm("Go on?", otherwise="nothing was changed")
-    with StatusLine("publishing", enabled=not app.json):
-        reply = app.client.json(route, replace(request, confirmed=request.confirmed or asks))
-    print_published(app, app.result(Published, reply["published"] | {"plan": reply["plan"]}))

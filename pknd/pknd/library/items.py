@@ -32,7 +32,9 @@ from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.model import Comment, Item, Record
+from pkn_protocol.records.places import Placement
 from pkn_protocol.search.believed import document_of, is_text
+from pkn_protocol.text.merge import count_conflicts
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
 from pknd.formats.capture.fields.tags import clean_tags
@@ -42,21 +44,23 @@ from pknd.library.contents.payloads import keeps_place
 from pknd.library.contents.previews import Media
 from pknd.library.contents.reader import ContentReader
 from pknd.library.contents.secret_check import check_secret
-from pknd.library.editing.attaching import Attaching
+from pknd.library.editing.attaching import Attaching, WithFiles
 from pknd.library.editing.edit import edited, links_after
 from pknd.library.editing.file_merges import merge_with_edits
+from pknd.library.editing.placing import place_draft
+from pknd.library.editing.plan import EditPlan, plan_edit
 from pknd.library.editing.suggesting import suggest
-from pknd.library.links.mentions import Mentions
+from pknd.library.links.mentions import Mentions, has_mentions
 from pknd.library.links.service import Linking
 from pknd.library.publishing.attachments import MARKUP
 from pknd.library.publishing.drafts import notes_on
-from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.publisher import Draft, Publisher, RecordDraft
 from pknd.library.publishing.typed_folders import given_folder
 from pknd.library.publishing.web_pages import WebPage, WebPageFetcher
 from pknd.library.reading.bookmarks import BookmarkList
 from pknd.library.reading.detail import detail_of
 from pknd.library.reading.summaries import Holders, summary_of
-from pknd.library.references import find_item, find_record, is_old_id
+from pknd.library.references import exact_ref, find_item, find_record, is_old_id
 from pknd.library.remarks.service import Remarks
 from pknd.library.remarks.verdicts import unconfirmed
 from pknd.library.remarks.views import comments_of, with_marks
@@ -65,9 +69,8 @@ from pknd.library.sources.publish import Unchanged, prepare
 from pknd.library.versions.author_view import own_payload, with_hidden
 from pknd.library.versions.editors import way_to_edit
 from pknd.library.versions.history import history_of
-from pknd.library.versions.joined_text import joined_payload, once_each, read_joined, with_joined
-from pknd.library.versions.rebase import rebased
-from pknd.library.versions.successors import continued, note_on_others, notes_on_past
+from pknd.library.versions.shown_text import fetch_shown, joined_payload, with_joined
+from pknd.library.versions.successors import note_on_others, notes_on_past
 from pknd.library.versions.suggestion_views import with_editors
 from pknd.network.contents.fetcher import Fetcher
 from pknd.social.trust.audiences import audience_label, find_audience
@@ -77,6 +80,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Filter, Held, listed, tag_counts, versions
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import move_source, put_sources
 from pknd.storage.store.sources.standalone import note_standalone
 
@@ -130,7 +134,8 @@ class Items:
         default, publisher = self._config.config.default_audience, self._publisher
         if request.audience is not None:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
-        request = await self.mentions.publishable(request)
+        if has_mentions(request):
+            request = await self._env.store.read(partial(self.mentions.publishable, request=request))
         web_page = WebPage()
         if request.fetch and request.url is not None and request.kind in (None, Kind.BOOKMARK):
             web_page = await self._web_pages.fetch(request.url)
@@ -164,41 +169,62 @@ class Items:
 
     async def edit(self, ref: str, request: EditRequest, *, is_suggested: bool = False) -> Published:
         """Publish an edit as the item's next version. An edit that needs approval goes to the author."""
-        named = await self._env.store.read(lambda db: find_record(db, ref))
-        change = await self.attaching.from_disk(named, request)
+        change = WithFiles(request)
+        if request.files_in and await self.attaching.shows_files(request):
+            named = await self._env.store.read(lambda db: find_record(db, ref))
+            change = await self.attaching.from_disk(named, request)
         # `is_suggested` marks a reader's suggestion that the user has accepted.
-        published = await self._edit(ref, named, change.request, request.path, is_suggested=is_suggested)
+        published = await self._edit(
+            ref, replace(change.request, files_in=None), request.path, is_suggested=is_suggested
+        )
         await change.publish_files()
         return replace(published, warnings=(*change.notes, *published.warnings))
 
     async def _edit(
-        self, ref: str, named: Held, request: EditRequest, file: str | None, *, is_suggested: bool
+        self, ref: str, request: EditRequest, file: str | None, *, is_suggested: bool
     ) -> Published:
-        me, store = self._env.keys.author, self._env.store
+        store, view = self._env.store, self._people.view
+
+        def plan(db: sqlite3.Connection) -> tuple[Held, EditRequest, EditPlan | RecordDraft | None]:
+            named = find_record(db, ref)
+            if isinstance(named.record.body, Comment):
+                return named, request, None
+            state = state_of(db, named.record.item_id)
+            asked = request if is_suggested else self.mentions.publishable(db, request, named)
+            if asked.suggest or way_to_edit(db, state, view) == THROUGH_AUTHOR:
+                return named, asked, None
+            if state.is_trashed and asked == EditRequest(restore=True) and named.record.id in state.heads:
+                return named, asked, place_draft(db, state, Placement(trash=()))
+            return named, asked, plan_edit(db, store.files, named, state, asked, view)
+
+        named, asked, planned = await store.read(plan)
+        if isinstance(planned, EditPlan):
+            return await self._write_edit(planned, file, is_suggested=is_suggested)
+        if planned is not None:
+            await self._publisher.write([], records=await self._publisher.sign([planned]))
+            return await self.told(named.record, ("it is out of the trash",))
         if isinstance(named.record.body, Comment):
-            return await self._remarks.edit(named, request)
-        if not is_suggested:
-            request = await self.mentions.publishable(request, ref)
-        view = self._people.view
-        if request.suggest or await store.read(lambda db: way_to_edit(db, named, view)) == THROUGH_AUTHOR:
-            sent = await suggest(self._env, self._publisher, self.contents, named, request)
-            return replace(sent, warnings=(*sent.warnings, *filter(None, [self._clock_warning()])))
-        request = await store.read(lambda db: rebased(db, store.files, ref, request, me))
-        going = await store.read(lambda db: continued(db, ref, request, me))
-        held, item = going.held, going.item
-        if request.path is None and request.text is None and item.payload is not None:
+            return await self._remarks.edit(named, asked)
+        sent = await suggest(self._env, self._publisher, self.contents, named, asked)
+        return replace(sent, warnings=(*sent.warnings, *filter(None, [self._clock_warning()])))
+
+    async def _write_edit(self, plan: EditPlan, file: str | None, *, is_suggested: bool) -> Published:
+        held, item, request = plan.held, plan.item, plan.request
+        if request.path is None and request.text is None and item.payload is not None and plan.text is None:
             await self.contents.need(held, _FETCH_SECONDS)
         audience = held.record.audience or PUBLIC
         await asyncio.to_thread(check_secret, request.path, request.text, audience)
-        captured = await asyncio.to_thread(edited, store, held, item, request, self._people.view)
+        captured = await asyncio.to_thread(
+            edited, self._env.store, held, item, request, self._people.view, plan.text
+        )
         is_same = captured.data is None and captured.path is None and item.payload is not None
         if is_same:
             captured = replace(captured, text=await self._media.text(held))
         draft = Draft(
-            replace(captured, kind=going.kind),
+            replace(captured, kind=plan.kind),
             audience,
             item=held.record.item_id,
-            replaces=going.replaces,
+            replaces=plan.replaces,
             links=links_after(item, request),
             written_at=None if file is None else Path(file),
             same_as=held.record if is_same else None,
@@ -208,11 +234,12 @@ class Items:
             path=given_folder(request.folder),
         )
         [made] = await self._publisher.publish([draft])
-        note = await store.read(
-            lambda db: note_on_edit(db, held.record.item_id, file, is_suggested=is_suggested)
-        )
-        note += await store.read(lambda db: notes_on_past(db, made.record))
-        return await self.told(made.record, (*notes_on(captured), *note))
+
+        def notes(db: sqlite3.Connection) -> tuple[str, ...]:
+            on_file = note_on_edit(db, held.record.item_id, file, is_suggested=is_suggested)
+            return (*notes_on(captured), *on_file, *notes_on_past(db, made.record))
+
+        return await self.told(made.record, notes)
 
     async def comment(self, ref: str) -> CommentShape:
         view = self._people.view
@@ -250,10 +277,7 @@ class Items:
             batch = found[: wanted.limit]
             more = len(found) > wanted.limit
             return ItemList(
-                tuple(
-                    summary_of(db, held, view, holders)
-                    for held in once_each(db, self._env.store.files, batch)
-                ),
+                tuple(summary_of(db, held, view, holders) for held in batch),
                 f"{batch[-1].record.time}.{batch[-1].rowid}" if more else None,
             )
 
@@ -266,7 +290,8 @@ class Items:
     async def show(
         self, ref: str, *, fetch: bool, timeout_s: float, hidden: bool = False, related: bool = True
     ) -> ItemDetail:
-        held = await self._env.store.read(lambda db: find_item(db, ref))
+        began = self._env.monotonic()
+        held, joined = await fetch_shown(self._env.store, self.contents, ref, timeout_s if fetch else 0)
         item = held.record.body
         # A film is fetched by those who watch it, from where they are.
         if (
@@ -277,8 +302,7 @@ class Items:
         ):
             # The summary is shown even where the content would not fit.
             with contextlib.suppress(DomainError):
-                await self.contents.bring(held, timeout_s)
-        joined = await read_joined(self._env.store, self.contents, ref, timeout_s if fetch else 0)
+                await self.contents.bring(held, max(began + timeout_s - self._env.monotonic(), 0.0))
         view, holders, files, now = self._people.view, self._holders(), self._env.store.files, self._env.now()
 
         def work(db: sqlite3.Connection) -> ItemDetail:
@@ -286,7 +310,9 @@ class Items:
             detail = with_hidden(
                 db, files, joined or held, with_joined(db, detail, joined), view.me, in_text=hidden
             )
-            detail = with_editors(db, held, detail, view)
+            detail = with_editors(
+                db, held, replace(detail, conflicts=count_conflicts(detail.text or "")), view
+            )
             detail = with_marks(db, detail, joined.versions if joined else [held], view)
             path = file_of(db, held.record.item_id)
             others = [
@@ -322,7 +348,11 @@ class Items:
         hidden: bool = False,
         saves: bool = False,
     ) -> PayloadContent:
-        if joined := await read_joined(self._env.store, self.contents, ref, timeout_s):
+        held, joined = await fetch_shown(self._env.store, self.contents, ref, timeout_s)
+        if joined is None and not held.head:
+            # An earlier text may stand in for one that has not arrived.
+            ref = exact_ref(held.record)
+        if joined is not None:
             return await joined_payload(self._env, joined, first, last, hidden=hidden, saves=saves)
         if hidden:
             return await own_payload(
@@ -351,15 +381,23 @@ class Items:
             return ()
         return (_PLACE,) if keeps_place(draft.captured) else ()
 
-    async def told(self, record: Record, notes: tuple[str, ...], *, unchanged: bool = False) -> Published:
+    async def told(
+        self,
+        record: Record,
+        said: tuple[str, ...] | Callable[[sqlite3.Connection], tuple[str, ...]],
+        *,
+        unchanged: bool = False,
+    ) -> Published:
         """Build the API reply that describes a newly published record, with warnings for the user."""
-        item = record.body
-        notes += () if unchanged else await self.links.warnings(record)
-        if record.item is not None:
-            notes += await self._env.store.read(lambda db: note_on_others(db, self._env.store.files, record))
-        audience = record.audience or PUBLIC
-        if not unchanged:
-            notes += await self.mentions.warnings_on(record)
+        item, audience = record.body, record.audience or PUBLIC
+
+        def work(db: sqlite3.Connection) -> tuple[str, ...]:
+            found = said if isinstance(said, tuple) else said(db)
+            found += () if unchanged else self.links.warnings(db, record)
+            found += () if record.item is None else note_on_others(db, self._env.store.files, record)
+            return found if unchanged else found + self.mentions.warnings_on(db, record)
+
+        notes = await self._env.store.read(work)
         if audience != PRIVATE and not unchanged and (warning := self._clock_warning()) is not None:
             notes = (*notes, warning)
         view = self._people.view
@@ -378,9 +416,7 @@ class Items:
 
 
 def _filter(db: sqlite3.Connection, wanted: ListFilter, view: PeopleView, env: Environment) -> Filter:
-    author = view.me if wanted.mine else None
-    if wanted.author is not None:
-        author = find_person(db, view, wanted.author)
+    author = None if wanted.author is None else find_person(db, view, wanted.author)
     audience = wanted.audience
     if audience not in (None, _SEALED):
         audience = find_audience(view, audience)
@@ -395,6 +431,8 @@ def _filter(db: sqlite3.Connection, wanted: ListFilter, view: PeopleView, env: E
         feeds=not wanted.mine,
         unanswered=wanted.unanswered,
         attachments=wanted.attachments,
+        owner=view.me if wanted.mine and author is None else None,
+        once=True,
     )
 
 

@@ -7,19 +7,19 @@ from base64 import b32decode
 from collections.abc import Sequence
 
 from pkn_protocol.control.errors import Candidate, ErrorCode
-from pkn_protocol.control.references import VERSION_MARK, split_version, without_address
+from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK, split_version, without_address
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import CID_BYTES, Cid, cid_text
-from pkn_protocol.records.model import ABOUT_KINDS
+from pkn_protocol.records.model import ABOUT_KINDS, Record
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.text.ancestry import Ancestry
 from pknd.base.errors import DomainError
 from pknd.storage.store.records.audience_changes import new_item_of, new_item_within, notice_of
 from pknd.storage.store.records.drops import items_of_dropped
 from pknd.storage.store.records.item_names import titled
-from pknd.storage.store.records.lasting import lasting_fields
 from pknd.storage.store.records.lookup import Held, current, get, versions, with_prefix
 from pknd.storage.store.records.remarks import current_remark
+from pknd.storage.store.records.states import current_version, state_of
 
 _BEGINNING = "bafyrei"
 _LEAST_CHARS = 4
@@ -61,6 +61,11 @@ def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> H
         if version is None or (held := _with_title(db, title)) is None:
             raise
         return _numbered(db, held, _number_of(version, typed, title))
+
+
+def exact_ref(version: Record) -> str:
+    """Spell a reference to this very version. The bare id of a first version means the item's newest."""
+    return cid_text(version.id) + (FIRST_VERSION if version.item is None else "")
 
 
 def is_old_id(db: sqlite3.Connection, typed: str) -> bool:
@@ -108,7 +113,7 @@ def _namesake(db: sqlite3.Connection, held: Held) -> Candidate:
     audience = record.audience or "public"
     profile = current(db, record.author, "profile")
     facts = (
-        (lasting_fields(db, record.item_id).path or "").strip("/"),
+        (state_of(db, record.item_id).path or "").strip("/"),
         "" if profile is None else f"by {getattr(profile.record.body, 'name', '')}",
         name_in(audience) or (audience if audience.isalpha() else "for one person"),
     )
@@ -251,19 +256,12 @@ def _first(db: sqlite3.Connection, held: Held) -> Held:
     return first
 
 
-def current_version(db: sqlite3.Connection, item: Cid) -> Held | None:
-    """Return an item's current version, or None if the item is not stored."""
-    held = versions(db, item)
-    return next((one for one in held if one.head), held[0] if held else None)
-
-
 def _newest(db: sqlite3.Connection, held: Held) -> Held:
-    if not held.record.is_item or held.head or held.record.item is not None:
+    if not held.record.is_item or held.record.item is not None:
         return held
-    heads = [version for version in versions(db, held.record.item_id) if version.head]
-    if (notice := notice_of(db, held.record.item_id)) is not None:
-        return get(db, notice.id) or held
-    return heads[0] if heads else held
+    state = state_of(db, held.record.id)
+    notice = None if state.heads else notice_of(db, state.item)
+    return get(db, state.lead or (held.record if notice is None else notice).id) or held
 
 
 def _candidate(db: sqlite3.Connection, cid: Cid) -> Candidate:

@@ -9,9 +9,11 @@ from importlib.metadata import version
 from pknd.base.tasks import Loop
 from pknd.formats.http_client.client import HttpClient
 from pknd.formats.media.reader import MediaReader
+from pknd.library.audience_changes.kept_words import KeptWords
 from pknd.library.audience_changes.repeats import RepeatedAudienceChanges
 from pknd.library.audience_changes.service import ItemReaders
 from pknd.library.contents.previews import Media
+from pknd.library.editing.joins import Joins
 from pknd.library.editing.service import Editing
 from pknd.library.items import Items
 from pknd.library.news.gatherer import Gatherer
@@ -100,6 +102,8 @@ class LibraryWing:
             "pass on": self.remark_relay.run,
             "edits": partial(self.editing.accepting.run, sync),
             "audience changes": partial(repeated.run, network.caught_up_with_devices),
+            "joins": partial(Joins(env, publisher).run, sync),
+            "kept words": partial(KeptWords(env, publisher).run, sync),
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
             "meaning": meaning.run,
             "news": gatherer.run,

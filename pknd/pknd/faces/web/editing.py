@@ -16,7 +16,7 @@ from pknd.faces.web.editor import Sheet, submitted, takes_files, values_of
 from pknd.faces.web.face import FACE, Face, field
 from pknd.faces.web.writing import as_new
 from pknd.formats.html.tasks import ticked
-from pknd.library.versions.successors import refusal
+from pknd.library.versions.editors import refusal
 
 _FETCH_SECONDS = 10.0
 _BASE_GONE = (

@@ -29,15 +29,15 @@ from pknd.library.links.targets import hrefs_of
 from pknd.library.publishing.publisher import Draft
 from pknd.library.references import version_before
 from pknd.library.sources.files import digest_of
-from pknd.library.versions.joined import joined_heads
+from pknd.library.versions.item_text import merged_text
 from pknd.library.versions.successors import replaced_by
-from pknd.network.contents.content import read_whole
 from pknd.social.trust.audiences import widens
 from pknd.social.trust.own_circles import PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.records.lasting import lineage
+from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import sources_of
 from pknd.storage.store.sources.web_pages import web_page_text
 from pknd.storage.store.store import Store
@@ -62,7 +62,7 @@ def stored(store: Store, held: Held, people: PeopleView) -> Captured:
     """Load a stored version of an item in order to publish it again. Blocking."""
     # Binary content is not loaded. Concurrent edits of a text are merged in.
     item, request = body_of(held), EditRequest()
-    if joined := store.read_now(lambda db: joined_heads(db, store.files, held)):
+    if joined := store.read_now(lambda db: merged_text(db, store.files, held)):
         text = store.read_now(lambda db: joined.own_text(db, store.files, people.me))
         request = EditRequest(text=text, title=joined.title, tags=joined.tags)
     try:
@@ -88,7 +88,7 @@ def new_item_draft(store: Store, held: Held, audience: str, people: PeopleView) 
             expires=held.record.expires,
             web_page_text=web_page_text(db, held.record) or "",
             handle=handle_of(db, old),
-            was=lineage(db, old),
+            was=state_of(db, old).lineage,
         )
     )
 

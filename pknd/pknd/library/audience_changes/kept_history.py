@@ -7,20 +7,22 @@ import sqlite3
 from dataclasses import replace
 from datetime import UTC, datetime
 
+from pkn_protocol.pages.rules import is_notice
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Comment, Record
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.library.audience_changes.drafts import body_of
 from pknd.library.publishing.publisher import Draft
-from pknd.library.references import current_version, version_numbers
+from pknd.library.references import version_numbers
 from pknd.library.sources.carry_over import stored_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import is_notice, later_items
+from pknd.storage.store.records.audience_changes import later_items
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.records.remarks import remarks_on
+from pknd.storage.store.records.states import current_version
 
 
 def past_of(db: sqlite3.Connection, item: Cid, now: int) -> tuple[list[Held], list[Held]]:

@@ -24,18 +24,18 @@ from pknd.library.publishing.attachments import MARKUP, attachments_of
 from pknd.library.publishing.bookmarks import is_feed_entry
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.publishing.typed_folders import given_folder
-from pknd.library.references import current_version, find_item
+from pknd.library.references import find_item
 from pknd.library.sources.files import file_of
-from pknd.library.versions.joined import heads_beside, joined_heads
+from pknd.library.versions.editors import is_own
+from pknd.library.versions.item_text import held_versions, merged_text
 from pknd.social.trust.audiences import audience_of, find_audience, readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import later_items, present_id
-from pknd.storage.store.records.lasting import lasting_fields
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, get, notices_before
-from pknd.storage.store.records.owners import owner_of
+from pknd.storage.store.records.states import current_version, owner_of, state_of
 
 _EMBEDDED = ("image/", "audio/", "video/")
 _TEXT_KINDS = {ItemKind.NOTE, ItemKind.PAGE}
@@ -90,10 +90,13 @@ def own_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Held:
         raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name the item without the @")
     named = find_item(db, ref)
     held = current_version(db, present_id(db, named.record.item_id)) or named
-    if (owner_of(db, held.record.item_id) or held.record.author) != people.me:
+    state = state_of(db, held.record.item_id)
+    if not is_own(state, people.me):
         raise DomainError(ErrorCode.NOT_YOURS, "only its first author can change who reads it", "ask them")
     if is_feed_entry(db, held):
         raise DomainError(ErrorCode.NOT_YOURS, "this text is from a feed", "share its address instead")
+    if state.is_trashed:
+        raise DomainError(ErrorCode.CONFLICT, "it is in the trash", "restore it first")
     if not held.head:
         raise DomainError(ErrorCode.CONFLICT, "it has moved, and the new item is not on this machine")
     return held
@@ -112,7 +115,12 @@ def plan_audience_change(
     kind, is_wider = ItemKind(asked.kind or held.record.kind), widens(had, now, people)
     if kind != held.record.kind and not {kind, ItemKind(held.record.kind)} <= _TEXT_KINDS:
         raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot become a {kind} here", "edit it")
-    if heads_beside(db, held) and joined_heads(db, files, held) is None:
+    state, merged = state_of(db, old), merged_text(db, files, held)
+    if state.wording.awaited and state.readable != state.heads:
+        raise DomainError(
+            ErrorCode.CONFLICT, "its newest text has not arrived", "try again when its writer is connected"
+        )
+    if len(state.heads) > 1 and (merged is None or merged.conflicts or len(merged.ids) < len(state.heads)):
         step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(old)})
         raise DomainError(ErrorCode.CONFLICT, "it has several current versions", step)
     if is_wider:
@@ -142,7 +150,7 @@ def plan_audience_change(
             is_own = owner_of(db, cid) == people.me and name_in(target.record.audience or "") is None
             targets[href] = short_id(cid) if is_own and cid in stated else _by_name(href)
     # The names of a circle's folders are the circle's.
-    path = None if is_wider and name_in(had) is not None else lasting_fields(db, old).path
+    path = None if is_wider and name_in(had) is not None else state_of(db, old).path
     retracted = [cid for one in (item, *attachments) for cid in _retracted(db, one, now, people)]
     path = given_folder(asked.folder) or path
     return AudienceChangePlan(
@@ -160,7 +168,9 @@ def _replaced_item(
     later = (current_version(db, cid) for cid in later_items(db, held.record.item_id))
     done = next((one for one in later if one and _is_copy(one, held, now)), None)
     return ReplacedItem(
-        heads_beside(db, held) or [held], Ending.STAYS if stays else _ending(db, held, now, people), done
+        held_versions(db, state_of(db, held.record.item_id).heads) or [held],
+        Ending.STAYS if stays else _ending(db, held, now, people),
+        done,
     )
 
 

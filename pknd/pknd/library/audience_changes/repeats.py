@@ -18,12 +18,12 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.library.audience_changes.drafts import body_of
 from pknd.library.audience_changes.service import ItemReaders
-from pknd.library.references import current_version
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.ingest import take_effect
 from pknd.storage.store.records.lost_audience_changes import lacks_successor, waiting_retractions
+from pknd.storage.store.records.states import current_version
 
 _CATCH_UP_SECONDS = 60.0
 """Longest wait for the records of peers. The item stays shared meanwhile."""

@@ -21,6 +21,7 @@ from pkn_protocol.control.work import (
     RetractRequest,
     RetractSummary,
 )
+from pkn_protocol.pages.rules import MOVED
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, Comment, Item, Retraction
 from pkn_protocol.records.rosters import name_in
@@ -43,10 +44,10 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import MOVED, is_private_now, new_item_of, return_files
-from pknd.storage.store.records.lasting import lasting_fields
+from pknd.storage.store.records.audience_changes import is_private_now, new_item_of, return_files
 from pknd.storage.store.records.lookup import Held, get, notices_before, versions
 from pknd.storage.store.records.remarks import name_of, remarks_named
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.imports import last_import
 from pknd.storage.store.sources.left_items import left_below
 from pknd.storage.store.sources.source_files import (
@@ -177,7 +178,7 @@ class Retracting:
     async def _undo_audience_change(self, item: Cid) -> None:
         """Give an item back the readers that it had before an import."""
         store = self._env.store
-        notices, was = await store.read(lambda db: (notices_before(db, item), lasting_fields(db, item).was))
+        notices, was = await store.read(lambda db: (notices_before(db, item), state_of(db, item).was))
         for notice in notices:
             if notice.record.item_id in was[:1]:
                 draft = await asyncio.to_thread(restored_draft, store, notice, self._people.view)

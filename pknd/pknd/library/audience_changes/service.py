@@ -34,10 +34,10 @@ from pknd.library.editing.item_service import ItemService
 from pknd.library.links.targets import hrefs_of, named_item
 from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.publisher import Draft, Publisher
-from pknd.library.versions.joined_text import read_joined
-from pknd.network.contents.content import read_whole
+from pknd.library.versions.shown_text import fetch_shown
 from pknd.social.trust.audiences import check_widening, readers_in_words, widens
 from pknd.storage.environment import Environment
+from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.lookup import Held, get, versions
 
@@ -60,7 +60,7 @@ class ItemReaders:
             store, people, now = self._env.store, self._publisher.people, self._env.now()
             held = await store.read(lambda db: own_item(db, ref, people))
             await self._need(held)
-            await read_joined(store, self._items.contents, cid_text(held.record.item_id), _FETCH_SECONDS)
+            await fetch_shown(store, self._items.contents, cid_text(held.record.item_id), _FETCH_SECONDS)
             captured = await asyncio.to_thread(stored, store, held, people)
             text = await asyncio.to_thread(without_comments, captured.text or "", captured.media_type)
             plan = await store.read(

@@ -10,6 +10,7 @@ from dataclasses import replace
 from itertools import accumulate
 from pathlib import Path
 
+from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, inserted, read_insertions
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item, Record
@@ -29,8 +30,8 @@ from pknd.formats.capture.syntax.comments import (
     without_comments,
     without_spans,
 )
-from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.hidden import hidden_records
 from pknd.storage.store.records.lookup import Held, versions
 
@@ -115,6 +116,9 @@ def with_earlier_comments(
     db: sqlite3.Connection, files: BlockFiles, bases: Sequence[Held], text: str, me: AuthorId
 ) -> str:
     """Copy the user's hidden comments (`<!-- -->`) from an item's earlier versions into its edited `text`."""
+    query = "SELECT 1 FROM record WHERE item = ? AND kind = ? LIMIT 1"
+    if db.execute(query, (bases[0].record.item_id, HIDDEN)).fetchone() is None:
+        return text
     found = versions(db, bases[0].record.item_id)
     own = {one.record.id: one for one in found if one.record.author == me}
     if not own:

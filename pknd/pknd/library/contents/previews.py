@@ -18,7 +18,7 @@ from pkn_protocol.search.believed import document_of
 from pknd.base.threads import background_threads
 from pknd.formats.media.facts import Facts
 from pknd.formats.media.reader import MediaReader, Read, is_medium
-from pknd.network.contents.content import part_reader
+from pknd.library.contents.parts import part_reader
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.index.document_texts import DocumentText, document_text, problems_of

@@ -18,12 +18,12 @@ from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
 from pknd.library.contents.saved_files import allowed_by, note_saved
 from pknd.library.references import find_item
-from pknd.network.contents.content import opened
 from pknd.network.contents.fetcher import Fetcher, SharedDownload
 from pknd.network.contents.originals import readopt
 from pknd.network.contents.read_ahead import ReadAhead
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged, lost_original
+from pknd.storage.store.contents.reading import opened
 from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
 from pknd.storage.store.records.lookup import Held, get
 

@@ -11,7 +11,6 @@ from pkn_protocol.control.comments import Comment as CommentShape
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published
 from pkn_protocol.control.pages import Merged, MergeRequest
-from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
@@ -26,11 +25,10 @@ from pknd.base.errors import DomainError
 from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.editing.item_service import ItemService
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.references import current_version, find_record
-from pknd.library.versions.editors import accepting_device
-from pknd.library.versions.joined import Joined
-from pknd.library.versions.joined_text import fetch_current, fetch_joined
-from pknd.library.versions.successors import is_own
+from pknd.library.references import exact_ref, find_record
+from pknd.library.versions.editors import accepting_device, is_own
+from pknd.library.versions.item_text import ItemText
+from pknd.library.versions.shown_text import fetch_current, fetch_versions
 from pknd.library.versions.suggestions import OPEN, Suggested, edits_by, suggestions_among, with_edits
 from pknd.library.versions.texts import check_marks, compared
 from pknd.network.sync.service import Sync
@@ -39,6 +37,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.records.remarks import remarks_on
+from pknd.storage.store.records.states import current_version, state_of
 
 _FETCH_SECONDS = 10.0
 _CATCH_UP_SECONDS = 30
@@ -71,7 +70,7 @@ class Accepting:
                 raise DomainError(ErrorCode.CONFLICT, "a suggestion is merged by itself", "name it alone")
             contents = self._items.contents
             now = await (
-                fetch_joined(store, contents, named, timeout_s)
+                fetch_versions(store, contents, named, timeout_s)
                 if named
                 else fetch_current(store, contents, item, timeout_s)
             )
@@ -79,7 +78,7 @@ class Accepting:
                 raise DomainError(ErrorCode.UNREACHABLE, "the item has no text on this machine")
             merged = (
                 cid_text(one.record.id),
-                *(cid_text(cid) + (FIRST_VERSION if cid == item else "") for cid in now.ids),
+                *(exact_ref(held.record) for held in now.versions),
             )
             # To resolve conflicts, the caller passes the final text, and the merged versions in `others`.
             if (text := request.text) is None:
@@ -148,8 +147,7 @@ class Accepting:
             one.record
             for item in seen
             if seen[item] != self._seen.get(item)
-            and (head := current_version(db, item)) is not None
-            and accepting_device(db, head) == keys.device.hex()
+            and accepting_device(db, state_of(db, item)) == keys.device.hex()
             for one in suggestions_among(db, remarks_on(db, item, now=self._env.now()).comments)
             if one.patch.is_edit and one.state == OPEN and one.record.author in friends
         ]
@@ -162,13 +160,13 @@ class Accepting:
         if not found or head is None:
             step = NextStep(Step.SHOW_ITEM, {"item": cid_text(held.record.item_id)})
             raise DomainError(ErrorCode.CONFLICT, f"{ref!r} is no suggestion", step)
-        if not is_own(db, head, self._env.keys.author):
+        if not is_own(state_of(db, head.record.item_id), self._env.keys.author):
             raise DomainError(ErrorCode.NOT_YOURS, "only the author of the text decides on a suggestion")
         if found[0].state == ACCEPTED:
             raise DomainError(ErrorCode.CONFLICT, "this suggestion is accepted already")
         return found[0], head
 
-    async def _base(self, one: Suggested, now: Joined, timeout_s: float) -> Joined:
+    async def _base(self, one: Suggested, now: ItemText, timeout_s: float) -> ItemText:
         """Read the text as it was when a reader suggested an edit to it."""
         store = self._env.store
         found = await store.read(partial(versions, item=one.record.item_id))
@@ -176,13 +174,13 @@ class Accepting:
         sent = await store.read(partial(edits_by, item=one.record.item_id, author=one.record.author))
         earlier = [sent[cid] for cid in one.base if cid in sent]
         if len(bases) + len(earlier) == len(one.base) and (
-            read := await fetch_joined(store, self._items.contents, bases, timeout_s)
+            read := await fetch_versions(store, self._items.contents, bases, timeout_s)
         ):
             return await asyncio.to_thread(with_edits, read, earlier) or now
         return now
 
     async def _publish(
-        self, one: Suggested, now: Joined, text: str, title: str | None, *, waits: bool
+        self, one: Suggested, now: ItemText, text: str, title: str | None, *, waits: bool
     ) -> Published:
         store, me, patch = self._env.store, self._env.keys.author, one.patch
         title = title or patch.title or now.title
@@ -205,7 +203,7 @@ class Accepting:
         )
 
 
-async def _applied(one: Suggested, then: Joined, now: Joined) -> MergedText:
+async def _applied(one: Suggested, then: ItemText, now: ItemText) -> MergedText:
     """Merge a reader's suggested edit into the item's current text."""
     # The reader wrote the suggestion for the older text `then`.
     wanted = await asyncio.to_thread(patched, then.text, one.patch.diff)

@@ -15,7 +15,7 @@ from pknd.library.publishing.publisher import Draft
 from pknd.library.versions.successors import replaced_by
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import versions
-from pknd.storage.store.records.owners import owner_of
+from pknd.storage.store.records.states import owner_of
 
 _TAG, _MARK = "archived", " (archived)"
 _TEXT = "This page is archived. Its history has all versions, and any member can restore one.\n"

@@ -15,6 +15,7 @@ from urllib.parse import unquote
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import MOST_COPIED_BYTES, EditRequest, PublishRequest
+from pkn_protocol.pages.rules import ATTACHED
 from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.model import Item, Record
@@ -32,14 +33,14 @@ from pknd.library.publishing.web_pages import WebPage
 from pknd.library.references import find_item
 from pknd.library.remarks.service import audience_of_remark
 from pknd.library.sources.publish import Unchanged, prepare
-from pknd.library.versions.joined import join, joined_heads
+from pknd.library.versions.item_text import merged_text, text_of
+from pknd.library.versions.shown_text import fetch_current
 from pknd.library.versions.suggestions import Suggested
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, get, versions
-from pknd.storage.store.records.places import ATTACHED
 from pknd.storage.store.sources.source_files import source_at
 
 _FETCH_SECONDS = 30.0
@@ -91,10 +92,13 @@ class Attaching:
             [made] = await asyncio.to_thread(publisher.make_all, [draft], epochs)
         return Upload(cid_text(made.record.id), _size(made.record), partial(publisher.write, [made]))
 
+    async def shows_files(self, request: EditRequest) -> bool:
+        """Tell whether an edit may embed a file. Most do not, and need no look at the store."""
+        return request.path is not None or bool(await asyncio.to_thread(embedded_names, request.text or ""))
+
     async def from_disk(self, held: Held, request: EditRequest) -> WithFiles:
         """Attach the files in the folder `request.files_in` that the edited text newly embeds."""
         folder, text, body = request.files_in, request.text, held.record.body
-        request = replace(request, files_in=None)
         if not (folder and isinstance(body, Item) and body.payload and body.payload.type == "text/markdown"):
             return WithFiles(request)
         if request.path is not None:
@@ -105,7 +109,7 @@ class Attaching:
         if not (files := await asyncio.to_thread(lambda: dict(_files_shown(text or "", Path(folder))))):
             return WithFiles(request)
         # A colleague could write the path of any file into a page. So only the user's new links count.
-        await self._contents.need(held, _FETCH_SECONDS)
+        await fetch_current(self._store, self._contents, held.record.item_id, _FETCH_SECONDS)
         old = await self._store.read(partial(self._names_before, held=held))
         if old is None:
             return WithFiles(request, notes=("no file is attached: the current text is too long or missing",))
@@ -178,12 +182,9 @@ class Attaching:
     def _names_before(self, db: sqlite3.Connection, held: Held) -> set[str] | None:
         """Collect the names of the files that any version of an item links to."""
         files = self._store.files
-        if join(db, files, [held]) is None:
+        if (now := merged_text(db, files, held) or text_of(db, files, [held])) is None:
             return None
-        texts = chain(
-            [joined_heads(db, files, held)],
-            (join(db, files, [one]) for one in versions(db, held.record.item_id)),
-        )
+        texts = chain([now], (text_of(db, files, [one]) for one in versions(db, held.record.item_id)))
         return {name for one in texts if one is not None for name in names_in(one.text)}
 
     def _same(self, db: sqlite3.Connection, held: Held, path: Path, size: int) -> str | None:

@@ -26,17 +26,20 @@ from pknd.formats.capture.syntax.links import links_of
 from pknd.library.contents.hidden_comments import own_text
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.sources.publish import given_language
-from pknd.network.contents.content import read_whole
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.store import Store
 
 
-def edited(store: Store, held: Held, item: Item, request: EditRequest, view: PeopleView) -> Captured:
+def edited(
+    store: Store, held: Held, item: Item, request: EditRequest, view: PeopleView, before: str | None = None
+) -> Captured:
     """Apply an edit request to a version, and return the content for the next one. Blocking.
 
+    `before` is the text that was edited, if the caller has read it.
     Raises DomainError if the file cannot be read, or the edit would change the audience or the type.
     """
     written = request.path is not None or request.text is not None
@@ -62,7 +65,7 @@ def edited(store: Store, held: Held, item: Item, request: EditRequest, view: Peo
         )
     return replace(
         captured,
-        title=request.title or (_title(store, item, captured) if written else item.title),
+        title=request.title or (_title(store, item, captured, before) if written else item.title),
         # A draft from anywhere may become the next version; what it was called is nobody's business.
         name=item.name,
         tags=clean_tags(request.tags) if request.tags is not None else (captured.tags or item.tags),
@@ -94,25 +97,25 @@ def _written(item: Item, request: EditRequest) -> Captured:
     return captured
 
 
-def _title(store: Store, item: Item, captured: Captured) -> str:
+def _title(store: Store, item: Item, captured: Captured, before: str | None) -> str:
     """Choose the title that an item gets after an edit."""
     if captured.stated_title:
         return captured.stated_title
-    if captured.heading and _is_headed(store, item):
+    if captured.heading and _is_headed(store, item, before):
         return captured.heading
     return item.title
 
 
-def _is_headed(store: Store, item: Item) -> bool:
+def _is_headed(store: Store, item: Item, text: str | None) -> bool:
     """Tell whether an item's title is the heading of its stored text."""
     payload, files = item.payload, store.files
     if payload is None or payload.size > REFERENCE_ABOVE_BYTES or not is_text(payload):
         return False
-    try:
-        data = store.read_now(lambda db: read_whole(db, files, payload))
-    except (LookupError, OriginalChanged, BadManifest, BadChunk):
-        return False
-    text = data.decode("utf-8", errors="replace")
+    if text is None:
+        try:
+            text = store.read_now(lambda db: read_whole(db, files, payload)).decode("utf-8", errors="replace")
+        except (LookupError, OriginalChanged, BadManifest, BadChunk):
+            return False
     heading = title_and_text(text)[0] if payload.type == "text/html" else heading_of(without_comments(text))
     return bool(item.title) and clipped(" ".join((heading or "").split()), limits.TITLE_BYTES) == item.title
 

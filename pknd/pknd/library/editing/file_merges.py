@@ -6,16 +6,18 @@ import sqlite3
 from dataclasses import replace
 
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.pages.rules import is_notice
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.text.merge import merge_cleanly, merge_values
 from pknd.base.errors import DomainError
 from pknd.library.editing.merge import merged_draft, plan_merge
 from pknd.library.publishing.publisher import Draft, Publisher
-from pknd.library.versions.joined import Joined, heads_beside, join
+from pknd.library.references import exact_ref
+from pknd.library.versions.item_text import ItemText, held_versions, text_of
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import is_notice
 from pknd.storage.store.records.lookup import Held, get, notices_before
+from pknd.storage.store.records.states import state_of
 
 _MERGED = "merged with edits that are not in the file"
 
@@ -26,14 +28,16 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
 
     def plan(db: sqlite3.Connection) -> Draft | Notice | None:
         held = get(db, version)
-        if held is None or not (heads := heads_beside(db, held)):
+        heads = [] if held is None else held_versions(db, state_of(db, held.record.item_id).readable)
+        if held is None or len(heads) < 2:
             return None
         item = cid_text(held.record.item_id)
-        if (joined := join(db, files, heads) or _across_audience_change(db, files, held, heads)) is None:
+        joined = text_of(db, files, heads) or _across_audience_change(db, files, held, heads)
+        if joined is None or joined.conflicts:
             step = NextStep(Step.MERGE_VERSIONS, {"item": item})
             return Notice("its change could not be merged with an edit, so both versions are current", step)
         # The file's unmerged text stays a version too, to serve as the base of the next merge.
-        merging = plan_merge(db, item, [cid_text(cid) for cid in joined.ids], me)
+        merging = plan_merge(db, item, [exact_ref(one.record) for one in joined.versions], publisher.people)
         return merged_draft(db, merging, joined.own_text(db, files, me), joined.title, lambda _: None)[0]
 
     try:
@@ -47,7 +51,7 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
 
 def _across_audience_change(
     db: sqlite3.Connection, files: BlockFiles, new: Held, heads: list[Held]
-) -> Joined | None:
+) -> ItemText | None:
     """Merge the edits in a file with the edits made in pkn, for an item whose id has changed."""
     # The item got other readers, and so a new id. The merge's base is a version under the old id.
     earlier = {one.record.item_id for one in notices_before(db, new.record.item_id)}
@@ -55,7 +59,7 @@ def _across_audience_change(
     if came is None or came.record.item_id not in earlier or is_notice(came.record):
         return None
     others = [one for one in heads if one.record.id != new.record.id]
-    base, edits, file = (join(db, files, part) for part in ([came], others, [new]))
+    base, edits, file = (text_of(db, files, part) for part in ([came], others, [new]))
     if not (base and edits and file) or (text := merge_cleanly(base.text, edits.text, file.text)) is None:
         return None
     title = merge_values(base.title, [edits.title, file.title])[0]

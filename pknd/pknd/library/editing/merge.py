@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.pages.history import History
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.text.ancestry import Ancestry
@@ -20,11 +21,13 @@ from pknd.formats.capture.syntax.links import links_of
 from pknd.library.editing.edit import origin_of
 from pknd.library.publishing.publisher import Draft
 from pknd.library.references import find_item, version_numbers
-from pknd.library.versions.joined import common_base
-from pknd.library.versions.successors import check_may_continue, kind_after, replaced_by
+from pknd.library.versions.editors import check_may_edit
+from pknd.library.versions.successors import kind_after, replaced_by
 from pknd.social.trust.audiences import widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.states import state_of
 
 _MARKDOWN = "text/markdown"
 
@@ -58,15 +61,18 @@ class Merging:
         return self.held.record.audience or PUBLIC
 
 
-def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], me: AuthorId) -> Merging:
+def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], view: PeopleView) -> Merging:
     """Find the versions that a merge into an item will combine."""
     held = find_item(db, ref)
-    check_may_continue(db, held, me)
     item = held.record.item_id
+    state = state_of(db, item)
+    check_may_edit(state, view)
     found = versions(db, item)
     named = {one.record.id: one for one in (find_item(db, other) for other in others)}
     if not others:
-        named = {one.record.id: one for one in found if one.head}
+        named = {one.record.id: one for one in found if one.record.id in state.readable} or {
+            held.record.id: held
+        }
     elif len(named) == 1 or all(one.record.item_id != item for one in named.values()):
         named = {held.record.id: held, **named}
     foreign = [one for one in named.values() if one.record.item_id != item]
@@ -74,12 +80,12 @@ def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], me: Auth
     ancestry = Ancestry({one.record.id: _written_from(one) for one in related})
     for one in foreign:
         _check_related(held, one, ancestry)
-        _check_readers(held, one, me)
+        _check_readers(held, one, view.me)
     own = [one for one in named.values() if one.record.item_id == item]
     old = ancestry.upto(before for one in own for before in _written_from(one))
     merged = [one for cid, one in named.items() if cid not in old]
     # A single one that is not current comes from a stranger: merging it means to take it over.
-    if len(merged) == 1 and merged[0].head:
+    if len(merged) == 1 and (not others or merged[0].record.id in state.readable):
         raise DomainError(
             ErrorCode.CONFLICT,
             "there is nothing to merge: "
@@ -104,7 +110,7 @@ def merged_draft(
     own = sorted(merging.own, key=lambda one: (one.record.time, one.record.id))
     bodies = [one.record.body for one in own if isinstance(one.record.body, Item)]
     newest, record = bodies[-1], own[-1].record
-    base = common_base(db, merging.ancestry, own)
+    base = History(one.record for one in merging.found).base_of([one.record.id for one in own])
     merged_title, disputed = merge_values(None if base is None else base.title, [one.title for one in bodies])
     notes: tuple[str, ...] = ()
     if all(
@@ -115,7 +121,7 @@ def merged_draft(
         titles = ", ".join(repr(one) for one in dict.fromkeys(body.title for body in bodies))
         notes = (f"its versions had different titles ({titles}); it has the newest one",)
     captured = Captured(
-        kind=kind_after(db, own[-1]),
+        kind=kind_after(state_of(db, record.item_id), record),
         title=title or merged_title,
         media_type=_MARKDOWN if newest.payload is None else newest.payload.type,
         text=text,

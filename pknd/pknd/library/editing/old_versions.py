@@ -28,9 +28,9 @@ from pknd.library.references import (
     is_old_id,
     version_numbers,
 )
-from pknd.network.contents.content import read_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
+from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, get_row, notices_before, versions
 from pknd.storage.store.records.remarks import remarks_on
 

@@ -1,64 +1,128 @@
-"""Merging of the user's edit with changes that arrived while the user was editing."""
+"""The plan of an edit: the versions that it starts from, merged with what arrived while the user wrote."""
 
 from __future__ import annotations
 
 import sqlite3
 from dataclasses import replace
 
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
-from pkn_protocol.records.ids import AuthorId, cid_text
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text
+from pkn_protocol.records.model import Item
 from pkn_protocol.text.merge import merge_cleanly, merge_tags, merge_values
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import ItemKind
 from pknd.library.contents.hidden_comments import stays_hidden
-from pknd.library.references import current_version, find_item
-from pknd.library.versions.joined import Joined, join, joined_heads
-from pknd.library.versions.successors import named_versions
+from pknd.library.versions.editors import check_may_edit, governs
+from pknd.library.versions.item_text import ItemText, held_versions, read_wording, text_of
+from pknd.library.versions.successors import kind_after, named_versions, replaced_with
+from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.audience_changes import new_item_of
+from pknd.storage.store.records.lookup import Held
 
 
-def rebased(
-    db: sqlite3.Connection, files: BlockFiles, ref: str, request: EditRequest, me: AuthorId
-) -> EditRequest:
-    """Merge the user's edit with the changes that arrived while the user was editing.
+@value_class
+class EditPlan:
+    """The newest version that an edit starts from, with the fields and text of all that it starts from."""
+
+    held: Held
+    item: Item
+    text: str | None
+    request: EditRequest
+    replaces: tuple[Cid, ...]
+    kind: ItemKind
+
+
+def plan_edit(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    named: Held,
+    state: ItemState,
+    request: EditRequest,
+    view: PeopleView,
+) -> EditPlan:
+    """Plan an edit of the version that the user named.
 
     Raises:
-        DomainError: there is no such item, or the edited version no longer exists.
+        DomainError: there is no such version, restoring it changes nothing, or the user may not edit it.
     """
-    item = find_item(db, ref).record.item_id
-    head = current_version(db, item)
-    if head is None or request.restore or (request.base is not None and not request.shown):
-        return request
-    now = joined_heads(db, files, head)
-    if not request.shown:
-        return request if now is None else _whole(db, files, request, now, me)
-    then = join(db, files, named_versions(db, item, request.shown))
-    now = now or join(db, files, [head])
-    if then is None:
-        return request
-    asked = _whole(db, files, request, then, me)
-    if now is None or now.ids == then.ids or request.path is not None:
-        return asked
+    _check(db, named, state, request, view)
+    is_current = state.is_current(named.record.id) and not request.restore
+    if seen := request.shown or (() if request.base is None else (request.base,)):
+        bases = named_versions(db, state.item, seen)
+        base = text_of(db, files, bases)
+        if base is not None and request.shown and not request.restore:
+            request, base = _rebased(db, files, request, base, state, view.me)
+        replaced = [one.record.id for one in (base.versions if base else bases)]
+    elif is_current:
+        base = read_wording(db, files, state.wording)
+        bases = held_versions(db, state.wording.merged[:1] if base is None else base.ids)
+        replaced = [one.record.id for one in bases]
+    else:
+        bases, base = [named], text_of(db, files, [named])
+        # An edit of an earlier version replaces the current text. A restore discards the heads beside it too.
+        is_beside = named.record.id in state.readable and not request.restore
+        current = state.readable if request.restore else state.wording.merged
+        replaced = [named.record.id] if is_beside or not current else list(current)
+    held = bases[0] if base is None else base.versions[0]
+    item = body_of(held.record)
+    if base is not None:
+        item = replace(item, title=base.title, tags=base.tags)
+        if len(base.versions) > 1 and request.text is None and request.path is None:
+            request = replace(request, text=base.own_text(db, files, view.me))
+    kind = ItemKind(request.kind or kind_after(state, held.record))
+    return EditPlan(
+        held, item, None if base is None else base.text, request, replaced_with(db, replaced), kind
+    )
+
+
+def _check(
+    db: sqlite3.Connection, named: Held, state: ItemState, request: EditRequest, view: PeopleView
+) -> None:
+    if not isinstance(named.record.body, Item):
+        raise DomainError(ErrorCode.CONFLICT, f"a {named.record.kind} cannot be edited", "name an item")
+    if not request.restore and (new := new_item_of(db, state.item)) is not None:
+        raise DomainError(
+            ErrorCode.CONFLICT, "it has moved", NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
+        )
+    check_may_edit(state, view)
+    if request.kind not in (None, state.kind) and not governs(state, view):
+        raise DomainError(ErrorCode.NOT_YOURS, "only the author of a page can make it another kind of item")
+    if request == EditRequest(restore=True) and not state.is_trashed:
+        now = [_said(one) for one in held_versions(db, state.readable)]
+        if now == [_said(named)]:
+            step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(state.item)})
+            raise DomainError(ErrorCode.CONFLICT, "the current version says the same already", step)
+
+
+def _said(held: Held) -> Item:
+    """Leave out the fields that a version only repeats."""
+    return replace(body_of(held.record), owner=None, formerly=None, placed=None)
+
+
+def _rebased(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    request: EditRequest,
+    then: ItemText,
+    state: ItemState,
+    me: AuthorId,
+) -> tuple[EditRequest, ItemText]:
+    """Merge an edit with the changes since its base. On a conflict it stays apart, and readers see both."""
+    if then.ids == state.wording.merged or request.path is not None:
+        return request, then
+    if (now := read_wording(db, files, state.wording)) is None:
+        return request, then
     before = then.own_text(db, files, me)
-    sides = (before, now.own_text(db, files, me), before if asked.text is None else asked.text)
+    sides = (before, now.own_text(db, files, me), before if request.text is None else request.text)
     text = merge_cleanly(*sides)
-    title, is_disputed = merge_values(then.title, [now.title, request.title or then.title])
-    if text is None or is_disputed or not stays_hidden(text, sides[1:], now.media_type):
-        return asked  # On a conflict, the edit stays unmerged.
+    if text is None or not stays_hidden(text, sides[1:], now.media_type):
+        return request, then
+    title, _ = merge_values(then.title, [now.title, request.title or then.title])
     tags = None if request.tags is None else merge_tags(then.tags, [now.tags, request.tags])
-    return _whole(db, files, replace(request, text=text, title=request.title and title, tags=tags), now, me)
-
-
-def _whole(
-    db: sqlite3.Connection, files: BlockFiles, request: EditRequest, base: Joined, me: AuthorId
-) -> EditRequest:
-    """Complete an edit request with the text, title and tags of the merged versions that it edits."""
-    request = replace(request, shown=tuple(map(cid_text, base.ids)))
-    newest = join(db, files, base.versions[:1]) if len(base.versions) > 1 else None
-    if newest is None:
-        return request
-    if request.text is None and request.path is None:
-        request = replace(request, text=base.own_text(db, files, me))
-    if request.title is None and base.title != newest.title:
-        request = replace(request, title=base.title)
-    if request.tags is None and base.tags != newest.tags:
-        request = replace(request, tags=base.tags)
-    return request
+    return replace(request, text=text, title=request.title and title, tags=tags), now

@@ -11,7 +11,7 @@ from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Published
 from pkn_protocol.control.pages import Changes, CutRequest, Dropped, Merged, MergeRequest
-from pkn_protocol.control.references import FIRST_VERSION
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.text.ancestry import MergedVersions, merge_versions
@@ -29,6 +29,7 @@ from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.references import (
+    exact_ref,
     find_item,
     find_record,
     find_version,
@@ -42,6 +43,7 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.states import state_of
 
 
 class Editing:
@@ -126,16 +128,17 @@ class Editing:
     async def changes(self, ref: str, before: str | None, after: str | None, *, timeout_s: float) -> Changes:
         """Compare two versions of an item. By default, compare the current one with the one before."""
 
-        def find(db: sqlite3.Connection) -> tuple[Held, Held, dict[Cid, int]]:
+        def find(db: sqlite3.Connection) -> tuple[Held, Held, dict[Cid, int], ItemState]:
             held = find_item(db, ref)
             new = held if after is None else find_version(db, held, after)
             old = version_before(db, new) if before is None else find_version(db, held, before)
-            return old, new, version_numbers(versions(db, held.record.item_id), held.record.item_id)
+            item = held.record.item_id
+            return old, new, version_numbers(versions(db, item), item), state_of(db, item)
 
-        old, new, numbers = await self._env.store.read(find)
+        old, new, numbers, state = await self._env.store.read(find)
         texts = VersionTexts(self._env, self._items.contents, timeout_s)
         one, other = await texts.need(old), await texts.need(new)
-        shapes = [version_of(held, numbers[held.record.id], self._people.view) for held in (old, new)]
+        shapes = [version_of(held, numbers[held.record.id], state, self._people.view) for held in (old, new)]
         names = tuple(f"version {shape.number}" for shape in shapes)
         diff = await compared(partial(unified_diff, one, other, (names[0], names[1])))
         tags = [held.record.body.tags if isinstance(held.record.body, Item) else () for held in (old, new)]
@@ -154,15 +157,12 @@ class Editing:
         self, ref: str, others: tuple[str, ...], timeout_s: float
     ) -> tuple[Merging, VersionTexts, tuple[str, ...]]:
         """Find the versions to merge. Return them, their texts, and their ids in the form that users type."""
-        merging = await self._env.store.read(lambda db: plan_merge(db, ref, others, self._env.keys.author))
+        merging = await self._env.store.read(lambda db: plan_merge(db, ref, others, self._people.view))
         texts = VersionTexts(self._env, self._items.contents, timeout_s)
         for one in merging.versions:
             await texts.need(one)
         _check_new(merging, texts)
-        merged = tuple(
-            cid_text(one.record.id) + (FIRST_VERSION if one.record.item is None else "")
-            for one in merging.versions
-        )
+        merged = tuple(exact_ref(one.record) for one in merging.versions)
         return merging, texts, merged
 
     async def _merged(self, merging: Merging, texts: VersionTexts) -> MergedVersions:

@@ -30,15 +30,15 @@ from pknd.library.links.mentions import (
 )
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.remarks.service import audience_of_remark
-from pknd.library.versions.joined import Joined
-from pknd.library.versions.joined_text import fetch_current, fetch_joined
+from pknd.library.versions.item_text import ItemText
+from pknd.library.versions.shown_text import fetch_current, fetch_versions
 from pknd.library.versions.successors import named_versions
 from pknd.library.versions.suggestions import edits_by, with_edits
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Held
-from pknd.storage.store.records.owners import owner_of
+from pknd.storage.store.records.states import owner_of
 
 _FETCH_SECONDS = 30.0
 _MESSAGE_BYTES = 1000
@@ -65,7 +65,7 @@ async def suggest(
     earlier = [sent[one] for one in request.shown if one in sent]
     if named := [one for one in request.shown or (request.base,) if one and one not in sent]:
         bases = await store.read(lambda db: named_versions(db, item, named))
-        base = await fetch_joined(store, contents, bases, _FETCH_SECONDS)
+        base = await fetch_versions(store, contents, bases, _FETCH_SECONDS)
     else:
         base = await fetch_current(store, contents, item, _FETCH_SECONDS)
     if base is None or (base := await asyncio.to_thread(with_edits, base, earlier)) is None:
@@ -76,7 +76,7 @@ async def suggest(
         )
     if request.restore and request.text is None:
         await contents.need(held, _FETCH_SECONDS)
-        if old := await fetch_joined(store, contents, [held], 0):
+        if old := await fetch_versions(store, contents, [held], 0):
             request = replace(request, text=old.text, title=request.title or old.title)
     audience = await store.read(lambda db: audience_of_remark(db, held, view))
     request = replace(request, message=without_petnames(view, request.message))
@@ -121,7 +121,7 @@ def _check_request(request: EditRequest) -> None:
 def _comment(
     env: Environment,
     publisher: Publisher,
-    base: Joined,
+    base: ItemText,
     request: EditRequest,
     audience: str,
     readers: Readers,

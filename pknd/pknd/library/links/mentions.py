@@ -18,12 +18,12 @@ from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.links.mention_names import Named, Names, folded
 from pknd.library.references import find_item
-from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import COLUMNS, get, held_of_row, versions
+from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row, versions
 
 _Request = TypeVar("_Request", PublishRequest, EditRequest)
 _PROSE = ("text/markdown", "text/plain")
@@ -163,6 +163,10 @@ def comment_mentions(
     return mentioned(view, text, readers), mention_warnings(view, text, readers)
 
 
+def has_mentions(request: _Request) -> bool:
+    return any("@" in part for part in (request.title, request.text) if part)
+
+
 class Mentions:
     """Service that completes and checks `@Name` mentions as the user types.
 
@@ -210,31 +214,24 @@ class Mentions:
             )
         )
 
-    async def warnings_on(self, record: Record) -> tuple[str, ...]:
+    def warnings_on(self, db: sqlite3.Connection, record: Record) -> tuple[str, ...]:
         """Warn about each `@Name` in a published text that may fail to notify the person meant."""
         view = self._people.view
         readers = readers_for(view, record.audience or PUBLIC)
+        new = mention_warnings(view, self._text(db, record.id), readers)
+        before = (self._text(db, cid) for cid in record.replaces if new)
+        old = {line for text in before for line in mention_warnings(view, text, readers)}
+        # Do not repeat the warnings of the previous version.
+        return tuple(line for line in new if line not in old)
 
-        def work(db: sqlite3.Connection) -> tuple[str, ...]:
-            new = mention_warnings(view, self._text(db, record.id), readers)
-            before = (self._text(db, cid) for cid in record.replaces if new)
-            old = {line for text in before for line in mention_warnings(view, text, readers)}
-            # Do not repeat the warnings of the previous version.
-            return tuple(line for line in new if line not in old)
-
-        return await self._store.read(work)
-
-    async def publishable(self, request: _Request, edited: str = "") -> _Request:
+    def publishable(self, db: sqlite3.Connection, request: _Request, edited: Held | None = None) -> _Request:
         """Replace the user's private nicknames in a request's new mentions by public names."""
-        view, typed = self._people.view, (request.title, request.text)
-        if not any("@" in part for part in typed if part):
+        if not has_mentions(request):
             return request
-
-        def work(db: sqlite3.Connection) -> list[str | None]:
-            before = self._text(db, find_item(db, edited).record.id) if edited else ""
-            return [part and without_petnames(view, part, before=before) for part in typed]
-
-        title, text = await self._store.read(work)
+        view, before = self._people.view, "" if edited is None else self._text(db, edited.record.id)
+        title, text = (
+            part and without_petnames(view, part, before=before) for part in (request.title, request.text)
+        )
         return replace(request, title=title, text=text)
 
     def _text(self, db: sqlite3.Connection, version: Cid) -> str:

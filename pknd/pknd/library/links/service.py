@@ -18,13 +18,13 @@ from pknd.library.links.targets import local_hrefs
 from pknd.library.links.titles import Origin, Titles, origin_in
 from pknd.library.links.warnings import link_warnings
 from pknd.library.references import find_item
-from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
 from pknd.social.trust.audiences import find_audience, readers_in_words
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
+from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.item_names import named_like
-from pknd.storage.store.records.lasting import lasting_fields
 from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.store import Store
 
 _MOST_COMPLETIONS = 10
@@ -74,7 +74,7 @@ class Linking:
             for held in named_like(db, typed[:_TYPED_CHARS], origin.audience, most=_MOST_COMPLETIONS):
                 record = held.record
                 if isinstance(record.body, Item):
-                    path = lasting_fields(db, record.item_id).path or TOP
+                    path = state_of(db, record.item_id).path or TOP
                     name, is_claimed = view.name(record.author)
                     by = "" if record.author == view.me else f"“{name}”" if is_claimed else name
                     readers = f"for {readers_in_words(view, record.audience or PUBLIC)}"
@@ -114,19 +114,15 @@ class Linking:
 
         return await self._store.read(work) if comments else {}
 
-    async def warnings(self, record: Record) -> tuple[str, ...]:
+    def warnings(self, db: sqlite3.Connection, record: Record) -> tuple[str, ...]:
         """Return warnings about links in a just-published text that will not work for its readers."""
         if not isinstance(record.body, Item) or not (record.body.links or record.body.targets):
             return ()
-
-        def work(db: sqlite3.Connection) -> tuple[str, ...]:
-            held = get(db, record.id)
-            text = (held and read_text(db, self._store.files, held, most=SHOWN_TEXT_BYTES)) or ""
-            targets = targets_in(db, record, text)
-            missing = missing_in(db, record, text, targets)
-            return link_warnings(db, self._people.view, origin_in(db, record), targets.values(), missing)
-
-        return await self._store.read(work)
+        held = get(db, record.id)
+        text = (held and read_text(db, self._store.files, held, most=SHOWN_TEXT_BYTES)) or ""
+        targets = targets_in(db, record, text)
+        missing = missing_in(db, record, text, targets)
+        return link_warnings(db, self._people.view, origin_in(db, record), targets.values(), missing)
 
     def _origin(
         self, db: sqlite3.Connection, to: str, folder: str, item: str

@@ -19,9 +19,8 @@ from pknd.library.links.file_names import FOLDER_NOTES
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.store.records.audience_changes import earlier_items, has_head, new_item_of
 from pknd.storage.store.records.item_names import MOST_NAMESAKES, NAMED, folder_key
-from pknd.storage.store.records.lasting import lasting_fields
 from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, NO_FEED_ENTRY, VISIBLE, Held, held_of_row
-from pknd.storage.store.records.owners import owner_of
+from pknd.storage.store.records.states import state_of
 
 _MOST_LOOKUPS = 2000
 """Limit on lookups for one text, which may be a stranger's."""
@@ -63,8 +62,8 @@ class Origin:
 
 
 def origin_in(db: sqlite3.Connection, record: Record) -> Origin:
-    folder = lasting_fields(db, record.item_id).path or TOP
-    return Origin(record.author, record.audience or PUBLIC, folder, owner_of(db, record.item_id))
+    state = state_of(db, record.item_id)
+    return Origin(record.author, record.audience or PUBLIC, state.path or TOP, state.owner)
 
 
 class Namesake(NamedTuple):

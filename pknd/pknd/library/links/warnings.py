@@ -11,11 +11,10 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.rosters import name_in
 from pknd.library.links.tables import comment_targets
 from pknd.library.links.titles import Origin, name_in_link, origin_in
-from pknd.library.references import current_version
 from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.owners import owner_of
+from pknd.storage.store.records.states import current_version, owner_of
 
 _MOST_NAMED = 5
 

@@ -33,7 +33,7 @@ from pknd.library.news.people import member_changes, new_friends, new_trusters
 from pknd.library.news.questions import Question, read_question
 from pknd.library.news.remarks import NO_REMARK, told_remark
 from pknd.library.reading.summaries import Holders, summary_of
-from pknd.library.versions.joined import join
+from pknd.library.versions.item_text import text_of
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
@@ -335,7 +335,7 @@ def _line(
         remark.shared,
         remark.kind,
         remark.value,
-        1 if len(heads) > 1 and join(db, files, heads) else len(heads),
+        1 if len(heads) > 1 and (text := text_of(db, files, heads)) and not text.conflicts else len(heads),
         None if feed is None else feed[1],
         mention=is_mention,
         personal=one.piece.reason in PERSONAL,

@@ -11,10 +11,10 @@ from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, CaptureError, ItemKind
 from pknd.formats.capture.fields.front_matter import read_front_matter
-from pknd.network.contents.content import read_whole
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import NO_FEED_ENTRY, Held, get_row
 
 _NOTE = "text/markdown"

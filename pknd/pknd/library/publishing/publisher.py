@@ -10,7 +10,7 @@ from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Step
-from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.pages.rules import ATTACHED, MOVED
 from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.cbor import BadEncoding, Value
 from pkn_protocol.records.circles import EpochKey, seal_record
@@ -43,8 +43,8 @@ from pknd.library.links.targets import hrefs_of
 from pknd.library.links.titles import Origin
 from pknd.library.publishing.analysis import Analysed, analyse_items
 from pknd.library.publishing.drafts import item_body, wording_of
+from pknd.library.publishing.next_version import time_after, version_time, with_lasting
 from pknd.library.publishing.web_pages import with_web_page, with_web_page_of
-from pknd.library.versions.editors import becomes_page
 from pknd.social.circles.membership import stored_membership, writing_key
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.people.service import People
@@ -55,14 +55,10 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES, OwnFile, put_blocks, put_own_file, share_blocks
 from pknd.storage.store.contents.copied_files import put_copy, write_copy
-from pknd.storage.store.records.audience_changes import MOVED
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome, Status, ingest
-from pknd.storage.store.records.lasting import Lasting, lasting_fields
-from pknd.storage.store.records.owners import owner_of
-from pknd.storage.store.records.places import ATTACHED
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
-from pknd.storage.store.records.versions import head_times
+from pknd.storage.store.records.states import owner_of, state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
 from pknd.storage.store.sources.web_pages import put_web_page
 
@@ -98,13 +94,18 @@ class Draft:
     is_attached: bool = False
     """Whether it is a new item, published only because a note embeds it."""
     path: str | None = None
-    """Its folder. This and the next two fields keep the item's present values unless they are set."""
+    """Its folder. This and the next three fields keep the item's present values unless they are set."""
+    rank: str | None = None
     was: tuple[Cid, ...] = ()  # the item's ids before its audience changes
     editors: str | None = None
     is_by_others: bool = False
     """Whether other people wrote some of it. Its new links then must not resolve to the user's files."""
     is_notice: bool = False
     """Whether it is the "This has moved" version that ends an old item after an audience change."""
+    is_join: bool = False
+    """Whether it only writes down the merge of the versions that it replaces."""
+    source_hash: bytes | None = None
+    """The field `source`, by which a colleague's import of the same file finds the item."""
 
     def parted(self) -> tuple[Captured, Sequence[Insertion]]:
         """Split the content into the part for readers and the private comments in it, such as `<!-- -->`."""
@@ -126,6 +127,19 @@ class Made:
     draft: Draft
     sketch: Sketch | None
     hidden: Sequence[Insertion] = ()
+
+
+@value_class
+class RecordDraft:
+    """Record without content that is not signed yet, such as a drop. It is dated after the time `after`."""
+
+    kind: str
+    audience: str | None
+    item: Cid | None = None
+    replaces: tuple[Cid, ...] = ()
+    extra: dict[str, Value] | None = None
+    expires: int | None = None
+    after: int = 0
 
 
 class Publisher:
@@ -213,7 +227,7 @@ class Publisher:
         body: Item = item_body(
             captured, analysed, payload=payload, links=draft.links, derived_from=draft.derived_from
         )
-        body = self._with_links(self._with_web_page(self._with_lasting(body, draft), draft), draft)
+        body, time = self._completed(body, draft)
         body = with_mentions(body, captured, draft.audience, self.people)
         if body.mentions and draft.is_by_others and (item := draft.item) and name_in(draft.audience) is None:
             body = self._env.store.read_now(lambda db: with_known_mentions(db, body, item, self.people.me))
@@ -227,23 +241,43 @@ class Publisher:
             draft.replaces,
             captured.dated,
             draft.expires,
+            time=time,
             extra={ATTACHED: True} if draft.is_attached else {MOVED: True} if draft.is_notice else None,
         )
         return Made(record, wire, plan, draft, analysed.sketch, hidden)
 
-    def make_copy(self, draft: Draft, body: Item, epoch: EpochKey | None) -> Made:
-        """Sign a new version of an item whose content stays the same. Blocking."""
-        # Only the folder changes, or who may edit the item.
-        kind, dated, body = draft.captured.kind.value, draft.captured.dated, self._with_lasting(body, draft)
-        signed = self._sign(
-            kind, body, draft.audience, epoch, draft.item, draft.replaces, dated, draft.expires
-        )
-        return Made(*signed, None, draft, None)
+    async def sign(self, drafts: Sequence[RecordDraft]) -> list[Arrival]:
+        """Sign records for `write`, which can store them in one transaction with versions."""
+        epochs = {
+            name: await self.epoch(name) for name in {one.audience or PUBLIC for one in drafts} - {PUBLIC}
+        }
+
+        def signed(one: RecordDraft) -> Arrival:
+            time, epoch = time_after(self._env.now(), [one.after]), epochs.get(one.audience or PUBLIC)
+            record, wire = self._sign(
+                one.kind,
+                Unknown(),
+                one.audience,
+                epoch,
+                one.item,
+                one.replaces,
+                None,
+                one.expires,
+                time=time,
+                extra=one.extra,
+            )
+            return Arrival(wire, None if wire is record else record)
+
+        return await asyncio.to_thread(lambda: list(map(signed, drafts)))
 
     async def write(
-        self, made: Sequence[Made], *, along: Callable[[sqlite3.Connection], object] | None = None
+        self,
+        made: Sequence[Made],
+        *,
+        records: Sequence[Arrival] = (),
+        along: Callable[[sqlite3.Connection], object] | None = None,
     ) -> None:
-        """Store signed drafts in one transaction, then announce them to peers."""
+        """Store signed drafts and then `records` in one transaction, and announce them to peers."""
         now, near, files = self._env.now(), self._people.view.near, self._env.store.files
         large = [
             (cid, block)
@@ -262,7 +296,7 @@ class Publisher:
         arrivals = [_arrival(one) for one in made]
         hidden = await self._sign_hidden([(one.record, one.hidden) for one in made if one.hidden])
 
-        def work(db: sqlite3.Connection) -> None:
+        def work(db: sqlite3.Connection) -> list[Record]:
             for one in made:
                 if one.draft.web_page_text:
                     # First, so that the index finds it.
@@ -288,11 +322,17 @@ class Publisher:
                 if one.draft.source is not None and one.draft.moved_from is not None:
                     move_source(db, one.draft.moved_from, one.draft.source.path)
             put_sources(db, [source for one in made if (source := _source(one)) is not None])
+            travelling = []
+            for other in records:
+                outcome, copies = ingest_own(db, self._env, other.cited, other.record, near=near)
+                _expect_added(outcome, other.cited)
+                travelling += copies
             if along is not None:
                 along(db)
+            return travelling
 
-        await self._env.store.write(work)
-        self._announce([*(one.record for one in hidden), *(one.wire for one in made)])
+        others = await self._env.store.write(work)
+        self._announce([*(one.record for one in hidden), *(one.wire for one in made), *others])
 
     async def write_record(
         self,
@@ -364,45 +404,65 @@ class Publisher:
             return _circle_key(db, self._people.view, audience, has_left=has_left)
         return known_epoch(db, self._env.keys.author, audience)
 
-    def _with_lasting(self, body: Item, draft: Draft) -> Item:
-        item = draft.item
-        old = Lasting() if item is None else self._env.store.read_now(lambda db: lasting_fields(db, item))
-        is_for_friends = (draft.captured.kind, draft.audience) == (ItemKind.PAGE, TRUSTED)
-        if is_for_friends and self._env.store.read_now(lambda db: becomes_page(db, item)):
-            old = replace(old, editors=self._env.keys.device.hex())
-        return replace(
-            body, path=draft.path or old.path, was=draft.was or old.was, editors=draft.editors or old.editors
+    def _completed(self, body: Item, draft: Draft) -> tuple[Item, int]:
+        """Add the fields that depend on the store, in at most one read. Also return the version's time."""
+        hrefs, item, now = hrefs_of(draft.captured), draft.item, self._env.now()
+        body = replace(
+            with_web_page(body, draft.web_page_text) if draft.web_page_text else body,
+            path=draft.path,
+            rank=draft.rank,
+            was=draft.was,
+            editors=draft.editors,
+            handle=draft.handle if item is None else None,
+            source=draft.source_hash,
+            joined=draft.is_join,
         )
+        is_resolved = bool(draft.targets) and NOWHERE not in (draft.targets or {}).values()
 
-    def _with_links(self, body: Item, draft: Draft) -> Item:
-        hrefs, item = hrefs_of(draft.captured), draft.item
+        def linked(body: Item, find: Callable[[Item], Targets]) -> Item:
+            return (
+                with_targets(body, draft.targets if is_resolved and draft.targets else find(body), item)
+                if hrefs or is_resolved
+                else body
+            )
 
-        def find(db: sqlite3.Connection) -> Targets:
-            path = draft.written_at if draft.source is None else draft.source.path
-            before = filter(None, (*draft.replaces, draft.derived_from))
-            stated = draft.targets or next_targets(
-                db, hrefs, path or (path_of(db, item) if item and not draft.is_by_others else None), before
-            )
-            origin = Origin(
-                self._env.keys.author, draft.audience, body.path or TOP, owner_of(db, item) if item else None
-            )
-            return with_titles(
-                db, hrefs, stated, origin, is_import=bool(draft.targets), is_by_others=draft.is_by_others
-            )
+        def later(db: sqlite3.Connection, item: Cid) -> tuple[Item, int]:
+            state = state_of(db, item)
+            time = version_time(db, state, draft.replaces, now)
+            new = with_lasting(self._opened(body, draft, state.kind), state, time)
+            if not draft.web_page_text and new.url is not None and draft.replaces:
+                new = with_web_page_of(db, new, draft.replaces[0])
+            new = replace(new, handle=handle_of(db, item))
+            return linked(new, lambda one: self._targets(db, one, draft, hrefs)), time
 
         read = self._env.store.read_now
-        if handle := draft.handle if item is None else read(lambda db: handle_of(db, item)):
-            body = replace(body, handle=handle)
-        if draft.targets and NOWHERE not in draft.targets.values():
-            return with_targets(body, draft.targets, item)
-        return with_targets(body, read(find), item) if hrefs else body
+        if item is not None:
+            return read(lambda db: later(db, item))
+        return linked(
+            self._opened(body, draft, ""), lambda one: read(lambda db: self._targets(db, one, draft, hrefs))
+        ), now
 
-    def _with_web_page(self, item: Item, draft: Draft) -> Item:
-        if draft.web_page_text:
-            return with_web_page(item, draft.web_page_text)
-        if item.url is None or not draft.replaces:
-            return item
-        return self._env.store.read_now(lambda db: with_web_page_of(db, item, draft.replaces[0]))
+    def _opened(self, body: Item, draft: Draft, kind_before: str) -> Item:
+        """Let this device take friends' edits to an item that becomes a page for them."""
+        opens = (draft.captured.kind, draft.audience) == (
+            ItemKind.PAGE,
+            TRUSTED,
+        ) and kind_before != ItemKind.PAGE
+        return replace(body, editors=body.editors or self._env.keys.device.hex()) if opens else body
+
+    def _targets(self, db: sqlite3.Connection, body: Item, draft: Draft, hrefs: Sequence[str]) -> Targets:
+        item = draft.item
+        path = draft.written_at if draft.source is None else draft.source.path
+        before = filter(None, (*draft.replaces, draft.derived_from))
+        stated = draft.targets or next_targets(
+            db, hrefs, path or (path_of(db, item) if item and not draft.is_by_others else None), before
+        )
+        origin = Origin(
+            self._env.keys.author, draft.audience, body.path or TOP, owner_of(db, item) if item else None
+        )
+        return with_titles(
+            db, hrefs, stated, origin, is_import=bool(draft.targets), is_by_others=draft.is_by_others
+        )
 
     async def _sign_hidden(self, texts: Sequence[tuple[Record, Sequence[Insertion]]]) -> list[Arrival]:
         """Sign the private comments cut from texts, as records that only the user's devices can decrypt."""
@@ -416,16 +476,6 @@ class Publisher:
         )
         return await asyncio.to_thread(lambda: [Arrival(wire, record) for record, wire in signed])
 
-    def _time_after(self, item: Cid, replaces: Sequence[Cid]) -> int:
-        """Choose a timestamp that makes a new version the item's newest."""
-        now = self._env.now()
-        # Readers see the newest version, so this one must be later than any conflicting edit.
-        heads = self._env.store.read_now(lambda db: head_times(db, item))
-        # Readers would hide a version that is further ahead.
-        return max(
-            [now, *(time + 1 for cid, time in heads if cid not in replaces and time < now + MOST_AHEAD_MS)]
-        )
-
     def _sign(
         self,
         kind: str,
@@ -437,6 +487,7 @@ class Publisher:
         dated: int | None,
         expires: int | None = None,
         *,
+        time: int | None = None,
         extra: dict[str, Value] | None = None,
     ) -> tuple[Record, Record]:
         keys = self._env.keys
@@ -444,9 +495,7 @@ class Publisher:
             record = sign_record(
                 author=keys.author,
                 key=keys.device_key,
-                time=self._time_after(item, replaces)
-                if isinstance(body, Item) and item is not None
-                else self._env.now(),
+                time=self._env.now() if time is None else time,
                 kind=kind,
                 body=body,
                 audience=None if epoch is None else audience,

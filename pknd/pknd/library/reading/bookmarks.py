@@ -16,12 +16,12 @@ from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.syntax.excerpts import markdown_excerpt
 from pknd.library.remarks.views import tags_of
 from pknd.library.versions.history import named
-from pknd.network.contents.content import read_text
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.records.lookup import Filter, filter_clauses, get_row
 from pknd.storage.store.records.remarks import remarks_on
 

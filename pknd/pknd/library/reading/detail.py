@@ -25,17 +25,17 @@ from pknd.library.links.titles import linking_by_name
 from pknd.library.publishing.bookmarks import is_feed_entry
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.reading.whereabouts import folder_of, parent_note
-from pknd.library.references import current_version
 from pknd.library.remarks.views import comments_of, ratings_of, shares_of, tags_of
 from pknd.library.versions.history import named
-from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import lost_original
+from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, backlinks, get, notices_before, versions
 from pknd.storage.store.records.remarks import remarks_on
+from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.feeds import enclosures_of
 from pknd.storage.store.sources.web_pages import web_page_text
 
@@ -53,6 +53,9 @@ def detail_of(
     summary = summary_of(db, held, view, holders)
     all_versions = versions(db, record.item_id)
     contributors = dict.fromkeys(one.record.author for one in reversed(all_versions) if one.shown)
+    item_state = state_of(db, record.item_id)
+    trash, missing = item_state.trash, set(item_state.heads).difference(item_state.readable)
+    awaited = (one.record.author for one in all_versions if one.record.id in missing)
     cuttings = cuttings_of(db, all_versions, view)
     cut = {one.id for one in cuttings}
     text = read_text(db, files, held, most=SHOWN_TEXT_BYTES)
@@ -70,7 +73,7 @@ def detail_of(
         id=summary.id,
         item=summary.item,
         kind=summary.kind,
-        title=summary.title,
+        title=item.title,
         author=summary.author,
         author_name=summary.author_name,
         author_claimed=summary.author_claimed,
@@ -99,7 +102,12 @@ def detail_of(
         replaces=tuple(map(cid_text, record.replaces)),
         derived_from=None if item.derived_from is None else cid_text(item.derived_from),
         links=tuple(map(cid_text, linked_ids(db, record))),
-        heads=tuple(cid_text(version.record.id) for version in all_versions if version.head),
+        heads=tuple(map(cid_text, item_state.readable)),
+        awaited=tuple(Contributor(*named(view, one), own=one == view.me) for one in dict.fromkeys(awaited)),
+        trashed=trash.time if item_state.is_trashed else None,
+        trashed_by=Contributor(*named(view, trash.author), own=trash.author == view.me)
+        if item_state.is_trashed and trash.author
+        else None,
         versions=len(all_versions),
         contributors=tuple(
             Contributor(*named(view, author), own=author == view.me) for author in contributors

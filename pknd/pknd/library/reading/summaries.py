@@ -6,6 +6,8 @@ import sqlite3
 from typing import Any
 
 from pkn_protocol.control.summaries import Contributor, ItemSummary
+from pkn_protocol.pages.history import wording_of
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, did_key
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
@@ -17,7 +19,7 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import Held
-from pknd.storage.store.records.owners import owner_of
+from pknd.storage.store.records.states import state_of
 
 
 @value_class
@@ -46,18 +48,22 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
         raise TypeError(f"a {record.kind} is not an item")
     name, claimed = view.name(record.author)
     have = item.payload is None or is_complete(db, held.rowid)
+    state = ItemState(record.id) if record.item is None else state_of(db, record.item)
+    wording = (
+        state.wording if len(state.heads) > 1 and record.id in state.wording.merged else wording_of(record)
+    )
     return ItemSummary(
         id=cid_text(record.id),
         item=cid_text(record.item_id),
         kind=record.kind,
-        title=item.title,
+        title=wording.title,
         author=did_key(record.author),
         author_name=name,
         author_claimed=claimed,
         trust=view.trust(record.author),
         distance=view.distance(record.author, record.audience),
         time=record.time,
-        tags=item.tags,
+        tags=wording.tags,
         excerpt=shown_excerpt(item.excerpt, None if item.payload is None else item.payload.type),
         audience=audience_label(view, record.audience or PUBLIC),
         lang=item.lang,
@@ -68,13 +74,12 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
         verified=True,
         doubted=record.author in view.doubted,
         verdicts=verdicts_on(db, held, view),
-        begun_by=_first_writer(db, record, view),
+        begun_by=_first_writer(state.owner, record, view),
         author_left=record.author in view.former_members(record.audience or PUBLIC),
     )
 
 
-def _first_writer(db: sqlite3.Connection, record: Record, view: PeopleView) -> Contributor | None:
-    owner = None if record.id == record.item_id else owner_of(db, record.item_id)
+def _first_writer(owner: AuthorId | None, record: Record, view: PeopleView) -> Contributor | None:
     if owner is None or owner == record.author:
         return None
     return Contributor(did_key(owner), *view.name(owner), own=owner == view.me)

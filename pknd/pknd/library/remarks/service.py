@@ -39,14 +39,14 @@ from pknd.library.publishing.web_pages import entry_as_web_page
 from pknd.library.references import find_item, find_record
 from pknd.library.remarks.verdicts import base_of_mark, verdicts_on
 from pknd.library.sources.publish import Unchanged, prepare
-from pknd.library.versions.joined import joined_heads
+from pknd.library.versions.item_text import merged_text
 from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Held, get
-from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.remarks import name_of, own_remarks
+from pknd.storage.store.records.states import owner_of
 
 RATINGS = range(1, 6)
 PASSES_ON = "gets it, and passes it on with your name to all who can read the item"
@@ -103,7 +103,7 @@ class Remarks:
         if request.mark is not None:
             base, store = request.base, self._env.store
             if not base and split_version(ref)[1] is None:
-                joined = await store.read(lambda db: joined_heads(db, store.files, held))
+                joined = await store.read(lambda db: merged_text(db, store.files, held))
                 base = tuple(map(cid_text, joined.ids)) if joined else ()
             return await self._mark(held, Comment(about, text), request.mark, base)
         return await self._write(held, "comment", Comment(about, text))

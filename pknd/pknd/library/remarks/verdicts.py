@@ -27,6 +27,7 @@ from pknd.storage.store.records.lookup import (
 )
 from pknd.storage.store.records.places import folder_moves
 from pknd.storage.store.records.remarks import REMARKS, current_remark, name_of
+from pknd.storage.store.records.states import state_of
 
 YEAR_MS = 365 * 24 * 3600 * 1000
 _MARKED = f"kind = 'comment' AND {REMARKS} AND shown AND instr(block, CAST('dmark' AS BLOB))"
@@ -94,10 +95,8 @@ def _answer(db: sqlite3.Connection, question: Cid, mark: Comment) -> str | None:
 
 
 def _read_as_one(db: sqlite3.Connection, held: Held) -> list[Cid]:
-    if not held.head:
-        return [held.record.id]
-    rows = db.execute("SELECT id FROM record WHERE item = ? AND +head AND shown", (held.record.item_id,))
-    return [cid for (cid,) in rows]
+    state = state_of(db, held.record.item_id)
+    return list(state.wording.merged) if state.is_current(held.record.id) else [held.record.id]
 
 
 def base_of_mark(

@@ -32,8 +32,8 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import IndexReader, collection, query_languages
 from pknd.storage.store.records.lookup import Filter, Held
-from pknd.storage.store.records.owners import owner_of
 from pknd.storage.store.records.places import folder_moves, place_of
+from pknd.storage.store.records.states import owner_of
 
 if TYPE_CHECKING:
     from pknd.library.search.meaning.ranking import Question

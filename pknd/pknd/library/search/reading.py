@@ -19,8 +19,8 @@ from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.threads import background_threads
 from pknd.formats.media.reader import MediaReader
+from pknd.library.contents.parts import part_reader
 from pknd.library.search.unread_documents import Change, Unread, apply, changes_of, unread
-from pknd.network.contents.content import part_reader
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.originals import OriginalChanged

@@ -10,8 +10,8 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import document_of
 from pkn_protocol.search.bookmarks import has_page
 from pknd.formats.capture.syntax.html import seen_text
-from pknd.network.contents.content import read_text
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.sources.web_pages import web_page_text

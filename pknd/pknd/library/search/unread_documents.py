@@ -23,8 +23,8 @@ from pkn_protocol.text.vocabulary import listed_words
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.html import seen_text
-from pknd.network.contents.content import read_text
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index import term_vectors, vocabulary
 from pknd.storage.store.index.document_texts import DocumentText, put_text
 from pknd.storage.store.index.doubted_authors import all_doubted

@@ -24,9 +24,9 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.hidden_comments import insertions_of
 from pknd.library.publishing.drafts import analysed_part
 from pknd.library.sources.files import digest_of
-from pknd.network.contents.content import read_whole
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.contents.reading import read_whole
 
 _TITLED = ("text/markdown", "text/html")
 """Media types that can state a title. Other texts are titled by their first line or their file name."""

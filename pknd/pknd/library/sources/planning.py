@@ -28,8 +28,8 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.drops import dropped_versions
-from pknd.storage.store.records.lasting import lasting_fields, lineage
 from pknd.storage.store.records.lookup import get, notices_before, versions
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_file
 
 AS_BEFORE = "as before"
@@ -159,7 +159,7 @@ def next_version(
         left = get(db, plan.source.record)
         if left is not None and left.record.kind == ItemKind.PAGE and captured.kind is ItemKind.NOTE:
             captured = replace(captured, kind=ItemKind.PAGE)
-        return replace(draft, captured=captured, was=lineage(db, plan.source.item)), None
+        return replace(draft, captured=captured, was=state_of(db, plan.source.item).lineage), None
     newest = None if plan.before is None else get(db, plan.before)
     if plan.source is None or newest is None:
         return draft, None
@@ -210,7 +210,7 @@ def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) ->
     if came is None or (stored := stored_text(db, files, came.record)) is None:
         return replaced_by(found, [source.record])
     # After a drop or an audience change, the source's version may have edits that the file lacks.
-    dropped = dropped_versions(db, source.item) or lasting_fields(db, source.item).was
+    dropped = dropped_versions(db, source.item) or state_of(db, source.item).was
     if dropped and digest_of_content(stored.data or b"") != source.file.content:
         return (_base_before_audience_change(db, files, source) or min(dropped),)
     # Own changes of fields alone are carried over, and need no merge.

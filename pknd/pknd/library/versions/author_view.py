@@ -14,7 +14,7 @@ from pknd.formats.capture.syntax.comments import comments_in, without_comments
 from pknd.library.contents.hidden_comments import insertions_of, own_text
 from pknd.library.contents.reader import ContentReader
 from pknd.library.references import find_item
-from pknd.library.versions.joined import Joined
+from pknd.library.versions.item_text import ItemText
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.store import Store
@@ -23,7 +23,7 @@ from pknd.storage.store.store import Store
 def with_hidden(
     db: sqlite3.Connection,
     files: BlockFiles,
-    held: Held | Joined,
+    held: Held | ItemText,
     detail: ItemDetail,
     me: AuthorId,
     *,
@@ -34,7 +34,7 @@ def with_hidden(
         return detail
     whole = (
         held.own_text(db, files, me)
-        if isinstance(held, Joined)
+        if isinstance(held, ItemText)
         else own_text(db, files, held, detail.text, me)
     )
     return replace(

@@ -4,40 +4,63 @@ from __future__ import annotations
 
 import sqlite3
 
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import BY_SUGGESTION, DIRECTLY, NOT_AT_ALL, THROUGH_AUTHOR
-from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.rosters import name_in
-from pknd.formats.capture.captured import ItemKind
-from pknd.library.references import current_version
-from pknd.library.versions.successors import kind_after, may_continue
+from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.pages.state import PAGE, ItemState
+from pkn_protocol.records.ids import AuthorId, cid_text
+from pknd.base.errors import DomainError
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lasting import lasting_fields
-from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.removed_devices import removed_devices
 
 
-def way_to_edit(db: sqlite3.Connection, held: Held, view: PeopleView) -> str:
+def is_own(state: ItemState, me: AuthorId) -> bool:
+    """Tell whether the user began an item. The oldest held version of a page proves nothing."""
+    return state.begun_by == me and (state.owner is not None or state.kind != PAGE)
+
+
+def is_admin(state: ItemState, view: PeopleView) -> bool:
+    """Tell whether the user is an admin of an item's circle."""
+    circle = view.circles.get(state.circle or "")
+    return circle is not None and view.me in circle.admins
+
+
+def governs(state: ItemState, view: PeopleView) -> bool:
+    """Tell whether the user may change an item of any kind, and decides on its suggestions."""
+    return is_own(state, view.me) or is_admin(state, view)
+
+
+def may_edit(state: ItemState, view: PeopleView) -> bool:
+    return governs(state, view) or (
+        state.kind == PAGE and (state.audience is None or state.circle is not None)
+    )
+
+
+def check_may_edit(state: ItemState, view: PeopleView) -> None:
+    """Raise DomainError unless the user may write an item's next version."""
+    if not may_edit(state, view):
+        raise refusal(state.kind or "item", cid_text(state.item))
+
+
+def refusal(kind: str, item: str) -> DomainError:
+    """Build the error for editing an item that only its author may edit."""
+    problem = f"this {kind} is not yours, and only its author can edit it"
+    return DomainError(ErrorCode.NOT_YOURS, problem, NextStep(Step.SUGGEST_CHANGE, {"item": item}))
+
+
+def way_to_edit(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> str:
     """Return how the user may edit an item: DIRECTLY, THROUGH_AUTHOR, BY_SUGGESTION or NOT_AT_ALL."""
-    audience = held.record.audience or ""
-    if name_in(audience) is not None and audience not in view.circles:
+    if state.circle is not None and state.circle not in view.circles:
         return NOT_AT_ALL
-    if may_continue(db, held, view.me):
+    if may_edit(state, view):
         return DIRECTLY
-    return BY_SUGGESTION if accepting_device(db, held) is None else THROUGH_AUTHOR
+    return BY_SUGGESTION if accepting_device(db, state) is None else THROUGH_AUTHOR
 
 
-def accepting_device(db: sqlite3.Connection, held: Held) -> str | None:
+def accepting_device(db: sqlite3.Connection, state: ItemState) -> str | None:
     """Find the device that accepts friends' edits to a wiki page on behalf of the page's owner."""
-    record = held.record
-    if record.audience != TRUSTED or kind_after(db, held) is not ItemKind.PAGE:
+    if (state.audience, state.kind) != (TRUSTED, PAGE):
         return None
-    chosen = lasting_fields(db, record.item_id).editors
-    removed = {device.hex() for author, device in removed_devices(db) if author == record.author}
-    return None if chosen in removed else chosen
-
-
-def becomes_page(db: sqlite3.Connection, item: Cid | None) -> bool:
-    """Tell whether publishing to `item` would create a wiki page: the item is new, or not yet a page."""
-    held = None if item is None else current_version(db, item)
-    return held is None or kind_after(db, held) is not ItemKind.PAGE
+    removed = {device.hex() for author, device in removed_devices(db) if author == state.begun_by}
+    return None if state.editors in removed else state.editors

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from pkn_protocol.control.items import Contributor, History, Version
 from pkn_protocol.control.references import FIRST_VERSION
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.model import Item, Record
 from pknd.library.references import version_numbers
@@ -14,6 +15,7 @@ from pknd.library.versions.suggestions import accepted_by_version
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.records.relayed import name_passed_on
+from pknd.storage.store.records.states import state_of
 
 
 def history_of(db: sqlite3.Connection, held: Held, view: PeopleView) -> History:
@@ -26,14 +28,15 @@ def history_of(db: sqlite3.Connection, held: Held, view: PeopleView) -> History:
         version: Contributor(*writer_of(db, view, comment), own=comment.author == view.me)
         for version, comment in accepted_by_version(db, item).items()
     }
+    state = state_of(db, item)
     shapes = (
-        replace(version_of(one, numbers[one.record.id], view), suggested_by=writers.get(one.record.id))
+        replace(version_of(one, numbers[one.record.id], state, view), suggested_by=writers.get(one.record.id))
         for one in found
     )
     return History(cid_text(item), tuple(shapes))
 
 
-def version_of(held: Held, number: int, view: PeopleView) -> Version:
+def version_of(held: Held, number: int, state: ItemState, view: PeopleView) -> Version:
     record, item = held.record, held.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is no item")
@@ -48,10 +51,10 @@ def version_of(held: Held, number: int, view: PeopleView) -> Version:
         title=item.title,
         size=0 if item.payload is None else item.payload.size,
         replaces=tuple(map(cid_text, record.replaces)),
-        head=held.head,
+        head=record.id in state.heads,
         own=record.author == view.me,
         # The id of an item's first version is the item's, and means the newest.
-        ref=cid if held.head or record.item is not None else cid + FIRST_VERSION,
+        ref=cid if state.heads == (record.id,) or record.item is not None else cid + FIRST_VERSION,
         number=number,
         hidden=None if held.shown else _why_hidden(record, view),
     )

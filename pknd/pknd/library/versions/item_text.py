@@ -1,33 +1,29 @@
-"""In-memory merge of an item's concurrent versions, so that they read as one text."""
+"""The text of an item as readers see it: its current versions, merged in memory."""
 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Sequence
-from contextlib import suppress
-from functools import cache
+from collections.abc import Collection, Sequence
 
+from pkn_protocol.pages.history import History, merged_type, wording_of
+from pkn_protocol.pages.state import Wording
+from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.limits import REPLACES
-from pkn_protocol.records.model import Item
-from pkn_protocol.search.believed import is_text
-from pkn_protocol.text.ancestry import Ancestry, merge_versions
+from pkn_protocol.text.ancestry import run_merge, versions_in
 from pkn_protocol.text.matching import TooDifferent
-from pkn_protocol.text.merge import merge_tags, merge_values
+from pkn_protocol.text.merge import count_conflicts
 from pkn_protocol.values import value_class
 from pknd.library.contents.hidden_comments import own_text, with_earlier_comments
-from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import Held, get, versions
-from pknd.storage.store.records.versions import head_times
-
-_KEPT_MERGES, _KEPT_CHARS = 256, 2 * SHOWN_TEXT_BYTES
-_merges: dict[tuple[object, ...], str | None] = {}
-"""Cache of recent merges. One can take seconds, and every view, list and line of news needs it."""
+from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.versions import knowledge, records_of
 
 
 @value_class
-class Joined:
+class ItemText:
     """Merged text, title and tags of one or more versions. `versions` are newest first."""
 
     versions: tuple[Held, ...]
@@ -40,6 +36,11 @@ class Joined:
     def ids(self) -> tuple[Cid, ...]:
         return tuple(one.record.id for one in self.versions)
 
+    @property
+    def conflicts(self) -> int:
+        """The number of places with two wordings."""
+        return count_conflicts(self.text)
+
     def own_text(self, db: sqlite3.Connection, files: BlockFiles, me: AuthorId) -> str:
         """Return the merged text with the user's hidden comments put back."""
         if len(self.versions) == 1:
@@ -47,84 +48,53 @@ class Joined:
         return with_earlier_comments(db, files, self.versions, self.text, me)
 
 
-def heads_beside(db: sqlite3.Connection, held: Held) -> list[Held]:
-    """List the current versions of an item that has several because of concurrent edits."""
-    record = held.record
-    if not held.head or len(head_times(db, record.item_id)) < 2:
-        return []
-    found = versions(db, record.item_id)
-    heads = [one for one in found if one.head and one.record.audience == record.audience]
-    return heads if len(heads) > 1 else []
-
-
-def joined_heads(db: sqlite3.Connection, files: BlockFiles, held: Held) -> Joined | None:
-    """Merge one current version of an item with the item's other current versions."""
-    # The result is None if there are no others, or if the merge fails.
-    return join(db, files, heads_beside(db, held))
-
-
-def join(
-    db: sqlite3.Connection,
-    files: BlockFiles,
-    wanted: Sequence[Held],
-    on_missing: Callable[[Held], object] = lambda _: None,
-) -> Joined | None:
-    """Merge versions of an item in memory. Return None if they conflict or a text is missing."""
-    types = {_text_type(one) for one in wanted}
-    if len(types) != 1 or (media_type := types.pop()) is None or len(wanted) > REPLACES:
+def read_wording(db: sqlite3.Connection, files: BlockFiles, wording: Wording) -> ItemText | None:
+    """Read and merge the texts of a wording. None if it is no text, too long, or missing."""
+    held = {
+        cid: one for cid in versions_in(wording.plan) if (one := get(db, cid)) and merged_type(one.record)
+    }
+    texts = {cid: read_text(db, files, one, most=SHOWN_TEXT_BYTES) for cid, one in held.items()}
+    if not wording.plan or any(texts.get(cid) is None for cid in wording.merged):
         return None
-    found = versions(db, wanted[0].record.item_id) if len(wanted) > 1 else wanted
-    known, missing = {one.record.id: one for one in found}, set[Cid]()
-
-    @cache
-    def text_of(cid: Cid) -> str | None:
-        if (held := known.get(cid)) is None or _text_type(held) is None:
-            return None
-        if (text := read_text(db, files, held, most=SHOWN_TEXT_BYTES)) is None:
-            missing.add(cid)
-            on_missing(held)  # The caller may fetch this text.
-        return text
-
-    def age(cid: Cid) -> tuple[int, bytes]:
-        return known[cid].record.time if cid in known else 0, bytes(cid)
-
-    ids = sorted({one.record.id for one in wanted}, key=age)
-    if None in [text_of(cid) for cid in ids]:
-        return None
-    ancestry = Ancestry({cid: one.record.replaces for cid, one in known.items()})
-    key = (id(files), len(known), *ids)
+    merged = tuple(held[cid] for cid in wording.merged)
     try:
-        text = _merges[key]
-    except KeyError:
-        text = None
-        with suppress(TooDifferent):
-            merged = merge_versions(ancestry, ids, text_of, age=age, name=lambda _: "").merged
-            text = None if merged.conflicts else merged.text
-        if len(ids) > 1 and not missing:
-            _keep(key, text)
-    base = common_base(db, ancestry, wanted)
-    bodies = [body for cid in ids if isinstance(body := known[cid].record.body, Item)]
-    title, is_disputed = merge_values(None if base is None else base.title, [one.title for one in bodies])
-    if text is None or is_disputed:
-        return None
-    tags = merge_tags(() if base is None else base.tags, [one.tags for one in bodies])
-    return Joined(tuple(known[cid] for cid in reversed(ids)), text, title, tags, media_type)
+        text = run_merge(wording.plan, texts.get).merged.text
+    except TooDifferent:
+        return read_wording(db, files, wording_of(merged[0].record))
+    return ItemText(merged, text, wording.title, wording.tags, merged_type(merged[0].record) or "")
 
 
-def _keep(key: tuple[object, ...], text: str | None) -> None:
-    if len(_merges) >= _KEPT_MERGES or sum(len(one or "") for one in _merges.copy().values()) > _KEPT_CHARS:
-        _merges.clear()
-    _merges[key] = text
+def current_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> ItemText | None:
+    return read_wording(db, files, state_of(db, item).wording)
 
 
-def common_base(db: sqlite3.Connection, ancestry: Ancestry[Cid], later: Sequence[Held]) -> Item | None:
-    """Find the nearest common ancestor of some versions. None if it is ambiguous or missing."""
-    shared = set.intersection(*(ancestry.upto([one.record.id]) for one in later))
-    nearest = ancestry.newest(shared)
-    held = get(db, nearest[0]) if len(nearest) == 1 else None
-    return held.record.body if held is not None and isinstance(held.record.body, Item) else None
+def merged_text(db: sqlite3.Connection, files: BlockFiles, held: Held) -> ItemText | None:
+    """Read the text that readers of a current version get, if that is not the version's own."""
+    state = state_of(db, held.record.item_id)
+    is_other = state.is_current(held.record.id) and state.wording.merged != (held.record.id,)
+    return read_wording(db, files, state.wording) if is_other else None
 
 
-def _text_type(held: Held) -> str | None:
-    payload = held.record.body.payload if isinstance(held.record.body, Item) else None
-    return payload.type if payload and is_text(payload) and payload.size <= SHOWN_TEXT_BYTES else None
+def text_of(db: sqlite3.Connection, files: BlockFiles, wanted: Sequence[Held]) -> ItemText | None:
+    """Merge these versions of an item. None unless all of them can be merged."""
+    wording = wording_for(db, wanted)
+    text = read_wording(db, files, wording)
+    return text if text is not None and not wording.beside and text.ids == wording.merged else None
+
+
+def wording_for(db: sqlite3.Connection, wanted: Sequence[Held]) -> Wording:
+    """Plan the merge of some versions. Only those that are not the current ones need the history."""
+    if len(ids := {one.record.id for one in wanted}) < 2:
+        return wording_of(wanted[0].record) if wanted else Wording()
+    item = wanted[0].record.item_id
+    if ids == set((current := state_of(db, item).wording).merged):
+        return current._replace(beside=(), awaited=())
+    records = [one.record for one in records_of(db, item)]
+    drops = [read_drop(one) for one in records if one.kind == DROP and one.understood]
+    history = History([one for one in records if one.is_item], drops)
+    heads = sorted(ids & history.versions.keys(), key=history.age, reverse=True)
+    return history.wording(heads, heads[0], knowledge(db, item).has_text) if heads else Wording()
+
+
+def held_versions(db: sqlite3.Connection, ids: Collection[Cid]) -> list[Held]:
+    return [one for cid in ids if (one := get(db, cid)) is not None]

@@ -1,15 +1,17 @@
-"""Merged text of concurrent versions for readers, with missing texts fetched from peers."""
+"""The text that a reader gets, with missing texts fetched from peers."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from pkn_protocol.control.items import ItemDetail, Linked
 from pkn_protocol.control.references import split_version
+from pkn_protocol.pages.history import merged_type
+from pkn_protocol.pages.state import Wording
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
@@ -18,57 +20,71 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.contents.saved_files import allowed_by, note_saved
 from pknd.library.links.resolved import links_in
 from pknd.library.links.tables import missing_in
-from pknd.library.references import current_version, find_item
+from pknd.library.references import find_item
 from pknd.library.versions.author_view import content_of
-from pknd.library.versions.joined import Joined, heads_beside, join, joined_heads
+from pknd.library.versions.item_text import ItemText, current_text, held_versions, text_of, wording_for
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.store import Store
 
 
-async def read_joined(store: Store, contents: ContentReader, ref: str, timeout_s: float) -> Joined | None:
-    """Merge the current versions of an item that has several."""
-    if split_version(ref)[1] is not None:  # `ref` picks one version, as in `ITEM@3`.
-        return None
-    heads = await store.read(lambda db: heads_beside(db, find_item(db, ref)))
-    return await fetch_joined(store, contents, heads, timeout_s) if heads else None
+async def fetch_shown(
+    store: Store, contents: ContentReader, ref: str, timeout_s: float
+) -> tuple[Held, ItemText | None]:
+    """Find the version that a reference shows, and the item's text if it is not that version's own."""
+
+    def find(db: sqlite3.Connection) -> tuple[Held, bool]:
+        held = find_item(db, ref)
+        state = state_of(db, held.record.item_id)
+        is_plain = state.wording.merged == (held.record.id,) and not state.wording.awaited
+        # `ITEM@3` picks one version.
+        return held, split_version(ref)[1] is None and state.is_current(held.record.id) and not is_plain
+
+    held, is_merged = await store.read(find)
+    if is_merged and (text := await fetch_current(store, contents, held.record.item_id, timeout_s)):
+        return text.versions[0], text if len(text.versions) > 1 else None
+    return held, None
 
 
-async def fetch_current(store: Store, contents: ContentReader, item: Cid, timeout_s: float) -> Joined | None:
+async def fetch_current(
+    store: Store, contents: ContentReader, item: Cid, timeout_s: float
+) -> ItemText | None:
     """Read an item's text as its readers see it, fetching it if needed. None if it is unavailable."""
-    head = await store.read(lambda db: current_version(db, item))
-    if head is None:
-        return None
-    heads = await store.read(lambda db: heads_beside(db, head))
-    joined = await fetch_joined(store, contents, heads, timeout_s)
-    return joined or await fetch_joined(store, contents, [head], timeout_s)
+    await _fetch(store, contents, lambda db: state_of(db, item).wording, timeout_s)
+    return await store.read(lambda db: current_text(db, store.files, item))
 
 
-async def fetch_joined(
+async def fetch_versions(
     store: Store, contents: ContentReader, wanted: Sequence[Held], timeout_s: float
-) -> Joined | None:
+) -> ItemText | None:
     """Merge versions in memory, fetching missing texts for at most `timeout_s`."""
-    clock = asyncio.get_running_loop().time
-    deadline, tried, missing = clock() + timeout_s, set[Cid](), list[Held]()
-    while (joined := await store.read(lambda db: join(db, store.files, wanted, missing.append))) is None:
-        held = next((one for one in missing if one.record.id not in tried), None)
-        if held is None or clock() >= deadline:
-            break
+    await _fetch(store, contents, lambda db: wording_for(db, wanted), timeout_s)
+    return await store.read(lambda db: text_of(db, store.files, wanted))
+
+
+async def _fetch(
+    store: Store, contents: ContentReader, wording: Callable[[sqlite3.Connection], Wording], timeout_s: float
+) -> None:
+    clock, tried = asyncio.get_running_loop().time, set[Cid]()
+    deadline = clock() + timeout_s
+
+    def missing(db: sqlite3.Connection) -> Held | None:
+        found = wording(db)
+        texts = held_versions(db, [cid for cid in (*found.merged, *found.awaited) if cid not in tried])
+        return next(
+            (one for one in texts if merged_type(one.record) and not is_complete(db, one.rowid)), None
+        )
+
+    while clock() < deadline and (held := await store.read(missing)) is not None:
         tried.add(held.record.id)
         # Without room for the text the versions stay apart, and the reader is told of them.
         with contextlib.suppress(DomainError):
             await contents.bring(held, max(deadline - clock(), 0.0))
-    return joined
 
 
-def once_each(db: sqlite3.Connection, files: BlockFiles, listed: Sequence[Held]) -> list[Held]:
-    """Remove from a list the extra versions of each item whose versions merge without conflict."""
-    first = {held.record.item_id: held for held in reversed(listed)}
-    return [one for one in listed if first[one.record.item_id] is one or not joined_heads(db, files, one)]
-
-
-def with_joined(db: sqlite3.Connection, detail: ItemDetail, joined: Joined | None) -> ItemDetail:
+def with_joined(db: sqlite3.Connection, detail: ItemDetail, joined: ItemText | None) -> ItemDetail:
     """Replace the text, title, tags and links in an item's detail by those of the merged versions."""
     if joined is None:
         return replace(detail, shown=(detail.id,))
@@ -86,7 +102,7 @@ def with_joined(db: sqlite3.Connection, detail: ItemDetail, joined: Joined | Non
     )
 
 
-def joined_links(db: sqlite3.Connection, joined: Joined) -> tuple[tuple[Linked, ...], dict[str, str]]:
+def joined_links(db: sqlite3.Connection, joined: ItemText) -> tuple[tuple[Linked, ...], dict[str, str]]:
     """Return the items that a merged text links to, and a map from each link to an item id."""
     links = [links_in(db, one.record, joined.text) for one in reversed(joined.versions)]
     linked = dict.fromkeys(one for found, _ in links for one in found)
@@ -94,7 +110,7 @@ def joined_links(db: sqlite3.Connection, joined: Joined) -> tuple[tuple[Linked, 
 
 
 async def joined_payload(
-    env: Environment, joined: Joined, first: int, last: int | None, *, hidden: bool, saves: bool
+    env: Environment, joined: ItemText, first: int, last: int | None, *, hidden: bool, saves: bool
 ) -> PayloadContent:
     """Return a byte range of a merged text as a stream."""
     store, me, data = env.store, env.keys.author, joined.text.encode()

@@ -11,12 +11,12 @@ from pkn_protocol.control.items import THROUGH_AUTHOR, Contributor, ItemDetail, 
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.suggestions import ACCEPTED, HEADING
-from pknd.library.versions.editors import accepting_device, way_to_edit
-from pknd.library.versions.joined import Joined
-from pknd.library.versions.successors import is_own
+from pknd.library.versions.editors import accepting_device, is_admin, is_own, way_to_edit
+from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.suggestions import OPEN, edits_by, suggestions_among, with_edits
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.states import state_of
 
 
 def with_suggestions(db: sqlite3.Connection, held: Sequence[Held], shown: Sequence[Comment]) -> list[Comment]:
@@ -49,14 +49,16 @@ def with_editors(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: P
             credited.setdefault(
                 one.author, Contributor(one.author, one.author_name, one.author_claimed, one.own)
             )
-    way = way_to_edit(db, held, view)
+    state = state_of(db, held.record.item_id)
+    way = way_to_edit(db, state, view)
     return replace(
         detail,
         contributors=tuple(credited.values()),
         editing=way,
         waiting=_waiting(db, held, detail, view) if way == THROUGH_AUTHOR and held.head else None,
-        decides=is_own(db, held, view.me),
-        friends_edit=accepting_device(db, held) is not None,
+        decides=is_own(state, view.me),
+        admin=is_admin(state, view),
+        friends_edit=accepting_device(db, state) is not None,
     )
 
 
@@ -64,7 +66,7 @@ def _waiting(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: Peopl
     if detail.text is None or detail.text_state is not TextState.WHOLE:
         return None
     page, shown = (
-        Joined((held,), detail.text, detail.title, detail.tags, detail.media_type or ""),
+        ItemText((held,), detail.text, detail.title, detail.tags, detail.media_type or ""),
         detail.shown,
     )
     for cid, one in edits_by(db, held.record.item_id, view.me).items():

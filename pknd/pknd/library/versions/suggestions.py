@@ -13,10 +13,10 @@ from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, Patch, patch_of
 from pkn_protocol.text.merge import merge_tags
 from pkn_protocol.text.patches import hunks_of, patched
 from pkn_protocol.values import value_class
-from pknd.library.versions.joined import Joined
-from pknd.storage.store.records.lookup import Held, get, versions
-from pknd.storage.store.records.owners import owner_of
+from pknd.library.versions.item_text import ItemText
+from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.remarks import own_remarks
+from pknd.storage.store.records.states import owner_of
 
 OPEN = "open"
 _DIFF_CHARS = 512 * 1024
@@ -59,7 +59,7 @@ def edits_by(db: sqlite3.Connection, item: Cid, author: AuthorId) -> dict[Cid, S
     return {one.record.id: one for one in suggestions_among(db, sent) if one.patch.is_edit}
 
 
-def with_edits(base: Joined, edits: Sequence[Suggested]) -> Joined | None:
+def with_edits(base: ItemText, edits: Sequence[Suggested]) -> ItemText | None:
     """Apply friends' edits to a text in order. Return None if one does not apply. Blocking."""
     for patch in (one.patch for one in edits):
         if (text := patched(base.text, patch.diff)) is None:
@@ -97,6 +97,6 @@ def mark_of(reply: Record | None) -> str | None:
 
 def keeps_edits(db: sqlite3.Connection, item: Cid) -> bool:
     """Tell whether importing an item's file again must keep the edits that were made in pkn."""
-    if any(one.shown and one.record.kind == "page" for one in versions(db, item)):
+    if db.execute("SELECT 1 FROM record WHERE item = ? AND kind = 'page' AND +shown", (item,)).fetchone():
         return True
     return ACCEPTED in map(mark_of, decisions_on(db, item).values())

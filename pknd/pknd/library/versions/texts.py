@@ -16,8 +16,8 @@ from pkn_protocol.text.matching import TooDifferent
 from pkn_protocol.text.merge import marks_left
 from pknd.base.errors import DomainError
 from pknd.library.contents.reader import ContentReader
-from pknd.network.contents.content import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.environment import Environment
+from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.lookup import Held, get
 
 T = TypeVar("T")

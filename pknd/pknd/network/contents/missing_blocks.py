@@ -10,7 +10,6 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Payload
 from pkn_protocol.records.walk import PayloadWalk, WantedBlock, check_length
 from pknd.network.contents.block_writer import ReceivedBlock
-from pknd.network.contents.content import missing_block
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import (
     HeldBlock,
@@ -21,6 +20,7 @@ from pknd.storage.store.contents.blocks import (
     use_blocks,
 )
 from pknd.storage.store.contents.originals import cids_of_lost_originals, lost_original
+from pknd.storage.store.contents.reading import missing_block
 from pknd.storage.store.errors import NothingStays
 
 WINDOW = 256

@@ -38,6 +38,7 @@ from pknd.storage.store.errors import translated
 from pknd.storage.store.index import index
 from pknd.storage.store.pause import Pause
 from pknd.storage.store.records.row_feed import RowFeed
+from pknd.storage.store.records.versions import refresh_stale
 
 T = TypeVar("T")
 Work = Callable[[sqlite3.Connection], T]
@@ -89,7 +90,7 @@ class Store:
         self._writer = GroupWriter(
             connection,
             self._soundness,
-            before_commit=self.rows.before_commit,
+            before_commit=self._before_commit,
             undone=self.rows.failed,
             after_commit=self._committed,
             announce=self.changes.announce,
@@ -215,6 +216,10 @@ class Store:
         self.files.close()
         self._connection.close()
         self._pages.close()
+
+    def _before_commit(self) -> None:
+        refresh_stale(self._connection)
+        self.rows.before_commit()
 
     def _committed(self, is_commit: bool) -> float | None:
         self.rows.after_commit()

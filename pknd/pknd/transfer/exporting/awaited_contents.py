@@ -14,9 +14,9 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadManifest
 from pkn_protocol.records.walk import PayloadWalk, check_length
-from pknd.network.contents.content import missing_block
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES, put_blocks, set_complete
+from pknd.storage.store.contents.reading import missing_block
 from pknd.storage.store.errors import translated
 from pknd.storage.store.records.lookup import get_row
 from pknd.storage.store.rows import select_in

@@ -9,14 +9,14 @@ from collections.abc import AsyncGenerator, Iterator, Sequence
 from pkn_protocol.control.work import FileNote, Progress
 from pkn_protocol.records.model import Payload
 from pknd.base.errors import DomainError
+from pknd.library.contents.parts import part_reader
 from pknd.library.contents.reader import ContentReader
-from pknd.library.versions.joined import Joined, heads_beside
-from pknd.library.versions.joined_text import fetch_joined
-from pknd.network.contents.content import part_reader
+from pknd.library.versions.item_text import ItemText
+from pknd.library.versions.shown_text import fetch_current
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
-from pknd.storage.store.records.lookup import Held, get_row
-from pknd.storage.store.records.versions import head_times
+from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.store import Store
 from pknd.transfer.exporting.layout import Exported
 
@@ -32,7 +32,7 @@ class MissingContents:
         self._contents = contents
         self._timeout_s = timeout_s
         self.missing: dict[int, FileNote] = {}
-        self.joined: dict[int, Joined] = {}
+        self.joined: dict[int, ItemText] = {}
         """The texts of items with several current versions, by row."""
 
     async def fetch(self, items: Sequence[Exported]) -> AsyncGenerator[Progress, None]:
@@ -46,13 +46,13 @@ class MissingContents:
             yield Progress(at, len(wanted), f"fetching {wanted[at].title}")
             await asyncio.gather(*map(self._fetch, wanted[at : at + _AT_ONCE]))
 
-        def forked(db: sqlite3.Connection) -> list[tuple[int, list[Held]]]:
-            found = (get_row(db, one.row) for one in items if len(head_times(db, one.item)) > 1)
-            return [(held.rowid, heads_beside(db, held)) for held in found if held is not None]
+        def merged(db: sqlite3.Connection) -> list[Exported]:
+            states = ((one, state_of(db, one.item)) for one in items)
+            return [one for one, state in states if len(state.heads) > 1 or state.wording.awaited]
 
-        for row, heads in await self._env.store.read(forked):
-            if joined := await fetch_joined(self._env.store, self._contents, heads, self._timeout_s):
-                self.joined[row] = joined
+        for one in await self._env.store.read(merged):
+            if text := await fetch_current(self._env.store, self._contents, one.item, self._timeout_s):
+                self.joined[one.row] = text
 
     async def _fetch(self, one: Exported) -> None:
         held = await self._env.store.read(lambda db: get_row(db, one.row))

@@ -18,7 +18,6 @@ from pkn_protocol.records.model import Record, Sealed
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.capture.notes.export_notes import NotedFile
 from pknd.library.contents.hidden_comments import insertions_of
-from pknd.library.references import current_version
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
@@ -26,6 +25,7 @@ from pknd.storage.store.contents.originals import cids_of_lost_originals, lost_o
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.lookup import get, time_of
 from pknd.storage.store.records.retract import retraction_of
+from pknd.storage.store.records.states import current_version
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.sources.source_files import source_at
 from pknd.storage.store.sources.web_pages import web_page_text

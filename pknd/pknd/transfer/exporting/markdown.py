@@ -25,13 +25,13 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.links.tables import targets_in
 from pknd.library.publishing.bookmarks import is_feed_entry
 from pknd.library.remarks.views import comments_of, ratings_of
-from pknd.library.versions.joined import joined_heads
-from pknd.network.contents.content import read_whole
+from pknd.library.versions.item_text import merged_text
 from pknd.social.trust.audiences import audience_label, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, get_row, versions
 from pknd.storage.store.records.remarks import remarks_on
@@ -125,7 +125,7 @@ class MarkdownExport:
         if one.is_markdown and (one.size or 0) <= _TEXT_BYTES:
             data = store.read_now(partial(self._text, one=one, held=held, layout=layout, view=view))
             folder.write(one.path, one.item, data, time=one.time)
-        elif joined := store.read_now(lambda db: joined_heads(db, store.files, held)):
+        elif joined := store.read_now(lambda db: merged_text(db, store.files, held)):
             data = store.read_now(lambda db: joined.own_text(db, store.files, view.me)).encode()
             folder.write(one.path, one.item, data, time=one.time, fields=_fields(held, item, view))
         elif item.payload is not None and (
@@ -148,7 +148,7 @@ class MarkdownExport:
             raise LookupError("it is not an item")
         data = b"" if item.payload is None else read_whole(db, self._env.store.files, item.payload)
         files, records = self._env.store.files, [held.record]
-        if joined := joined_heads(db, files, held):
+        if joined := merged_text(db, files, held):
             data, records = joined.text.encode(), [version.record for version in reversed(joined.versions)]
             item = replace(item, title=joined.title, tags=joined.tags)
         shared = data.decode("utf-8", "replace")

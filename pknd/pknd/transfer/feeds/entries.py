@@ -18,9 +18,9 @@ from pknd.formats.capture.syntax.marks import plain_inline
 from pknd.formats.media.feed_facts import Enclosure, FeedEntry, FeedFacts
 from pknd.library.publishing.publisher import Draft, Made
 from pknd.library.versions.successors import replaced_by_next
-from pknd.network.contents.content import read_whole
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.sources.feeds import (
     StoredEnclosure,

@@ -27,7 +27,7 @@ from pknd.library.publishing.publisher import Draft, Made, Publisher
 from pknd.library.sources.planning import Plan, next_version
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.versions import head_times
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.imports import begin_import, note_imported
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.placing import Placing
@@ -209,7 +209,9 @@ class BatchWriter:
         self.done.stored.update(made)
         if later := {number: one.record for number, one in made.items() if one.draft.item is not None}:
             forked = await self._env.store.read(
-                lambda db: [number for number, one in later.items() if len(head_times(db, one.item_id)) > 1]
+                lambda db: [
+                    number for number, one in later.items() if len(state_of(db, one.item_id).heads) > 1
+                ]
             )
             for number in forked:
                 if said := await merge_with_edits(self._env, self._publisher, later[number].id):

@@ -15,11 +15,11 @@ from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.capture.traces.removal import has_traces
 from pknd.library.sources.files import SHARED_WITH_PLACE, digest_of_content, digest_of_state
 from pknd.library.sources.places import canonical
-from pknd.network.contents.content import read_whole
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import (
     Source,

@@ -10,7 +10,7 @@ from lxml import html
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ListFilter
-from pknd.network.contents.content import SHOWN_TEXT_BYTES
+from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES
 from tests.support.authoring import TEXT, friends, reaches, seen
 from tests.support.inside import Inside
 from tests.support.page import KEY, Browser, published

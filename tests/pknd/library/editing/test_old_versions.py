@@ -139,7 +139,7 @@ async def test_edits_are_current_after_each_change_of_kind(tmp_path: Path) -> No
 
 
 @pytest.mark.parametrize("minutes", [5, 300])
-async def test_an_edit_beside_a_fast_clock_is_current_or_says_so(tmp_path: Path, minutes: int) -> None:
+async def test_an_edit_beside_a_fast_clock_is_not_hidden(tmp_path: Path, minutes: int) -> None:
     inside = Inside("Ann", tmp_path)
     async with inside.running() as ann:
         note = await ann.library.items.publish(PublishRequest(text=TEXT))
@@ -147,8 +147,9 @@ async def test_an_edit_beside_a_fast_clock_is_current_or_says_so(tmp_path: Path,
         await ann.library.items.edit(note.id, EditRequest(text="Early"))
         inside.offset = 0
         late = await ann.library.items.edit(note.id, EditRequest(text="Late", base=note.id))
-        is_current = (await seen(ann, note.id)).text == "Late"
-        assert is_current == (minutes == 5) != ("dated later" in " ".join(late.warnings))
+        older, newer = ("Early", "Late") if minutes == 5 else ("Late", "Early")
+        assert (await seen(ann, note.id)).text == f"<<<<<<<\n{older}\n=======\n{newer}\n>>>>>>>"
+        assert "both wordings" in " ".join(late.warnings)
 
 
 async def test_hidden_comments_outlast_edits_by_others_and_merges(tmp_path: Path) -> None:

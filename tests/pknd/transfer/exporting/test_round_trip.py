@@ -20,7 +20,7 @@ import pkn_client
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.records.model import Item
 from pknd.formats.capture.syntax.links import found_links
-from pknd.network.contents.content import read_whole
+from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Filter, listed, versions
 from pknd.transfer.exporting.file_names import NAME_BYTES

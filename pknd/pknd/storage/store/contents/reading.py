@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import (
-    BLOCK_BYTES,
-    SEALED_CHUNK_BYTES,
     BadChunk,
     BadManifest,
     open_chunk,
@@ -20,7 +18,6 @@ from pknd.storage.store.contents.blocks import block_size, get_block
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.lookup import Held
-from pknd.storage.store.store import Store
 
 SHOWN_TEXT_BYTES = 2 * 1024 * 1024
 """Text beyond this is cut in `show`; `get` gives all of it."""
@@ -88,38 +85,6 @@ def read_whole(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> b
     return b"".join(
         read_chunk(db, files, payload, number, cid) for number, cid in enumerate(chunks(db, payload, files))
     )
-
-
-def part_reader(store: Store, payload: Payload) -> Callable[[int, int], bytes]:
-    """Return a function that reads parts of a complete payload; for a thread.
-
-    Raises, as that does:
-        LookupError: it is not here. BadManifest, BadChunk, OriginalChanged.
-    """
-    files = store.files
-    cids = store.read_now(lambda db: chunks(db, payload, files))
-    step = BLOCK_BYTES if payload.key is None else SEALED_CHUNK_BYTES
-    last: tuple[int, bytes] = (-1, b"")
-
-    def chunk(number: int) -> bytes:
-        nonlocal last
-        if last[0] != number:
-            found = store.read_now(lambda db: read_chunk(db, files, payload, number, cids[number]))
-            last = (number, found)
-        return last[1]
-
-    def read(at: int, count: int) -> bytes:
-        end = min(at + count, payload.size)
-        parts = []
-        while at < end:
-            number, skipped = divmod(at, step)
-            parts.append(chunk(number)[skipped : skipped + end - at])
-            if not parts[-1]:
-                raise LookupError("the payload is shorter than it says")
-            at += len(parts[-1])
-        return b"".join(parts)
-
-    return read
 
 
 def read_text(db: sqlite3.Connection, files: BlockFiles, held: Held, *, most: int) -> str | None:

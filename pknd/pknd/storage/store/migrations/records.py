@@ -7,21 +7,14 @@ from sqlite_utils import Database
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.relayed import KIND as RELAYED
-from pknd.base import machine  # noqa: TID251 - a migration gets only the database
 from pknd.storage.store.engine.erasure import erasure_needed
-from pknd.storage.store.index.index import remove_document
-from pknd.storage.store.records.audience_changes import MAY_BE_NOTICE, index_audience_changes, is_notice
-from pknd.storage.store.records.drops import apply_drop
-from pknd.storage.store.records.ingest import take_waiting
+from pknd.storage.store.records.audience_changes import index_audience_changes
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, of_kind
-from pknd.storage.store.records.owners import owner_of
-from pknd.storage.store.records.places import refresh_place
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST
 from pknd.storage.store.records.remarks import REMARKS, add_remark
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.retract import remark_retraction
-from pknd.storage.store.records.versions import refresh_item
 
 _REMARKS = (
     # With the kind, the versions of an item are found without reading the remarks on it.
@@ -44,7 +37,7 @@ _REMARKS = (
 
 
 def remarks(db: Database) -> None:
-    """Index held remarks, delete retracted ones that earlier programs kept, and open relayed ones."""
+    """Index held remarks, and delete retracted ones that earlier programs kept."""
     for statement in _REMARKS:
         db.execute(statement)
     rows = db.conn.execute(f"SELECT rowid, block FROM record WHERE {REMARKS} AND understood").fetchall()  # noqa: S608
@@ -63,9 +56,6 @@ def remarks(db: Database) -> None:
     if gone:
         remove_records(db.conn, gone)
         erasure_needed(db.conn)
-    for item in {decode_record(block).item for _, block in passed_on}:
-        if item is not None:
-            take_waiting(db.conn, item, now=machine.now())
 
 
 def handles(db: Database) -> None:
@@ -81,47 +71,6 @@ def handles(db: Database) -> None:
     for row, block in db.conn.execute(found, (b"\x67targets", b"\x66handle")):
         if isinstance(item := decode_record(block).body, Item):
             index_links(db.conn, [(row, item)])
-
-
-def dropped_and_hidden_versions(db: Database) -> None:
-    """Apply drops that an earlier program kept unread, and show edits that it hid after a change of kind."""
-    create_places(db)
-    # Earlier programs mark all records of unknown kinds, and for a drop the mark means a proof.
-    db.execute("UPDATE record SET shown = 0 WHERE kind = 'drop'")
-    for held in list(of_kind(db.conn, "drop")):
-        if held.record.understood:
-            apply_drop(db.conn, held.record)
-            take_waiting(db.conn, held.record.item_id, now=held.received)
-    for (item,) in db.execute(
-        "SELECT DISTINCT item FROM record WHERE kind = 'page' AND item <> id"
-    ).fetchall():
-        refresh_item(db.conn, item)
-
-
-_PLACES = (
-    """CREATE TABLE IF NOT EXISTS place (
-        record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
-        owner BLOB NOT NULL, circle TEXT, folder TEXT NOT NULL, position TEXT NOT NULL, title TEXT NOT NULL,
-        name TEXT, filed INTEGER NOT NULL, picture INTEGER NOT NULL, attached INTEGER NOT NULL
-    )""",
-    "CREATE INDEX IF NOT EXISTS place_owner ON place(owner, folder, position) WHERE NOT attached",
-    """CREATE INDEX IF NOT EXISTS place_circle ON place(circle, folder, position)
-        WHERE circle IS NOT NULL AND NOT attached""",
-    "CREATE INDEX IF NOT EXISTS place_attached ON place(owner, circle) WHERE attached",
-)
-
-
-def create_places(db: Database) -> None:
-    """Add the table. An earlier migration that refreshes items needs it too."""
-    for statement in _PLACES:
-        db.execute(statement)
-
-
-def places(db: Database) -> None:
-    """Note the place of each item in the trees of its circle and its owner."""
-    create_places(db)
-    for (item,) in db.execute("SELECT DISTINCT item FROM record WHERE head AND shown").fetchall():
-        refresh_place(db.conn, item)
 
 
 _AT_ONCE = 1000
@@ -149,12 +98,6 @@ def audience_changes(db: Database) -> None:
         " PRIMARY KEY (old, record)) WITHOUT ROWID"
     )
     db.execute("CREATE INDEX moved_record ON moved(record)")
-    notices = f"SELECT rowid, block FROM record WHERE head AND {MAY_BE_NOTICE}"  # noqa: S608
-    for row, block in db.execute(notices).fetchall():
-        if is_notice(record := decode_record(block)) and owner_of(db.conn, record.item_id) == record.author:
-            db.execute("UPDATE record SET head = 0 WHERE rowid = ?", (row,))
-            db.execute("DELETE FROM place WHERE record = ?", (row,))
-            remove_document(db.conn, row)
     # Search for the CBOR encoding of the field name.
     for row, block in db.execute("SELECT rowid, block FROM record WHERE instr(block, ?)", (b"\x63was",)):
         if isinstance(item := decode_record(block).body, Item):

@@ -16,12 +16,13 @@ from pkn_protocol.search.believed import counted_sketch
 from pknd.storage.store.index.index import NewDocument, add_documents, remove_document, tidy_now
 from pknd.storage.store.migrations import sql_only
 from pknd.storage.store.migrations.m26_author_totals import author_totals
+from pknd.storage.store.migrations.m34_item_states import item_states
+from pknd.storage.store.migrations.m35_folder_settings import folder_settings
+from pknd.storage.store.migrations.m36_kept_words import kept_words
 from pknd.storage.store.migrations.records import (
     audience_changes,
-    dropped_and_hidden_versions,
     handles,
     item_names,
-    places,
     remarks,
 )
 from pknd.storage.store.migrations.texts import document_texts, term_vectors, web_pages, whole_texts, words
@@ -311,14 +312,18 @@ _add_sql("0019_large_homes", sql_only.LARGE_HOMES)
 MIGRATIONS(name="0020_term_vectors")(term_vectors)
 MIGRATIONS(name="0021_handles")(handles)
 MIGRATIONS(name="0022_document_texts")(document_texts)
-MIGRATIONS(name="0023_versions")(dropped_and_hidden_versions)
+# Earlier programs mark all records of unknown kinds, and for a drop the mark means a proof.
+_add_sql("0023_versions", ("UPDATE record SET shown = 0 WHERE kind = 'drop'",))
 _add_sql("0024_circle_links", sql_only.CIRCLE_INVITATIONS)
 _add_sql("0025_circle_work", sql_only.CIRCLE_WORK)
 MIGRATIONS(name="0026_author_totals")(author_totals)
 _add_sql("0027_teams", sql_only.TEAMS)
-MIGRATIONS(name="0028_places")(places)
+_add_sql("0028_places", ())  # Its table was replaced by 0034.
 MIGRATIONS(name="0029_item_names")(item_names)
 MIGRATIONS(name="0030_words")(words)
 MIGRATIONS(name="0031_moves")(audience_changes)
 _add_sql("0032_seen_news", sql_only.SEEN_NEWS)
 _add_sql("0033_embeddings", sql_only.EMBEDDINGS)
+MIGRATIONS(name="0034_item_states")(item_states)
+MIGRATIONS(name="0035_folder_settings")(folder_settings)
+MIGRATIONS(name="0036_kept_words")(kept_words)

@@ -5,22 +5,16 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Sequence
 
+from pkn_protocol.pages.rules import MOVED, is_notice
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.rows import insert_rows
 
-MOVED = "moved"
-"""Field that marks an old item's last version as a redirect notice. Its retraction has it too if the new item
-is private."""
 MAY_BE_NOTICE = f"instr(block, x'65{MOVED.encode().hex()}f5')"
 """SQL that finds the encoded field, so that few records have to be decoded."""
 _CLAIMS = "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
 _ME = "(SELECT value FROM setting WHERE key = 'owner')"
-
-
-def is_notice(record: Record) -> bool:
-    return record.is_item and record.item is not None and record.extra.get(MOVED) is True
 
 
 def index_audience_changes(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:

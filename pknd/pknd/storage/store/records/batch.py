@@ -20,13 +20,13 @@ from pknd.storage.store.index.index import NewDocument, add_documents
 from pknd.storage.store.news.arrivals import note_arrivals
 from pknd.storage.store.records.audience_changes import index_audience_changes
 from pknd.storage.store.records.former_members import former_members, is_withheld
-from pknd.storage.store.records.ingest import add_payload, ingest, scope_of
+from pknd.storage.store.records.ingest import add_payload, ingest_unrefreshed, scope_of
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
-from pknd.storage.store.records.places import place_new_items
+from pknd.storage.store.records.places import put_new_items
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of
 from pknd.storage.store.records.sums import PeriodRow, add_many_to_sum
-from pknd.storage.store.records.versions import PUBLIC_SCOPE
+from pknd.storage.store.records.versions import PUBLIC_SCOPE, refresh_stale
 from pknd.storage.store.rows import insert_rows, select_in
 
 _RECORD = (
@@ -70,6 +70,7 @@ def ingest_many(
             outcomes += _Run(db, run, now, near).outcomes()
         else:
             outcomes += [_one(db, arrival, now, near) for arrival in run]
+    refresh_stale(db, near)
     return outcomes
 
 
@@ -85,7 +86,10 @@ def _is_new_item(arrival: Arrival) -> bool:
 
 
 def _one(db: sqlite3.Connection, arrival: Arrival, now: int, near: Collection[AuthorId]) -> Outcome:
-    outcome = ingest(db, arrival.record, now=now, inner=arrival.inner, near=near, text=arrival.text)
+    if not arrival.cited.is_item:
+        # Versions in any order cost one computation of their item. Other records may act on its state.
+        refresh_stale(db, near)
+    outcome = ingest_unrefreshed(db, arrival.record, now, arrival.inner, near, arrival.text)
     if arrival.complete and outcome.status in (Status.ADDED, Status.KNOWN):
         db.execute("UPDATE payload SET complete = 1 WHERE record = ?", (outcome.rowid,))
     return outcome
@@ -174,7 +178,7 @@ class _Run:
         index_audience_changes(db, [(one.cited, one.item) for one in placed])
         index_links(db, [(one.cited, one.item) for one in placed])
         index_names(db, [(one.cited, one.item) for one in placed])
-        place_new_items(db, [(one.cited, one.arrival.cited, one.item) for one in placed])
+        put_new_items(db, [(one.cited, one.arrival.cited, one.item) for one in placed])
         insert_rows(
             db,
             "INSERT INTO tag (tag, record)",

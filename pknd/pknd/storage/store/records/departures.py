@@ -7,14 +7,16 @@ from collections.abc import Collection, Iterable
 from hashlib import sha256
 
 from pkn_protocol.records.departures import DeparturePart, listed_from
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Record, Retraction
+from pknd.storage.store.records.admins import has_admin_right, note_admin
+from pknd.storage.store.records.drops import apply_drop
 from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld, withheld_of
 from pknd.storage.store.records.ingest import take_effect
-from pknd.storage.store.records.lookup import COLUMNS, Held, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, Held, decoded, held_of_row
 from pknd.storage.store.records.remarks import refresh_remarks
 from pknd.storage.store.records.retract import undo_retraction
-from pknd.storage.store.records.versions import refresh_item
+from pknd.storage.store.records.versions import STATE_KINDS, refresh_item
 
 
 def digest_of(records: Iterable[Record]) -> bytes:
@@ -67,6 +69,26 @@ def apply_return(db: sqlite3.Connection, circle: str, person: AuthorId) -> None:
     """Note that a former member is in the circle again."""
     _forget(db, circle, person)
     _release(db, person)
+
+
+def apply_admin(
+    db: sqlite3.Connection, circle: str, person: AuthorId, lists: bytes | None, ids: set[Cid]
+) -> bool:
+    """Note a present or former admin, and let their records act. Tell whether a drop lacks the right now."""
+    note_admin(db, circle, person, lists, ids)
+    rows = db.execute(
+        "SELECT kind, record.item, iif(kind = 'drop', block, NULL) FROM record"  # noqa: S608
+        " WHERE author = ?1 AND audience = ?2 AND record.item <> id AND understood"
+        f" AND +kind IN ({STATE_KINDS}) AND (kind = 'drop' OR NOT EXISTS"
+        " (SELECT 1 FROM item_state WHERE item_state.item = record.item AND owner = ?1))",
+        (person, circle),
+    ).fetchall()
+    drops = [decoded(block) for kind, _, block in rows if kind == "drop"]
+    for drop in drops:
+        apply_drop(db, drop)
+    for item in {item for _, item, _ in rows}:
+        refresh_item(db, item)
+    return not all(has_admin_right(db, drop) for drop in drops)
 
 
 def _forget(db: sqlite3.Connection, circle: str, person: AuthorId) -> None:

@@ -1,18 +1,21 @@
-"""Deletion and permanent refusal of dropped versions (SPEC, Records, Dropped versions)."""
+"""Deletion and permanent refusal of dropped versions and remarks (SPEC, Pages, Erasing)."""
 
 from __future__ import annotations
 
 import sqlite3
 
 from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import about_of
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import ABOUT_KINDS, Record
 from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.hidden import hidden_records
-from pknd.storage.store.records.lookup import BY_KNOWN, OWNER, get
+from pknd.storage.store.records.lookup import BY_KNOWN, OWNER, decoded, get
 from pknd.storage.store.records.owners import DROPS
+from pknd.storage.store.records.remarks import REMARKS
 from pknd.storage.store.records.removal import Removal, remove_records
 from pknd.storage.store.records.retract import note_erased
 from pknd.storage.store.records.versions import refresh_item
@@ -20,46 +23,69 @@ from pknd.storage.store.settings import get_setting
 
 
 def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
-    """Delete the versions that a stored `drop` names, as far as its author wrote them."""
-    item = drop.item_id
-    gone = {
-        cid: held.rowid
-        for cid in drop.replaces
-        if (held := get(db, cid)) is not None
-        and held.record.is_item
-        and (held.record.author, held.record.item_id) == (drop.author, item)
-    }
+    """Delete the records that a stored `drop` names, as far as it may."""
+    item, said = drop.item_id, read_drop(drop)
+    named = [held for cid in drop.replaces if (held := get(db, cid)) and _may_delete(db, drop, held.record)]
+    gone = {held.record.id: held for held in named if held.record.is_item}
+    rows = [held.rowid for held in named]
+    if has_admin_right(db, drop):
+        rows += _later_remarks(db, drop)
     is_own = get_setting(db, OWNER) == drop.author
-    db.execute("UPDATE record SET shown = ? WHERE id = ?", (is_own or item in gone, drop.id))
-    rows = list(gone.values())
+    if is_own or (item in gone and gone[item].record.author == said.claimed_owner):
+        db.execute("UPDATE record SET shown = 1 WHERE id = ?", (drop.id,))
     if is_own:
         rows += [one.rowid for cid in drop.replaces for one in hidden_records(db, item, cid)]
         note_erased(db, drop, rows)
-    if (kept := about_of(drop)) is not None:
+    if said.about is not None:
         # Otherwise the file would come again as a new item.
         db.executemany(
-            "UPDATE source SET record = ? WHERE item = ? AND record = ?", [(kept, item, cid) for cid in gone]
+            "UPDATE source SET record = ? WHERE item = ? AND record = ?",
+            [(said.about, item, cid) for cid in gone],
         )
     removal = remove_records(db, rows)
     if rows:
         erasure_needed(db)
-    refresh_item(db, item)
+    if not gone:
+        refresh_item(db, item)
     return removal
 
 
 def drop_against(db: sqlite3.Connection, record: Record) -> Cid | None:
-    """Find the drop that forbids a version, or its hidden comments. A first version proves its owner."""
-    version = record.id if record.is_item else about_of(record) if record.kind == HIDDEN else None
-    row = db.execute(
-        f"SELECT id FROM {DROPS} AND old = ? AND item = ? AND author = ? LIMIT 1",  # noqa: S608
-        (version, record.item_id, record.author),
-    ).fetchone()
-    if row is None:
-        return None
-    if record.item is None:
-        db.execute("UPDATE record SET shown = 1 WHERE id = ?", row)
-        refresh_item(db, record.id)
-    return Cid(row[0])
+    """Find the drop that forbids a version, a remark or hidden comments. A first version proves its owner."""
+    if record.kind == HIDDEN:
+        ids: tuple[Cid | None, ...] = (about_of(record),)
+    else:
+        ids = (record.id, *record.replaces) if record.kind in ABOUT_KINDS else (record.id,)
+    rows = db.execute(
+        f"SELECT block FROM {DROPS} AND old IN ({','.join('?' * len(ids))}) AND +item = ? ORDER BY id",  # noqa: S608
+        (*ids, record.item_id),
+    )
+    drops = [one for (block,) in rows.fetchall() if _may_delete(db, one := decoded(block), record)]
+    for drop in drops:
+        if record.item is None and read_drop(drop).claimed_owner == record.author:
+            db.execute("UPDATE record SET shown = 1 WHERE id = ?", (drop.id,))
+            refresh_item(db, record.id)
+    return drops[0].id if drops else None
+
+
+def _may_delete(db: sqlite3.Connection, drop: Record, record: Record) -> bool:
+    if record.item_id != drop.item_id:
+        return False
+    if record.author == drop.author and (record.is_item or record.kind == HIDDEN):
+        return True
+    is_work = record.is_item or record.kind in ABOUT_KINDS
+    return is_work and record.audience == drop.audience and has_admin_right(db, drop)
+
+
+def _later_remarks(db: sqlite3.Connection, drop: Record) -> list[int]:
+    """Find the later versions of the remarks that a drop names."""
+    rows = db.execute(
+        "SELECT record.rowid FROM replaced CROSS JOIN record ON record.rowid = replaced.record"  # noqa: S608
+        f" WHERE old IN ({','.join('?' * len(drop.replaces))}) AND +item = ? AND +audience = ?"
+        f" AND +{REMARKS}",
+        (*drop.replaces, drop.item_id, drop.audience),
+    )
+    return [row for (row,) in rows]
 
 
 def dropped_versions(db: sqlite3.Connection, item: Cid) -> set[Cid]:

@@ -27,6 +27,7 @@ from pkn_protocol.records.model import (
     Sealed,
     Share,
 )
+from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.relayed import KIND as RELAYED
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
@@ -40,16 +41,16 @@ from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
 from pknd.storage.store.records.lookup import Held, decoded
 from pknd.storage.store.records.lost_audience_changes import is_lost_audience_change
-from pknd.storage.store.records.owners import owner_of
-from pknd.storage.store.records.places import place_new_items
+from pknd.storage.store.records.places import put_new_items
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of, retracted
 from pknd.storage.store.records.relayed import opened
 from pknd.storage.store.records.remarks import add_remark
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.removed_devices import is_void
 from pknd.storage.store.records.retract import apply_retraction
+from pknd.storage.store.records.states import owner_of
 from pknd.storage.store.records.sums import PeriodRow, add_to_sum
-from pknd.storage.store.records.versions import PUBLIC_SCOPE, refresh_item
+from pknd.storage.store.records.versions import PUBLIC_SCOPE, add_version, refresh_item, refresh_stale
 from pknd.storage.store.records.void_records import apply_device_retraction
 
 
@@ -67,6 +68,20 @@ def ingest(
     `inner` is a sealed record's content. If the key arrives later, pass the record again with `inner`. `near`
     adds to the authors from `set_near`. `text` has all stems of the item's text, if available.
     """
+    outcome = ingest_unrefreshed(db, record, now, inner, near, text)
+    refresh_stale(db, near)
+    return outcome
+
+
+def ingest_unrefreshed(
+    db: sqlite3.Connection,
+    record: Record,
+    now: int,
+    inner: Record | None,
+    near: Collection[AuthorId],
+    text: Sketch | None,
+) -> Outcome:
+    """Like `ingest`, but a later version may leave its item stale."""
     if not record.understood:
         # An unknown critical field may restrict opening it.
         inner = None
@@ -146,7 +161,7 @@ def _insert(
     """Insert a row. Return it, and whether it is its item's only version."""
     item = record.item_id if record.is_item else record.item
     # Most items are new, so skip the queries of `refresh_item`.
-    head = record.is_item and record.understood and not _is_known(db, record.item_id)
+    head = record.is_item and record.item is None and record.understood and not _is_known(db, record.id)
     cursor = db.execute(
         "INSERT INTO record (id, author, time, kind, scope, period, wire, item, audience, expires, received,"
         " understood, head, shown, block) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
@@ -211,6 +226,8 @@ def _apply(
     elif record.kind == DROP:
         apply_drop(db, record)
         take_waiting(db, record.item_id, now=place.now, near=near)
+    elif record.kind == PLACE and record.item is not None:
+        refresh_item(db, record.item, near)
     elif record.kind == RELAYED:
         _take_relayed(db, record, place, near)
     elif record.kind in ABOUT_KINDS:
@@ -251,19 +268,21 @@ def _add_item(
     note_arrivals(db, [rowid])
     index_links(db, [(rowid, item)])
     index_names(db, [(rowid, item)])
+    if item.payload is not None:
+        add_payload(db, rowid, item.payload.cid, item.payload.size)
     if place.head:
-        place_new_items(db, [(rowid, record, item)])
+        put_new_items(db, [(rowid, record, item)])
         add_document(db, rowid, record, public=place.scope == PUBLIC_SCOPE, text=text)
+    elif record.item is None:
+        refresh_item(db, record.id, near, texts={} if text is None else {rowid: text})
     else:
-        refresh_item(db, record.item_id, near, texts={} if text is None else {rowid: text})
+        add_version(db, record.id, near, text)
     index_audience_changes(db, [(rowid, item)])
     if item.tags:
         db.executemany(
             "INSERT OR IGNORE INTO tag (tag, record) VALUES (?, ?)",
             [(tag.casefold(), rowid) for tag in item.tags],
         )
-    if item.payload is not None:
-        add_payload(db, rowid, item.payload.cid, item.payload.size)
     if record.item is None:
         take_waiting(db, record.id, now=place.now, near=near)
 

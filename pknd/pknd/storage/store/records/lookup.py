@@ -26,7 +26,7 @@ NO_FEED_ENTRY = (
     " AND NOT (record.kind = 'bookmark' AND record.audience IS 'private' AND record.expires IS NOT NULL)"
 )
 """SQL that excludes feed entries. Without their feed, their expiry identifies them."""
-NO_ATTACHMENT = "NOT EXISTS (SELECT 1 FROM place WHERE place.record = record.rowid AND attached)"
+NO_ATTACHMENT = "NOT EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND attached)"
 """SQL that excludes the heads of pictures and files that belong to a note."""
 VISIBLE = (
     "record.head AND record.shown"
@@ -183,6 +183,8 @@ class Filter:
     - `authors_tags`: count only the author's tags, since the others may be secret to the asker.
     - `feeds`, `private`: include feed entries, and private items.
     - `unanswered`: questions within the horizon that only their author or strangers commented on.
+    - `author` wrote the version, and `owner` began the item.
+    - `once`: of several heads, only the one that stands for the item.
     """
 
     tags: tuple[str, ...] = ()
@@ -196,6 +198,8 @@ class Filter:
     unanswered: bool = False
     attachments: bool = True
     private: bool = True
+    owner: AuthorId | None = None
+    once: bool = False
 
 
 def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
@@ -210,6 +214,12 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
     if wanted.author is not None:
         clauses.append("record.author = ?")
         values.append(wanted.author)
+    if wanted.owner is not None:
+        owned = "SELECT record FROM item_state WHERE owner = ? AND"
+        clauses.append(f"record.rowid IN ({owned} live AND NOT attached UNION ALL {owned} attached)")
+        values += [wanted.owner] * 2
+    if wanted.once:
+        clauses.append("EXISTS (SELECT 1 FROM item_state WHERE item_state.record = record.rowid)")
     if wanted.kind is not None:
         clauses.append("record.kind = ?")
         values.append(wanted.kind)

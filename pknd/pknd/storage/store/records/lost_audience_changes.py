@@ -8,10 +8,11 @@ from __future__ import annotations
 
 import sqlite3
 
+from pkn_protocol.pages.rules import MOVED
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record, Retraction
 from pknd.storage.store.pause import last_rollback
-from pknd.storage.store.records.audience_changes import MOVED, has_head, later_items
+from pknd.storage.store.records.audience_changes import has_head, later_items
 from pknd.storage.store.records.former_members import is_withheld, withheld_of
 from pknd.storage.store.records.lookup import OWNER, Held
 from pknd.storage.store.records.places import is_marked_attached

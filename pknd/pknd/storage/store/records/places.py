@@ -1,6 +1,6 @@
-"""Index of the place of each item: its folder, or that it is an attachment (SPEC, On disk).
+"""The row of each item: its state, and the columns by which trees and lists find it (SPEC, On disk).
 
-An item has one row, at its newest head. Folders end in "/" here, so that all below one form a range.
+Folders end in "/" here, so that all below one form a range.
 """
 
 from __future__ import annotations
@@ -10,26 +10,27 @@ import sqlite3
 import unicodedata
 from collections.abc import Sequence
 
+from pkn_protocol.pages.rules import first_state
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP
-from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
-from pknd.storage.store.records.lasting import lasting_fields
-from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
-from pknd.storage.store.records.owners import owner_of
+from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.states import packed, state_of
 from pknd.storage.store.rows import insert_rows, select_found
 
-ATTACHED = "attached"
-"""Field of a file's first version: it was published because a note shows it (SPEC, Records, Links)."""
 FRONT = "\x01"
 """Beginning of the `position` of a text that may be a front page."""
 _FRONT_NAMES = ("readme", "index", "_index", "home")
 _ORDERED_CHARS = 48
 _NUMBER = re.compile(r"[0-9]+")
 _UNORDERED = re.compile("[\x00-\x1f\u0300-\u036f]")
-_INSERT = "INSERT INTO place (record, owner, circle, folder, position, title, name, filed, picture, attached)"
-_WIDTH = 10
+_INSERT = (
+    "INSERT INTO item_state (record, item, owner, circle, live, folder, position, title, name, filed,"
+    " picture, attached, trashed, state)"
+)
+_WIDTH = 14
 
 
 @value_class
@@ -45,8 +46,7 @@ class Place:
 def place_of(db: sqlite3.Connection, item: Cid) -> Place | None:
     """Read an item's place. Bookmarks and questions have none until they are put into a folder."""
     row = db.execute(
-        "SELECT owner, circle, folder, filed, attached FROM record"
-        " CROSS JOIN place ON place.record = record.rowid WHERE item = ?",
+        "SELECT owner, circle, folder, filed, attached FROM item_state WHERE item = ? AND folder NOT NULL",
         (item,),
     ).fetchone()
     return None if row is None else Place(row[0], row[1], key_path(row[2]) if row[3] else None, bool(row[4]))
@@ -82,36 +82,27 @@ def name_order(name: str) -> str:
     return _NUMBER.sub(lambda number: number[0].zfill(6), plain)
 
 
-def place_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Item]]) -> None:
-    """Note first versions that are the only ones of their items, each with its row."""
-    rows = (_row(row, record, item, record.author, item.path, record) for row, record, item in items)
-    insert_rows(db, _INSERT, _WIDTH, list(filter(None, rows)))
+def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Item]]) -> None:
+    """Store the states of items that have only their first version, each with its row."""
+    rows = [(*_row(row, first_state(record), item), None) for row, record, item in items]
+    insert_rows(db, _INSERT, _WIDTH, rows)
     _attach_pictures(db, [cid for _, record, item in items for cid in _pictures_about(record, item)])
 
 
-def refresh_place(db: sqlite3.Connection, cid: Cid) -> None:
-    """Note an item's place after its versions have changed."""
-    db.execute("DELETE FROM place WHERE record IN (SELECT rowid FROM record WHERE item = ?)", (cid,))
-    heads = db.execute(
-        f"SELECT {COLUMNS} FROM record WHERE item = ? AND +head ORDER BY time DESC, id DESC LIMIT 2",  # noqa: S608
-        (cid,),
-    ).fetchall()
-    if not heads or not isinstance(item := (held := held_of_row(heads[0])).record.body, Item):
-        return
-    record = held.record
-    is_stated = len(heads) == 1 and (item.path or not record.replaces)
-    path = item.path if is_stated else _inherited_path(db, cid)
-    first = record if record.id == cid else (get(db, cid) or held).record
-    if row := _row(held.rowid, record, item, owner_of(db, cid) or record.author, path, first):
-        insert_rows(db, _INSERT, _WIDTH, [row])
-    _attach_pictures(db, _pictures_about(record, item))
+def put_state(db: sqlite3.Connection, state: ItemState, lead: Held | None) -> None:
+    """Store an item's state at the record that stands for it."""
+    db.execute("DELETE FROM item_state WHERE item = ?", (state.item,))
+    if lead is not None:
+        item = lead.record.body if isinstance(lead.record.body, Item) else Item("")
+        insert_rows(db, _INSERT, _WIDTH, [(*_row(lead.rowid, state, item), packed(state))])
+        _attach_pictures(db, _pictures_about(lead.record, item))
 
 
 def pictures_attached_by(db: sqlite3.Connection, row: int) -> list[Cid]:
     """List the attached pictures that a version links to. Without it they may be items of their own."""
     rows = db.execute(
-        "SELECT item FROM link CROSS JOIN record ON item = target"
-        " CROSS JOIN place ON place.record = record.rowid WHERE link.record = ? AND picture AND attached",
+        "SELECT item FROM link CROSS JOIN item_state ON item = target"
+        " WHERE link.record = ? AND picture AND attached",
         (row,),
     )
     return [item for (item,) in rows]
@@ -119,67 +110,51 @@ def pictures_attached_by(db: sqlite3.Connection, row: int) -> list[Cid]:
 
 def is_marked_attached(db: sqlite3.Connection, item: Cid) -> bool:
     """Tell whether an item's first version says that it was published as an attachment."""
-    first = get(db, item)
-    return first is not None and first.record.extra.get(ATTACHED) is True
+    return state_of(db, item).is_attached
 
 
 def notes_by_author(db: sqlite3.Connection) -> dict[AuthorId, int]:
     """Count the shown items that each author began, without attachments. Others' edits change no count."""
     return dict(
         db.execute(
-            "SELECT owner, sum(items) FROM ("
-            "SELECT owner, count(*) AS items FROM place WHERE NOT attached GROUP BY owner"
-            " UNION ALL SELECT author, count(DISTINCT item) FROM record"
-            " WHERE kind IN ('bookmark', 'question') AND +head AND rowid NOT IN (SELECT record FROM place)"
-            " GROUP BY +author"
-            ") WHERE owner NOT IN (SELECT author FROM person WHERE trust = 'blocked') GROUP BY owner"
+            "SELECT owner, count(*) FROM item_state WHERE live AND NOT attached GROUP BY owner"
+            " HAVING owner NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
         )
     )
 
 
 def notes_in_circle(db: sqlite3.Connection, circle: str) -> int:
     """Count a circle's items, without attachments."""
-    (count,) = db.execute(
-        "SELECT (SELECT count(*) FROM place WHERE circle = ?1 AND NOT attached) + count(DISTINCT item)"
-        " FROM record WHERE kind IN ('bookmark', 'question') AND audience = ?1 AND +head"
-        " AND rowid NOT IN (SELECT record FROM place)",
-        (circle,),
-    ).fetchone()
-    return int(count)
+    query = "SELECT count(*) FROM item_state WHERE circle = ? AND live AND NOT attached"
+    return int(db.execute(query, (circle,)).fetchone()[0])
 
 
-def _inherited_path(db: sqlite3.Connection, item: Cid) -> str | None:
-    # Most histories without a path never had one. A search for the field's name in CBOR spares decoding them.
-    query = "SELECT 1 FROM record WHERE item = ? AND instr(block, CAST('dpath' AS BLOB)) LIMIT 1"
-    return lasting_fields(db, item).path if db.execute(query, (item,)).fetchone() else None
-
-
-def _row(
-    row: int, record: Record, item: Item, owner: AuthorId, path: str | None, first: Record
-) -> tuple[object, ...] | None:
-    if path is None and record.kind in ("bookmark", "question"):
-        return None
-    called = (item.name.rsplit(".", 1)[0] if item.name else item.title).casefold()
-    is_front = called in _FRONT_NAMES and record.kind in ("note", "page")
-    circle = record.audience if name_in(record.audience or "") is not None else None
+def _row(row: int, state: ItemState, item: Item) -> tuple[object, ...]:
+    title, path = state.wording.title, state.path
+    called = (item.name.rsplit(".", 1)[0] if item.name else title).casefold()
+    is_front = called in _FRONT_NAMES and state.kind in ("note", "page")
     # A person's own front page comes before that of a circle, and an older one before its copy.
     position = (
-        f"{FRONT}{bool(circle):d}{_FRONT_NAMES.index(called)}{first.time:015}"
+        f"{FRONT}{bool(state.circle):d}{_FRONT_NAMES.index(called)}{state.begun:015}"
         if is_front
-        else name_order(item.title)
+        else name_order(title)
     )
+    has_folder = bool(state.heads) and (path is not None or state.kind not in ("bookmark", "question"))
     return (
         row,
-        owner,
-        circle,
-        folder_key(path or TOP),
+        state.item,
+        state.begun_by,
+        state.circle,
+        bool(state.heads) and not state.is_trashed,
+        folder_key(path or TOP) if has_folder else None,
         position,
-        item.title,
+        title,
         item.name,
         path is not None,
         _has_type(item, "image/"),
         # The web pages of an imported site all link to each other.
-        first.extra.get(ATTACHED) is True and not _has_type(item, "text/html"),
+        state.is_attached and not _has_type(item, "text/html"),
+        state.trash.time if state.is_trashed else None,
     )
 
 
@@ -195,8 +170,9 @@ def _attach_pictures(db: sqlite3.Connection, items: Sequence[Cid]) -> None:
     """Count a picture as attached if its author shows it to the same readers: not all have the field."""
     select_found(
         db,
-        "UPDATE place SET attached = 1 WHERE record IN (SELECT file.rowid FROM found"
-        " CROSS JOIN record AS file ON file.item = column1 CROSS JOIN place ON place.record = file.rowid"
+        "UPDATE item_state SET attached = 1 WHERE record IN (SELECT file.rowid FROM found"
+        " CROSS JOIN item_state ON item_state.item = column1"
+        " CROSS JOIN record AS file ON file.rowid = item_state.record"
         " WHERE picture AND NOT attached AND EXISTS (SELECT 1 FROM link"
         " CROSS JOIN record AS note ON note.rowid = link.record"
         " WHERE target = file.item AND note.author = owner AND note.audience IS file.audience))",

@@ -14,7 +14,13 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.records.drops import drop_against
 from pknd.storage.store.records.floors import Floor, floor_of
 from pknd.storage.store.records.removed_devices import is_complete, is_listed, removed_at
-from pknd.storage.store.records.retract import owner_has_come, remark_retraction, retraction_against
+from pknd.storage.store.records.retract import (
+    doubt_other_owners,
+    obey_claimed_owner,
+    owner_has_come,
+    remark_retraction,
+    retraction_against,
+)
 
 DROPPED = "dropped"
 DEVICE_REMOVED = "its device was removed"
@@ -119,6 +125,10 @@ def retracted(db: sqlite3.Connection, record: Record, inner: Record | None = Non
 def _retraction_refusal(db: sqlite3.Connection, record: Record) -> Outcome | None:
     if isinstance(record.body, Retraction) or not (record.is_item or record.item is not None):
         return None
+    if record.item is None:
+        doubt_other_owners(db, record)
+    else:
+        obey_claimed_owner(db, record)
     by = retraction_against(db, record.item_id, record.author) or remark_retraction(db, record)
     if by is None:
         drop = drop_against(db, record)

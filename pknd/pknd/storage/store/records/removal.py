@@ -5,8 +5,10 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable
 
+from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Record
+from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import IN_FILE, file_unneeded
 from pknd.storage.store.index.index import remove_document
@@ -89,6 +91,8 @@ def _remove(
         remove_document(db, rowid)
         items.update([record.item_id], pictures_attached_by(db, rowid))
         blocks.update(cid for (cid,) in db.execute("SELECT cid FROM block_use WHERE record = ?", (rowid,)))
+    elif record.kind in (DROP, PLACE) and record.item is not None:
+        items.add(record.item)
     elif record.kind in ABOUT_KINDS:
         remarks.append(record)
     wire, period = db.execute("SELECT wire, period FROM record WHERE rowid = ?", (rowid,)).fetchone()

@@ -4,18 +4,23 @@ from __future__ import annotations
 
 import sqlite3
 
+from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import about_of
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.recovery import KIND as RECOVERY
 from pkn_protocol.records.relayed import SAID_KINDS
+from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.hidden import hidden_of_rows
 from pknd.storage.store.records.lookup import OWNER
 from pknd.storage.store.records.owners import proven_owner
 from pknd.storage.store.records.remarks import remarks_named
 from pknd.storage.store.records.removal import Removal, remove_records
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.versions import refresh_stale
 from pknd.storage.store.settings import get_setting
 from pknd.storage.store.sources.source_files import forget_sources
 
@@ -59,7 +64,12 @@ def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> R
     The item's owner deletes all versions and remarks, and other authors only their own. For a remark, it
     deletes all versions by the retraction's author.
     """
-    owner = proven_owner(db, item) == retraction.author
+    state = state_of(db, item)
+    is_claimed = state.circle is not None and (state.circle, state.owner) == (
+        retraction.audience,
+        retraction.author,
+    )
+    owner = is_claimed or proven_owner(db, item) == retraction.author
     db.execute(
         "INSERT INTO retracted (item, author, retraction, owner) VALUES (?, ?, ?, ?)"
         " ON CONFLICT (item, author) DO UPDATE SET owner = max(owner, excluded.owner)",
@@ -110,6 +120,38 @@ def owner_has_come(db: sqlite3.Connection, item: Cid, author: AuthorId) -> None:
             "SELECT retraction FROM retracted WHERE item = ? AND author = ?", (item, author)
         ).fetchone()[0]
         _delete(db, item, author, Cid(by), owner=True)
+
+
+def doubt_other_owners(db: sqlite3.Connection, first: Record) -> None:
+    """Narrow the retractions whose authors only claimed to own an item, once its first version has come."""
+    query = "UPDATE retracted SET owner = 0 WHERE item = ? AND owner AND author <> ? RETURNING retraction"
+    doubted = db.execute(query, (first.id, first.author)).fetchall()
+    db.executemany("DELETE FROM retracted_record WHERE retraction = ?", doubted)
+
+
+def obey_claimed_owner(db: sqlite3.Connection, record: Record) -> None:
+    """Extend a retraction to all versions, once a circle's version or drop names its author as the owner."""
+    body, item = record.body, record.item_id
+    claim = (
+        body.owner
+        if isinstance(body, Item)
+        else read_drop(record).claimed_owner
+        if record.kind == DROP
+        else None
+    )
+    if claim is None or not record.understood or name_in(record.audience or "") is None:
+        return
+    waiting = db.execute(
+        "SELECT 1 FROM retracted CROSS JOIN record ON id = retraction"
+        " WHERE retracted.item = ? AND retracted.author = ? AND NOT owner AND audience = ?",
+        (item, claim, record.audience),
+    ).fetchone()
+    if waiting is not None:
+        refresh_stale(db)
+        if (state := state_of(db, item)).owner in (None, claim) and (
+            not state.heads or state.circle == record.audience
+        ):
+            owner_has_come(db, item, claim)
 
 
 def _delete(db: sqlite3.Connection, item: Cid, author: AuthorId, by: Cid, *, owner: bool) -> Removal:

@@ -32,14 +32,17 @@ class TreeReader:
         circle = wanted.audience if name_in(wanted.audience or "") is not None else None
         for column, value in (("circle", circle), ("owner", owner)):
             if value is not None:
-                clause += f" AND place.{column} = ?"
+                clause += f" AND item_state.{column} = ?"
                 self._values.append(value)
-        self._rows = f"place CROSS JOIN record ON record.rowid = place.record WHERE NOT attached AND {clause}"
+        self._rows = (
+            "item_state CROSS JOIN record ON record.rowid = item_state.record"
+            f" WHERE live AND NOT attached AND {clause}"
+        )
 
     def entries(self, folder: str, *, limit: int = -1, skip: int = 0) -> list[Entry]:
         """List a folder's own items: the front page, then the others by title."""
         rows = self._db.execute(
-            f"SELECT item, title, kind, name, time, owner, audience, position FROM {self._rows}"
+            f"SELECT record.item, title, kind, name, time, owner, audience, position FROM {self._rows}"
             " AND folder = ? ORDER BY position LIMIT ? OFFSET ?",
             (*self._values, folder_key(folder), limit, skip),
         )

@@ -1,47 +1,38 @@
-"""Rules for an item's shown versions and heads (SPEC, On disk, Invariants).
+"""Upkeep of each item's stored state, and of all that follows from it (SPEC, On disk, Invariants).
 
-Both depend on the held records and the near authors, not on the order of arrival:
-
-- An understood version is shown if the item's owner wrote it. Near authors count too once the owner has made
-  it a page. While the owner is unknown, all authors count.
-- A shown version is a head unless a shown version replaces it. That one must be by the same author, or by a
-  near author who is the owner or continues a page. The owner's redirect notice is no head.
-
-Within a named circle all writers count as near. Only heads are indexed for search.
+A version is `shown` if it counts. It is `head` if it is a head of an item outside the trash. Only those are
+indexed for search.
 """
 
 from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
+from functools import cache, partial
 from types import MappingProxyType
 
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.rights import Knowledge
+from pkn_protocol.pages.rules import after_text, after_version, item_state
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.rosters import name_in
+from pkn_protocol.records.model import Record
+from pkn_protocol.search.believed import is_text
 from pkn_protocol.text.sketch import Sketch
-from pkn_protocol.values import value_class
 from pknd.storage.store.index.index import add_document, remove_document
-from pknd.storage.store.records.audience_changes import MAY_BE_NOTICE, hand_over_files, is_notice
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, get_row
-from pknd.storage.store.records.owners import owner_of
-from pknd.storage.store.records.places import refresh_place
+from pknd.storage.store.records.admins import has_admin_right
+from pknd.storage.store.records.audience_changes import hand_over_files
+from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, OWNER, Held, get, held_of_row
+from pknd.storage.store.records.owners import proven_owner
+from pknd.storage.store.records.places import put_state
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.settings import get_setting
 from pknd.storage.store.sources.web_pages import reindex_web_pages
 
 PUBLIC_SCOPE = b""
-_PAGE = "page"
-
-
-@value_class
-class _Version:
-    rowid: int
-    cid: bytes
-    author: bytes
-    kind: str
-    understood: bool
-    head: bool
-    shown: bool
-    scope: bytes
-    audience: str | None
+STATE_KINDS = f"{ITEM_KIND_LIST}, 'drop', 'place'"
+"""SQL for the kinds of records that make an item's state."""
 
 
 def refresh_item(
@@ -50,39 +41,93 @@ def refresh_item(
     near: Collection[AuthorId] = (),
     texts: Mapping[int, Sketch] = MappingProxyType({}),
 ) -> None:
-    """Update `head`, `shown` and the index for all versions of an item.
+    """Compute an item's state from all its records, and store it.
 
     `near` adds to the authors in table `near`. `texts` has all stems of available texts, by row.
     """
-    versions = [
-        _Version(*row)
-        for row in db.execute(
-            "SELECT rowid, id, author, kind, understood, head, shown, scope, audience FROM record"  # noqa: S608
-            f" WHERE item = ? AND kind IN ({ITEM_KIND_LIST})",
-            (item,),
-        )
-    ]
-    trusted = _near_of(db, versions, near)
-    owner = owner_of(db, item)
-    shown = {v.rowid: v for v in _shown(versions, owner, trusted)}
-    heads = shown.keys() - _replaced(db, shown, owner, trusted)
-    heads -= {row for row in heads if shown[row].author == owner and _is_notice(db, row)}
-    for version in versions:
-        is_head, is_shown = version.rowid in heads, version.rowid in shown
-        if (is_head, is_shown) != (bool(version.head), bool(version.shown)):
-            db.execute(
-                "UPDATE record SET head = ?, shown = ? WHERE rowid = ?", (is_head, is_shown, version.rowid)
-            )
-        if is_head != bool(version.head):
-            _index(db, version, is_head, texts.get(version.rowid))
-    refresh_place(db, item)
-    if not heads:
+    db.execute("DELETE FROM stale_item WHERE item = ?", (item,))
+    held = records_of(db, item)
+    state, counting = item_state(item, (one.record for one in held), knowledge(db, item, near))
+    for one in held:
+        if one.record.is_item:
+            _mark(db, one, state, one.record.id in counting, texts.get(one.rowid))
+    lead = max(
+        held,
+        key=lambda one: (one.record.id == state.lead, one.record.is_item, one.record.time, one.record.id),
+        default=None,
+    )
+    put_state(db, state, lead)
+    if not state.heads or state.is_trashed:
         hand_over_files(db, item)
 
 
-def head_times(db: sqlite3.Connection, item: Cid) -> list[tuple[Cid, int]]:
-    """List the current versions of an item, each with its time."""
-    return db.execute("SELECT id, time FROM record WHERE item = ? AND +head", (item,)).fetchall()
+def add_version(
+    db: sqlite3.Connection, version: Cid, near: Collection[AuthorId], text: Sketch | None
+) -> None:
+    """Advance an item's state by a stored version. If that needs the history, only mark the item as stale."""
+    if (new := get(db, version)) is None:
+        return
+    item = new.record.item_id
+    is_latest = db.execute(
+        "SELECT (SELECT understood FROM record WHERE id = ?1)"
+        " AND NOT EXISTS (SELECT 1 FROM replaced WHERE old = ?1)"
+        " AND NOT EXISTS (SELECT 1 FROM stale_item WHERE item = ?2)",
+        (version, item),
+    ).fetchone()[0]
+    before = state_of(db, item)
+    current = {cid: one for cid in {*before.heads, *before.wording.merged} if (one := get(db, cid))}
+    records = {cid: one.record for cid, one in current.items()}
+    if is_latest and (state := after_version(before, new.record, records, knowledge(db, item, near))):
+        for one in (*current.values(), new):
+            _mark(db, one, state, True, text)
+        put_state(db, state, new)
+    elif text is not None:
+        refresh_item(db, item, near, {new.rowid: text})
+    else:
+        mark_stale(db, item)
+
+
+def mark_stale(db: sqlite3.Connection, item: Cid) -> None:
+    db.execute("INSERT OR REPLACE INTO stale_item (item, by_records) VALUES (?, 1)", (item,))
+
+
+def refresh_stale(db: sqlite3.Connection, near: Collection[AuthorId] = ()) -> None:
+    """Refresh each stale item once. A trigger marks those whose texts have come or gone."""
+    for item, by_records in db.execute("DELETE FROM stale_item RETURNING item, by_records").fetchall():
+        before = state_of(db, item)
+        head = None if by_records or before.lead is None else get(db, before.lead)
+        if head is not None and (state := after_text(before, head.record, knowledge(db, item, near))):
+            if state != before:
+                put_state(db, state, head)
+        else:
+            refresh_item(db, item, near)
+
+
+def records_of(db: sqlite3.Connection, item: Cid) -> list[Held]:
+    """Read the records that make an item's state. The withheld ones are not understood."""
+    query = f"SELECT {COLUMNS}, understood FROM record WHERE item = ? AND kind IN ({STATE_KINDS})"  # noqa: S608
+    found = ((held_of_row(row[:-1]), row[-1]) for row in db.execute(query, (item,)))
+    return [
+        one if has_effect else replace(one, record=replace(one.record, understood=False))
+        for one, has_effect in found
+    ]
+
+
+def knowledge(db: sqlite3.Connection, item: Cid, near: Collection[AuthorId] = ()) -> Knowledge:
+    """Offer the facts beside an item's records, for one computation."""
+    me = get_setting(db, OWNER)
+
+    @cache
+    def is_near(author: AuthorId) -> bool:
+        return (
+            author in near
+            or db.execute("SELECT 1 FROM near WHERE author = ?", (author,)).fetchone() is not None
+        )
+
+    user = None if me is None else AuthorId(me)
+    return Knowledge(
+        user, proven_owner(db, item), is_near, partial(has_admin_right, db), partial(_has_text, db)
+    )
 
 
 def set_near(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> int:
@@ -101,8 +146,8 @@ def set_near(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> int:
         for (item,) in db.execute(
             # An owner's version of any kind can replace another person's version of a page.
             "SELECT DISTINCT item FROM record WHERE author = ? AND item <> id"  # noqa: S608
-            f" AND kind IN ({ITEM_KIND_LIST}, 'drop') AND EXISTS (SELECT 1 FROM record AS other"
-            " WHERE other.item = record.item AND +other.kind IN ('page', 'drop'))",
+            f" AND kind IN ({STATE_KINDS}) AND EXISTS (SELECT 1 FROM record AS other"
+            " WHERE other.item = record.item AND other.kind IN ('page', 'drop'))",
             (author,),
         )
     }
@@ -111,65 +156,18 @@ def set_near(db: sqlite3.Connection, authors: Iterable[AuthorId]) -> int:
     return len(pages)
 
 
-def _is_notice(db: sqlite3.Connection, row: int) -> bool:
-    found = db.execute(f"SELECT 1 FROM record WHERE rowid = ? AND {MAY_BE_NOTICE}", (row,)).fetchone()  # noqa: S608
-    return found is not None and (held := get_row(db, row)) is not None and is_notice(held.record)
+def _has_text(db: sqlite3.Connection, version: Record) -> bool:
+    if (payload := body_of(version).payload) is None or not is_text(payload):
+        return True
+    query = "SELECT 1 FROM payload WHERE record = (SELECT rowid FROM record WHERE id = ?) AND complete"
+    return db.execute(query, (version.id,)).fetchone() is not None
 
 
-def _near_of(
-    db: sqlite3.Connection, versions: list[_Version], near: Collection[AuthorId]
-) -> frozenset[bytes]:
-    authors = {version.author for version in versions}
-    if len(authors) < 2:
-        return frozenset()
-    stored = "SELECT 1 FROM near WHERE author = ?"
-    return frozenset(a for a in authors if a in near or db.execute(stored, (a,)).fetchone() is not None)
-
-
-def _shown(versions: list[_Version], owner: bytes | None, near: frozenset[bytes]) -> Iterable[_Version]:
-    pages = {one.audience: one for one in versions if one.author == owner and one.kind == _PAGE}.values()
-    for version in versions:
-        if version.understood and (
-            owner in (None, version.author) or any(_may_follow(page, version, near) for page in pages)
-        ):
-            yield version
-
-
-def _replaced(
-    db: sqlite3.Connection, shown: dict[int, _Version], owner: bytes | None, near: frozenset[bytes]
-) -> set[int]:
-    if len(shown) < 2:
-        return set()
-    rows = {version.cid: version for version in shown.values()}
-    found = set()
-    for later in shown.values():
-        for (old,) in db.execute("SELECT old FROM replaced WHERE record = ?", (later.rowid,)):
-            if (earlier := rows.get(old)) is None:
-                continue
-            if _may_follow(earlier, later, near) or (
-                later.author == owner and _is_near(earlier, later, near)
-            ):
-                found.add(earlier.rowid)
-    return found
-
-
-def _may_follow(earlier: _Version, later: _Version, near: frozenset[bytes]) -> bool:
-    """Tell whether a version is by the same author, or by a near one on a page."""
-    return later.author == earlier.author or (
-        later.kind == earlier.kind == _PAGE and _is_near(earlier, later, near)
-    )
-
-
-def _is_near(earlier: _Version, later: _Version, near: frozenset[bytes]) -> bool:
-    in_circle = later.audience == earlier.audience and name_in(later.audience or "") is not None
-    return in_circle or later.author in near
-
-
-def _index(db: sqlite3.Connection, version: _Version, is_head: bool, text: Sketch | None) -> None:
-    held = get_row(db, version.rowid)
-    if held is None:
-        return
-    if is_head:
-        add_document(db, version.rowid, held.record, public=version.scope == PUBLIC_SCOPE, text=text)
-    else:
-        remove_document(db, version.rowid)
+def _mark(db: sqlite3.Connection, held: Held, state: ItemState, counts: bool, text: Sketch | None) -> None:
+    is_head = held.record.id in state.heads and not state.is_trashed
+    if (is_head, counts) != (held.head, held.shown):
+        db.execute("UPDATE record SET head = ?, shown = ? WHERE rowid = ?", (is_head, counts, held.rowid))
+    if is_head and not held.head:
+        add_document(db, held.rowid, held.record, public=held.scope == PUBLIC_SCOPE, text=text)
+    elif held.head and not is_head:
+        remove_document(db, held.rowid)

@@ -27,12 +27,12 @@ from pknd.library.links.embeds import Embeds, Text, assembled
 from pknd.library.links.resolved import Links, links_in
 from pknd.library.links.targets import named_item
 from pknd.library.links.titles import linking_by_name
-from pknd.library.versions.joined_text import joined_links
-from pknd.network.contents.content import SHOWN_TEXT_BYTES
+from pknd.library.versions.shown_text import joined_links
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import get_row
 from pknd.storage.store.sources.source_files import all_sources

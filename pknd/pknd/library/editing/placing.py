@@ -1,0 +1,23 @@
+"""Drafts of `place` records, which move an item or put it into the trash without writing its text."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.places import KIND, Placement, placement_fields
+from pknd.library.publishing.publisher import RecordDraft
+from pknd.storage.store.records.states import current_version
+
+
+def place_draft(db: sqlite3.Connection, state: ItemState, placement: Placement) -> RecordDraft:
+    """Draft a record that is dated after the setting that it changes, and expires with its item."""
+    head = current_version(db, state.item)
+    return RecordDraft(
+        KIND,
+        state.audience,
+        state.item,
+        extra=placement_fields(placement),
+        expires=None if head is None else head.record.expires,
+        after=state.position.time if placement.trash is None else state.trash.time,
+    )

@@ -1,0 +1,43 @@
+"""The time of an item's next record, and the fields that a version repeats (SPEC, Pages)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+
+from pkn_protocol.pages.rules import names_of
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.limits import FORMER_NAMES
+from pkn_protocol.records.model import Item
+from pknd.storage.store.records.lookup import time_of
+
+
+def time_after(now: int, earlier: Iterable[int]) -> int:
+    """Date a record after others. Readers would hide it if it followed one that is far ahead."""
+    return max([now, *(time + 1 for time in earlier if time < now + MOST_AHEAD_MS)])
+
+
+def version_time(db: sqlite3.Connection, state: ItemState, replaces: Collection[Cid], now: int) -> int:
+    """Date a version after the heads that stay beside it, and after the setting of its folder."""
+    others = (time_of(db, cid) or 0 for cid in state.heads if cid not in replaces)
+    return time_after(now, [*others, state.position.time])
+
+
+def with_lasting(body: Item, state: ItemState, time: int) -> Item:
+    """Repeat the item's facts in a later version, for readers who lack the earlier ones."""
+    position, own_names = state.position, names_of(body)
+    path = body.path or position.path
+    rank = body.rank or (position.rank if path == position.path else None)
+    return replace(
+        body,
+        path=path,
+        rank=rank if path else None,
+        placed=None if path is None else position.time if (path, rank) == position[2:] else time,
+        was=body.was or state.was,
+        editors=body.editors or state.editors,
+        owner=state.owner if state.circle else None,
+        formerly=b"".join([one for one in state.names if one not in own_names][:FORMER_NAMES]) or None,
+    )

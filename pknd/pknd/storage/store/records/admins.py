@@ -1,0 +1,32 @@
+"""Lookup of the records that have admin right in their circle (SPEC, Pages, Erasing)."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Record
+
+
+def has_admin_right(db: sqlite3.Connection, record: Record) -> bool:
+    """Tell whether a stored record's author is an admin, or was one and a departure lists the record."""
+    row = db.execute(
+        "SELECT 1 FROM admin WHERE circle = ?1 AND author = ?2 AND (lists IS NULL OR EXISTS ("
+        " SELECT 1 FROM admin_record WHERE circle = ?1 AND author = ?2 AND id IN"
+        " (SELECT id FROM record WHERE inner = (SELECT rowid FROM record WHERE id = ?3))))",
+        (record.audience, record.author, record.id),
+    )
+    return row.fetchone() is not None
+
+
+def noted_admins(db: sqlite3.Connection) -> dict[tuple[str, AuthorId], bytes | None]:
+    """Map circles with their admins to None, and with former admins to the digest of their departures."""
+    return {(circle, author): lists for circle, author, lists in db.execute("SELECT * FROM admin")}
+
+
+def note_admin(
+    db: sqlite3.Connection, circle: str, person: AuthorId, lists: bytes | None, ids: set[Cid]
+) -> None:
+    db.execute("INSERT OR REPLACE INTO admin VALUES (?, ?, ?)", (circle, person, lists))
+    db.execute("DELETE FROM admin_record WHERE circle = ? AND author = ?", (circle, person))
+    db.executemany("INSERT INTO admin_record VALUES (?, ?, ?)", [(circle, person, cid) for cid in ids])

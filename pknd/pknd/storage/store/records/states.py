@@ -1,0 +1,53 @@
+"""Reading the stored state of items (SPEC, Pages). `versions` keeps it up to date."""
+
+from __future__ import annotations
+
+import sqlite3
+
+import cbor2
+
+from pkn_protocol.pages.rules import first_state
+from pkn_protocol.pages.state import ItemState, Position, Trash, Wording
+from pkn_protocol.records.ids import AuthorId, Cid
+from pknd.storage.store.records.lookup import COLUMNS, Held, decoded, held_of_row
+
+OF_ITEM = "item_state CROSS JOIN record ON record.rowid = item_state.record WHERE item_state.item = ?"
+"""SQL for an item's row, with the record that stands for it."""
+
+
+def state_of(db: sqlite3.Connection, item: Cid) -> ItemState:
+    """Read an item's state. An unknown item has no owner and no heads."""
+    row = db.execute(f"SELECT state, iif(state IS NULL, block, NULL) FROM {OF_ITEM}", (item,)).fetchone()  # noqa: S608
+    if row is None:
+        return ItemState(item)
+    return first_state(decoded(row[1])) if row[0] is None else _unpacked(row[0])
+
+
+def owner_of(db: sqlite3.Connection, item: Cid) -> AuthorId | None:
+    row = db.execute("SELECT owner, state FROM item_state WHERE item = ?", (item,)).fetchone()
+    return None if row is None else row[0] if row[1] is None else _unpacked(row[1]).owner
+
+
+def current_version(db: sqlite3.Connection, item: Cid) -> Held | None:
+    """Return the head that stands for an item, also in the trash. Without one, return its newest version."""
+    row = db.execute(f"SELECT {COLUMNS} FROM {OF_ITEM}", (item,)).fetchone()  # noqa: S608
+    return held if row is not None and (held := held_of_row(row)).record.is_item else None
+
+
+def packed(state: ItemState) -> bytes:
+    """Encode the column `state`. A change of `ItemState` needs a migration that refreshes all items."""
+    return cbor2.dumps(state)
+
+
+def _unpacked(data: bytes) -> ItemState:
+    state = ItemState(*map(_frozen, cbor2.loads(data)))  # type: ignore[arg-type]
+    return state._replace(
+        wording=Wording(*state.wording),
+        stated=Position(*state.stated),
+        placed=Position(*state.placed),
+        trash=Trash(*state.trash),
+    )
+
+
+def _frozen(value: object) -> object:
+    return tuple(map(_frozen, value)) if isinstance(value, list) else value
