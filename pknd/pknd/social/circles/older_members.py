@@ -1,0 +1,70 @@
+"""Members on a release before 0.4, which keeps the records that an admin drops (SPEC, Pages, Erasing).
+
+Such a member offers these records on each connection. Updated members refuse them, and too many refusals
+close the connection.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection
+
+from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.drops import read_drop
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.sync.agreement import MOST_REFUSED
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.social.peers import peers
+
+WARNING_REFUSED = 2000
+"""Refused records from which the status warns. About half of the limit leaves time to update."""
+_OLDER_AGENTS = ("pkn/0.1.", "pkn/0.2.", "pkn/0.3.")
+
+
+def seen_older(db: sqlite3.Connection, view: PeopleView, people: Collection[AuthorId]) -> set[AuthorId]:
+    """Find the people who have a device that last connected with a release before 0.4."""
+    return {one for one, agent in _agents(db, view) if one in people and agent.startswith(_OLDER_AGENTS)}
+
+
+def older_members(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId]:
+    """List the members of the circle with this id who were last seen on an older release, or never seen."""
+    members = view.members(circle)
+    unseen = members - {one for one, _ in _agents(db, view)} - {view.me}
+    return sorted(unseen | seen_older(db, view, members))
+
+
+def refusal_room(db: sqlite3.Connection, view: PeopleView, circle: str) -> int | None:
+    """Count the records of other people that an admin may still drop; None without older members."""
+    refused = refused_counts(db, view, older_members(db, view, circle))
+    return max(0, MOST_REFUSED - max(refused.values())) if refused else None
+
+
+def refused_counts(
+    db: sqlite3.Connection, view: PeopleView, people: Collection[AuthorId]
+) -> dict[AuthorId, int]:
+    """Count the dropped records that each older member may still offer. One connection serves all circles."""
+    dropped = [
+        (circle.people, _dropped_by_admins(db, audience, circle.removers))
+        for audience, circle in view.circles.items()
+        if not circle.people.isdisjoint(people)
+    ]
+    return {one: sum(count for members, count in dropped if one in members) for one in people}
+
+
+def _dropped_by_admins(db: sqlite3.Connection, circle: str, admins: Collection[AuthorId]) -> int:
+    """Count too many in doubt: the author of a deleted record is unknown, so an admin's own count too."""
+    query = "SELECT block FROM record WHERE kind = ? AND author = ? AND audience = ? AND understood"
+    drops = (
+        read_drop(decoded(block)) for one in admins for (block,) in db.execute(query, (DROP, one, circle))
+    )
+    # Older releases write no `owner`, and drop only their user's records.
+    return len({cid for drop in drops if drop.owner is not None for cid in drop.record.replaces})
+
+
+def _agents(db: sqlite3.Connection, view: PeopleView) -> list[tuple[AuthorId, str]]:
+    return [
+        (one.author, one.version)
+        for one in peers(db)
+        if one.author is not None and one.version and (one.author, one.device) not in view.removed
+    ]
