@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 
+from pkn_protocol.pages.cycles import components
 from pkn_protocol.pages.state import Wording
 from pkn_protocol.records.drops import Drop
 from pkn_protocol.records.ids import Cid
@@ -41,34 +42,35 @@ class History(Ancestry[Cid]):
         self.versions = {one.id: one for one in versions}
         self.dropped = set[Cid]()
         self.parents: dict[Cid, tuple[Cid, ...]] = {cid: one.replaces for cid, one in self.versions.items()}
+        super().__init__(self.parents)
+        bridges: dict[Cid, list[Cid]] = {}
         for drop in drops:
             self.dropped.update(drop.record.replaces)
             if drop.about is not None:
-                self.parents[drop.about] = (
-                    *self.parents.get(drop.about, ()),
-                    *drop.record.replaces,
-                    *drop.over,
-                )
-        super().__init__(self.parents)
+                bridges.setdefault(drop.about, []).extend((*drop.record.replaces, *drop.over))
+        if bridges:
+            self._bridge(bridges)
+
+    def _bridge(self, bridges: Mapping[Cid, Sequence[Cid]]) -> None:
+        """Add the links that drops state. Those on a cycle are false, since ids are hashes."""
+        stated = {
+            cid: (*self.parents.get(cid, ()), *bridges.get(cid, ())) for cid in {*self.parents, *bridges}
+        }
+        component = components(stated)
+        for about, earlier in bridges.items():
+            valid = (cid for cid in earlier if component.get(cid) != component[about])
+            self.parents[about] = (*self.parents.get(about, ()), *valid)
 
     def age(self, cid: Cid) -> tuple[int, bytes]:
         return self.versions[cid].time if cid in self.versions else 0, bytes(cid)
 
     def oldest_first(self) -> list[Cid]:
-        """List all versions with known parents, each behind these. Those in or after a cycle come last."""
-        ordered = self.in_order(self.parents, self.age)
-        return ordered + sorted(self.parents.keys() - ordered, key=self.age)
+        """List all versions with known parents, each behind these."""
+        return self.in_order(self.parents, self.age)
 
     def before(self, versions: Iterable[Cid]) -> set[Cid]:
         """Return all that some versions follow, directly or not."""
         return self.upto(parent for cid in versions for parent in self.parents.get(cid, ()))
-
-    def heads(self, versions: Collection[Cid], replaced: Collection[Cid]) -> list[Cid]:
-        """Pick the versions that are not replaced, newest first. A cycle leaves its newest."""
-        heads = [cid for cid in versions if cid not in replaced]
-        while left := set(versions) - self.upto(heads):
-            heads.append(max(left, key=self.age))
-        return sorted(heads, key=self.age, reverse=True)
 
     def common(self, one: Collection[Cid], other: Collection[Cid]) -> list[Cid]:
         """Find the nearest shared versions. A missing one that no drop names yields to the others."""
@@ -89,16 +91,19 @@ class History(Ancestry[Cid]):
                 plan = tried
         merged = [cid for cid, _ in plan]
         beside = tuple(cid for cid in heads if cid not in merged)
-        return Wording(plan, *self.fields(merged), beside, tuple(sorted(awaited)))
+        return Wording(plan, *self._fields(plan), beside, tuple(sorted(awaited)))
 
-    def fields(self, versions: Sequence[Cid]) -> tuple[str, tuple[str, ...]]:
-        """Merge the titles and tags of versions, oldest first. Of two new titles the newer counts."""
-        bodies = [body_of(self.versions[cid]) for cid in versions]
-        if len(bodies) == 1:
-            return bodies[0].title, bodies[0].tags
-        base = self.base_of(versions)
-        title, _ = merge_values(None if base is None else base.title, [one.title for one in bodies])
-        return title, merge_tags(() if base is None else base.tags, [one.tags for one in bodies])
+    def _fields(self, plan: MergePlan[Cid]) -> tuple[str, tuple[str, ...]]:
+        """Merge titles and tags in the steps of the text. Of two new titles the newer counts."""
+        first = body_of(self.versions[plan[0][0]])
+        title, tags = first.title, first.tags
+        for cid, base in plan[1:]:
+            is_based = bool(base) and all(one in self.versions for one, _ in base)
+            old_title, old_tags = self._fields(base) if is_based else (None, ())
+            body = body_of(self.versions[cid])
+            title, _ = merge_values(old_title, [title, body.title])
+            tags = merge_tags(old_tags, [tags, body.tags])
+        return title, tags
 
     def base_of(self, versions: Sequence[Cid]) -> Item | None:
         """Find the nearest version that some versions share. None if it is ambiguous or missing."""

@@ -56,6 +56,11 @@ class Rights:
         is_writer = self.in_circle or self.known.is_near(record.author)
         return self.is_open and is_writer and (record.kind == PAGE or not record.is_item)
 
+    def may_bridge(self, drop: Record, author_of_kept: AuthorId | None) -> bool:
+        """Tell whether a drop adds to the ancestry. A stranger speaks only for a version of their own."""
+        is_known = self.in_circle or drop.author == self.owner or self.known.is_near(drop.author)
+        return self.may_change(drop) and (is_known or drop.author == author_of_kept)
+
     def replacer(self, later: Record) -> tuple[AuthorId, bool] | None:
         """Group versions that may replace the same ones. None stands for those that may replace any."""
         if self.in_circle or (later.author == self.owner and self.known.is_near(later.author)):
@@ -72,15 +77,17 @@ def rights_of(versions: Sequence[Record], drops: Sequence[Drop], known: Knowledg
     """Work out an item's audience and owner, and whether it is a page. `versions` are oldest first."""
     firsts = [one for one in versions if one.item is None]
     said = [one for one in (*versions, *(drop.record for drop in drops)) if one.understood]
-    audience = next((one.audience for one in (*firsts, *filter(_is_in_circle, said), *said)), None)
     owner = firsts[0].author if firsts else known.first_author
+    # Anybody can name the item in a record for another audience, and give it any date.
+    witnesses = [one for one in said if one.author == owner] or said
+    audience = next((one.audience for one in (*firsts, *filter(_is_in_circle, witnesses), *witnesses)), None)
     if owner is None:
         claims = (
             _claims_in(audience, versions, drops) if _is_circle(audience) else _claims(versions, drops, known)
         )
         owner = claims.pop() if len(claims) == 1 else None
     closed = Rights(owner, audience, False, known)
-    kinds = {one.kind for one in versions if closed.governs(one)}
+    kinds = {one.kind for one in versions if (one.understood or one.item is None) and closed.governs(one)}
     # A member without the past may hold no version by the owner.
     return Rights(owner, audience, PAGE in kinds or (closed.in_circle and not kinds), known)
 

@@ -6,14 +6,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import replace
 
 from pkn_protocol.pages.history import History, body_of, wording_of
 from pkn_protocol.pages.rights import Knowledge, Rights, rights_of
 from pkn_protocol.pages.state import PAGE, ItemState, Position, Trash, Wording
 from pkn_protocol.records import drops, places
 from pkn_protocol.records.drops import Drop, read_drop
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.inheritance import inherited
 from pkn_protocol.records.limits import FORMER_NAMES
 from pkn_protocol.records.model import Item, Record
@@ -39,7 +38,8 @@ def item_state(item: Cid, records: Iterable[Record], known: Knowledge) -> tuple[
     versions = [one for one in ordered if one.is_item]
     all_drops = [read_drop(one) for one in ordered if one.kind == drops.KIND and one.understood]
     rights = rights_of(versions, all_drops, known)
-    valid_drops = [one for one in all_drops if rights.may_change(one.record)]
+    authors: dict[Cid | None, AuthorId] = {one.id: one.author for one in versions}
+    valid_drops = [one for one in all_drops if rights.may_bridge(one.record, authors.get(one.about))]
     history = History(versions, valid_drops)
     order = history.oldest_first()
     counting = {cid: one for cid in order if (one := history.versions.get(cid)) and rights.may_change(one)}
@@ -56,7 +56,7 @@ def item_state(item: Cid, records: Iterable[Record], known: Knowledge) -> tuple[
         return state, set(counting)
     positions = _positions(history, order, counting)
     placed, trash = _placements([one for one in ordered if one.kind == places.KIND], rights)
-    others_blank = [one if rights.governs(one) else replace(one, body=Item("")) for one in counting.values()]
+    past = history.upto(heads)
     over = {cid for drop in valid_drops for cid in drop.over}
     state = state._replace(
         heads=tuple(heads),
@@ -64,10 +64,12 @@ def item_state(item: Cid, records: Iterable[Record], known: Knowledge) -> tuple[
         stated=max(positions[cid] for cid in heads),
         placed=placed,
         trash=trash,
-        was=inherited(others_blank, heads, lambda body: body.was) or (),
-        editors=inherited(others_blank, heads, lambda body: body.editors),
-        names=_names(reversed(counting.values())),
-        is_attached=any(one.extra.get(ATTACHED) is True for one in governing or counting.values()),
+        was=inherited(governing, heads, lambda body: body.was, parents=history.parents) or (),
+        editors=inherited(governing, heads, lambda body: body.editors, parents=history.parents),
+        names=_names(counting[cid] for cid in reversed(counting) if cid in past),
+        is_attached=any(
+            one.extra.get(ATTACHED) is True for one in (governing if rights.owner else counting.values())
+        ),
         expected=tuple(sorted(over - history.versions.keys() - history.dropped)),
     )
     return state, set(counting)
@@ -130,7 +132,7 @@ def after_version(
 
 def after_text(state: ItemState, head: Record, known: Knowledge) -> ItemState | None:
     """Advance a state after texts came or went. None means that `item_state` is needed."""
-    is_plain = state.heads == (head.id,) and known.has_text(head)
+    is_plain = state.heads == (head.id,) and (state.circle is None or known.has_text(head))
     return state._replace(wording=wording_of(head)) if is_plain else None
 
 
@@ -153,7 +155,7 @@ def _heads(history: History, versions: Mapping[Cid, Record], rights: Rights) -> 
         for cid in history.before(one.id for one in group)
         if cid in versions and rights.may_replace(group[0], versions[cid])
     }
-    return history.heads(versions, replaced)
+    return sorted(versions.keys() - replaced, key=history.age, reverse=True)
 
 
 def _wording(

@@ -57,7 +57,8 @@ def merge_texts(
 def count_conflicts(text: str) -> int:
     """Count the places of a text that have two wordings between marks without names."""
     marks = _PLAIN_MARK.findall(text)
-    return "".join(mark[0] for mark in marks).count("<=>")
+    # A heading's underline looks like the middle mark.
+    return len(re.findall("<=+>", "".join(mark[0] for mark in marks)))
 
 
 def merge_cleanly(base: str, one: str, other: str) -> str | None:

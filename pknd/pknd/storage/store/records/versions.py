@@ -56,9 +56,7 @@ def refresh_item(
         key=lambda one: (one.record.id == state.lead, one.record.is_item, one.record.time, one.record.id),
         default=None,
     )
-    put_state(db, state, lead)
-    if not state.heads or state.is_trashed:
-        hand_over_files(db, item)
+    _put(db, state, lead)
 
 
 def add_version(
@@ -68,6 +66,11 @@ def add_version(
     if (new := get(db, version)) is None:
         return
     item = new.record.item_id
+    # Otherwise each version that comes with its text would make the next one read the history.
+    if db.execute("SELECT 1 FROM stale_item WHERE item = ? AND NOT by_records", (item,)).fetchone():
+        db.execute("DELETE FROM stale_item WHERE item = ?", (item,))
+        if not _advance_by_texts(db, item, near):
+            mark_stale(db, item)
     is_latest = db.execute(
         "SELECT (SELECT understood FROM record WHERE id = ?1)"
         " AND NOT EXISTS (SELECT 1 FROM replaced WHERE old = ?1)"
@@ -80,7 +83,7 @@ def add_version(
     if is_latest and (state := after_version(before, new.record, records, knowledge(db, item, near))):
         for one in (*current.values(), new):
             _mark(db, one, state, True, text)
-        put_state(db, state, new)
+        _put(db, state, new)
     elif text is not None:
         refresh_item(db, item, near, {new.rowid: text})
     else:
@@ -94,13 +97,18 @@ def mark_stale(db: sqlite3.Connection, item: Cid) -> None:
 def refresh_stale(db: sqlite3.Connection, near: Collection[AuthorId] = ()) -> None:
     """Refresh each stale item once. A trigger marks those whose texts have come or gone."""
     for item, by_records in db.execute("DELETE FROM stale_item RETURNING item, by_records").fetchall():
-        before = state_of(db, item)
-        head = None if by_records or before.lead is None else get(db, before.lead)
-        if head is not None and (state := after_text(before, head.record, knowledge(db, item, near))):
-            if state != before:
-                put_state(db, state, head)
-        else:
+        if by_records or not _advance_by_texts(db, item, near):
             refresh_item(db, item, near)
+
+
+def _advance_by_texts(db: sqlite3.Connection, item: Cid, near: Collection[AuthorId]) -> bool:
+    """Store an item's state after texts came or went. Return False if that needs the history."""
+    before = state_of(db, item)
+    head = None if before.lead is None else get(db, before.lead)
+    state = None if head is None else after_text(before, head.record, knowledge(db, item, near))
+    if state is not None and state != before:
+        put_state(db, state, head)
+    return state is not None
 
 
 def records_of(db: sqlite3.Connection, item: Cid) -> list[Held]:
@@ -161,6 +169,12 @@ def _has_text(db: sqlite3.Connection, version: Record) -> bool:
         return True
     query = "SELECT 1 FROM payload WHERE record = (SELECT rowid FROM record WHERE id = ?) AND complete"
     return db.execute(query, (version.id,)).fetchone() is not None
+
+
+def _put(db: sqlite3.Connection, state: ItemState, lead: Held | None) -> None:
+    put_state(db, state, lead)
+    if not state.heads or state.is_trashed:
+        hand_over_files(db, state.item)
 
 
 def _mark(db: sqlite3.Connection, held: Held, state: ItemState, counts: bool, text: Sketch | None) -> None:
