@@ -18,8 +18,8 @@ def test_a_tree_is_planned_listed_and_rearranged(tmp_path):
         assert [line if line.endswith(")") else line.rpartition("  ")[0] for line in lines] == [
             "├─ Welcome (front page)",
             "└─ staff/ (2)",
-            "   ├─ us/ (1)",
-            "   │  └─ Tax",
-            "   └─ Leave",
+            "   ├─ Leave",
+            "   └─ us/ (1)",
+            "      └─ Tax",
         ]
         assert "cannot be used together" in anna.run("list", "--tree", "--unconfirmed").stderr

@@ -19,9 +19,11 @@ from pkn_cli.output.references import item_ref
 from pkn_cli.readers import change_readers
 from pkn_cli.trees import move
 from pkn_cli.writing import text_from_editor, text_from_stdin
+from pkn_protocol.control.collections import MoveRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import BY_SUGGESTION, EDIT, NOT_AT_ALL, EditRequest, Published
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.people import Trust
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.references import split_version
 
@@ -36,17 +38,23 @@ from pkn_protocol.control.references import split_version
         "pkn edit h2kq7xmv3a@3",
         "pkn edit h2kq7xmv3a --to team",
         "pkn edit hr/ --folder people --circle team",
+        "pkn edit hr/ --title 'People and pay' --circle team",
+        "pkn edit h2kq7xmv3a --after hr/benefits/",
+        "pkn edit hr/ --circle team --to managers",
         "pkn edit h2kq7xmv3a --suggest",
     ],
 )
-@click.argument("item")
+@click.argument("item", metavar="ITEM|FOLDER/")
 @click.argument("source", metavar="[FILE|-]", required=False, type=click.Path(allow_dash=True))
-@click.option("--title", metavar="T", help="New title.")
+@click.option("--title", metavar="T", help="New title. An empty one removes a folder's title.")
 @click.option(
     "--tag", "tags", multiple=True, metavar="T", help="New tag, in place of all old ones; repeatable."
 )
 @click.option("--folder", metavar="PATH", help="Move it to this folder of the tree; / is the top.")
-@click.option("--circle", metavar="NAME", help="The circle whose folder is renamed, if ITEM ends in /.")
+@click.option("--before", metavar="ITEM|FOLDER/", help="Put it before this item or folder in the tree.")
+@click.option("--after", metavar="ITEM|FOLDER/", help="Put it after this item or folder in the tree.")
+@click.option("--first", is_flag=True, help="Put it first in its folder, after the front page.")
+@click.option("--circle", metavar="NAME", help="The circle that has FOLDER/; without it, your own tree.")
 @click.option("--no-tags", is_flag=True, help="Remove all tags.")
 @click.option("--lang", metavar="L", help="New language, such as en, de or pt-BR.")
 @click.option(
@@ -54,7 +62,7 @@ from pkn_protocol.control.references import split_version
 )
 @click.option("--suggest", is_flag=True, help="Send the change to the author, who accepts or declines it.")
 @click.option("--message", default="", metavar="TEXT", help="With --suggest: the reason for the change.")
-@options.audience("New readers of your own item.")
+@options.audience("New readers of your own item, or another circle if you are an admin.")
 @click.option("--keep", is_flag=True, help="With --to: share a copy, and leave the item with its readers.")
 @options.yes("With --to: do it without asking, also for more readers.")
 def edit(
@@ -64,6 +72,9 @@ def edit(
     title: str | None,
     tags: tuple[str, ...],
     folder: str | None,
+    before: str | None,
+    after: str | None,
+    first: bool,
     circle: str | None,
     no_tags: bool,
     lang: str | None,
@@ -74,7 +85,7 @@ def edit(
     keep: bool,
     yes: bool,
 ) -> None:
-    """Edit an item or a comment.
+    """Edit an item, a comment or a folder.
 
     The new text comes from FILE, or from standard input with -. With neither, and without options, your
     editor opens with the current text. ITEM@3 without a file makes version 3 the current one again.
@@ -82,22 +93,31 @@ def edit(
     A file that the text newly shows, as `![](plan.png)`, is attached for the same readers. Its path begins
     beside FILE, or else in the current folder.
 
-    You can edit your own items and other people's pages; for any other text use --suggest. Your edit of a
-    friend's page for trusted shows once their machine has taken it in. Your version of a public page is
-    shown to people who have you within their horizon of trust.
+    You can edit your own items and other people's pages, and an admin can edit anything in their circle.
+    For any other text use --suggest. Your edit of a friend's page for trusted shows once their machine has
+    taken it in. Your version of a public page is shown to people who have you within their horizon of trust.
 
     The title stays, unless you give --title or the new text states another one. The file name
     always stays. The source file of an imported item does not change: its next import replaces your
     edit of a note, and is merged with edits of a page.
     Old versions stay readable until you drop them with pkn history --drop-old.
 
+    --folder, --before, --after and --first move an item or a folder, and write no version. A folder is
+    named by its path with a slash at the end. Its --title shows in place of its name.
+
     --to gives your own item other readers, with its attachments. It gets a new reference, and the old one
     leads there. You first read what happens to old versions and comments; neither gets more readers.
+    An admin of two circles can move any page or folder from one into the other.
     """
+    positions = (before is not None) + (after is not None) + first
+    if positions > 1:
+        raise click.UsageError("give only one of --before, --after and --first")
+    if circle is not None and not item.endswith("/"):
+        raise click.UsageError("--circle needs a folder, with a slash at its end: hr/")
     if keep and audience is None:
         raise click.UsageError("--keep needs --to")
     if audience is not None:
-        if source or title or tags or no_tags or lang or suggest or message:
+        if source or title or tags or no_tags or lang or suggest or message or positions:
             raise click.UsageError("--to goes only with --kind and --folder: edit the item first")
         new_kind = None if kind is None else Kind(kind)
         change_readers(app, item, ReadersRequest(audience, new_kind, folder, keep, confirmed=yes), circle)
@@ -116,10 +136,22 @@ def edit(
         kind=None if kind is None else Kind(kind),
         restore=source is None and split_version(item)[1] is not None,
     )
-    if circle is not None and (folder is None or not item.endswith("/")):
-        raise click.UsageError("--circle renames a folder: OLD/ --folder NEW")
-    if folder is not None and not suggest and change == EditRequest(folder=folder):
-        move(app, item, folder, circle)
+    is_folder = item.endswith("/") and (folder is not None or title is not None or positions or circle)
+    is_move = not suggest and change == EditRequest(folder=folder, title=title if is_folder else None)
+    if (is_folder or positions) and not is_move:
+        raise click.UsageError(
+            "a folder takes only --folder, --title, --before, --after and --first"
+            if is_folder
+            else "--before, --after and --first go only with --folder: edit the item first"
+        )
+    if is_folder and change == EditRequest() and not positions:
+        raise click.UsageError("--circle needs --folder, --title, --before, --after, --first or --to")
+    if is_move and (is_folder or positions or folder is not None):
+        move(
+            app,
+            item,
+            MoveRequest(folder, circle=circle, before=before, after=after, first=first, title=title),
+        )
         return
     if change == EditRequest():
         item, change = _from_editor(app, item, suggest=suggest)
@@ -156,7 +188,9 @@ def _from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditReques
             f"this {harmless(detail.kind)} is not yours, and only its author can edit it",
             f"send them your change: {app.typed(f'edit {item_ref(detail.item)} --suggest')}",
         )
-    if detail.decides and suggest:
+    # An admin decides on other people's items too, and may still prefer to suggest.
+    is_own = detail.trust is Trust.SELF if detail.begun_by is None else detail.begun_by.own
+    if detail.decides and is_own and suggest:
         raise Failure(ErrorCode.CONFLICT, "this item is your own", "edit it without --suggest")
     text = text_from_editor(detail.text or "")
     return detail.id, EditRequest(text=text, base=None if detail.shown else detail.id, shown=detail.shown)

@@ -31,7 +31,11 @@ class TreeRequest:
 
 @dataclass(frozen=True, slots=True)
 class TreeEntry:
-    """`id` is the item's, `name` its file's. `front`: it is the front page of its folder."""
+    """`id` is the item's, `name` its file's. `front`: it is the front page of its folder.
+
+    `order` numbers the listed items and subfolders of one folder together, from 0. `rank` is the stored
+    position, if one was set.
+    """
 
     id: str
     title: str
@@ -41,19 +45,27 @@ class TreeEntry:
     time: int
     front: bool
     audience: str = ""
+    order: int = 0
+    rank: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class TreeFolder:
-    """`items` counts those of its subfolders too."""
+    """`items` counts those of its subfolders too. `order` and `rank` are as in an entry.
+
+    `title` is the one that was set, else that of its front page, else empty.
+    """
 
     path: str
     items: int
+    title: str = ""
+    order: int = 0
+    rank: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
 class Tree:
-    """The contents of `folder`, in the order of their names. `more`: the limit left entries out."""
+    """The contents of `folder`, in the tree's order. `more`: the limit left entries out."""
 
     folder: str
     folders: tuple[TreeFolder, ...]
@@ -65,13 +77,23 @@ class Tree:
 class MoveRequest:
     """Put an `item` into the folder `to`, or give a whole `folder` the path `to`.
 
-    That folder is one of a `circle`, or else of the user's own collection.
+    That folder is one of a `circle`, or else of the user's own collection. Without `to` it stays where it
+    is, or goes into the folder of `before` or `after`.
     """
 
-    to: str
+    to: str | None = None
     item: str | None = None
     folder: str | None = None
     circle: str | None = None
+    before: str | None = None
+    """Its next neighbour: an item, or a folder with a slash at the end."""
+    after: str | None = None
+    first: bool = False
+    """It comes first in its folder, after the front page."""
+    title: str | None = None
+    """The title of `folder`; empty for none."""
+    mine: bool = False
+    """The position of an item of a circle is meant in the user's own collection."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,12 +105,16 @@ class UnmovedItem:
 
 @dataclass(frozen=True, slots=True)
 class MoveSummary:
-    """`moved` counts the items that got a new version; the `left` ones stay where they were."""
+    """`moved` counts the items that are in another folder now; the `left` ones stay where they were.
+
+    `notes` are sentences on anything that turned out otherwise than asked.
+    """
 
     to: str
     moved: int
     left: tuple[UnmovedItem, ...]
+    notes: tuple[str, ...] = ()
 
 
 TREE = Route("GET /v1/tree", TreeRequest, Tree, "List a collection by its folders")
-MOVE = Work("POST /v1/tree/move", MoveRequest, MoveSummary, "Move an item or a folder")
+MOVE = Work("POST /v1/tree/move", MoveRequest, MoveSummary, "Move, order or title an item or a folder")

@@ -7,6 +7,7 @@ from collections.abc import Mapping
 from contextlib import aclosing
 from dataclasses import replace
 from typing import Any
+from urllib.parse import quote
 
 from aiohttp import web
 
@@ -16,11 +17,13 @@ from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, Near, field, go_to
 from pknd.faces.web.reading import rendered
-from pknd.faces.web.trees import TreeView, tree_around
+from pknd.faces.web.trees import TreeView
 from pknd.faces.web.versions import may_edit
-from pknd.library.reading.collections import no_folder
+from pknd.library.editing.moves import no_folder
 
 _LISTED, _RECENT, _CHANGES, _NAMED = 100, 6, 50, 10
+_POSITIONS = 500
+"""Neighbours that the form for a move offers."""
 _FETCH_SECONDS = 2.0
 _MOST_DIGITS = 9
 
@@ -45,7 +48,7 @@ async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: i
         context["recent"] = (await _changes(face, wanted, _RECENT)).items
     if entries and entries[0].is_front:
         front = await face.services.items.show(
-            tree.id_of(entries[0]), fetch=True, timeout_s=_FETCH_SECONDS, related=False
+            tree.key_of(entries[0]), fetch=True, timeout_s=_FETCH_SECONDS, related=False
         )
         context |= {"front": front, "text": await rendered(face, front), "may_edit": may_edit(front)}
     return context
@@ -81,7 +84,7 @@ async def _folder(request: web.Request) -> web.StreamResponse:
     wanted = _wanted(request.query, near)
     context = await folder_context(face, wanted, near, skip=int(skip) if skip.isdecimal() else 0)
     folder = context["tree"].folder
-    if folder.path != TOP and not (folder.entries or folder.folders):
+    if folder.path != TOP and not folder.children:
         raise no_folder(folder.path)
     return face.render(request, "collection/folder.html", near=near, **context)
 
@@ -101,25 +104,54 @@ async def _move_form(request: web.Request, **refused: Any) -> web.StreamResponse
     wanted = _wanted(request.query, near)
     if ref := request.query.get("item"):
         item = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
-    tree = (item and await tree_around(face, item, near)) or TreeView(await collections.branch(wanted), near)
-    folders = (await collections.tree(TreeRequest(tree.circle, limit=1))).folders
-    return face.render(request, "collection/move.html", item=item, tree=tree, folders=folders, **refused)
+    around = item and await collections.branch_of(item.id, limit=_POSITIONS)
+    tree = TreeView(around or await collections.branch(replace(wanted, limit=_POSITIONS)), near)
+    return face.render(
+        request,
+        "collection/move.html",
+        item=item,
+        tree=tree,
+        folders=(await collections.tree(TreeRequest(tree.circle, limit=1))).folders,
+        title="" if item else await collections.folder_title(wanted),
+        **refused,
+    )
 
 
 async def _move(request: web.Request) -> web.StreamResponse:
-    face, item = request.app[FACE], request.query.get("item")
-    to, near = field(await face.form(request), "folder"), await face.speakers()
+    """Take the form for a move, or a drag, which also names the view that it was made in."""
+    face, item, form = request.app[FACE], request.query.get("item"), await request.app[FACE].form(request)
+    near = await face.speakers()
     wanted, collections = _wanted(request.query, near), face.services.collections
-    move = MoveRequest(to, item, request.query.get("path"), wanted.circle)
+    side, _, neighbour = field(form, "position").partition(":")
+    move = MoveRequest(
+        field(form, "folder") if "folder" in form else None,
+        item,
+        request.query.get("path"),
+        wanted.circle,
+        before=neighbour if side == "before" else None,
+        after=neighbour if side == "after" else None,
+        first=side == "first",
+        # An untouched field must not undo a colleague's new title.
+        title=field(form, "title") if field(form, "title") != field(form, "old_title") else None,
+        mine="author" in request.query,
+    )
     try:
         async with aclosing(collections.move(move)) as steps:
             [done] = [step async for step in steps if isinstance(step, MoveSummary)]
     except DomainError as error:
-        return await _move_form(request, status=422, refusal=error, typed=to)
-    warnings = [f"“{one.title}” stays where it was: {one.reason}" for one in done.left[:_NAMED]]
+        return await _move_form(request, status=422, refusal=error, typed=form)
+    warnings = [
+        *done.notes,
+        *(f"“{one.title}” stays where it was: {one.reason}" for one in done.left[:_NAMED]),
+    ]
     if done.left[_NAMED:]:
         warnings.append(f"{len(done.left) - _NAMED} more stay there too")
-    if item:
-        return face.saved(request, f"/items/{item}", warnings)
-    tree = TreeView(await collections.branch(wanted), near)
-    return face.saved(request, tree.address(done.to if done.moved else tree.folder.path), warnings)
+    viewed = field(form, "viewed_folder")
+    if shown := field(form, "viewed_item") or (not viewed and item):
+        return face.saved(request, f"/items/{quote(shown, safe='')}", warnings)
+    # The viewed folder may have moved, or have lost its last item.
+    for path in (viewed or done.to, done.to, wanted.folder):
+        tree = TreeView(await collections.branch(replace(wanted, folder=path, limit=1)), near)
+        if tree.folder.children:
+            break
+    return face.saved(request, tree.address(tree.folder.path), warnings)

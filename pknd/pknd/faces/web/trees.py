@@ -9,10 +9,10 @@ from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.paths import TOP
 from pknd.faces.web.face import Face, Near
 from pknd.library.reading.collections import Branch
-from pknd.storage.store.records.trees import Entry
+from pknd.storage.store.records.trees import Child, Entry, Folder
 
-SIDEBAR_ROWS = 30
-"""Folders, and items, of one level beside a text. The folder's own view has all."""
+SIDEBAR_ROWS = 50
+"""Items and subfolders of one level beside a text. The folder's own view has all."""
 
 
 class TreeView:
@@ -38,9 +38,17 @@ class TreeView:
         values = {"to": self.circle, "folder": self.folder.path[1:], "title": title}
         return "/write?" + urlencode({name: value for name, value in values.items() if value})
 
+    def is_front(self, item: str) -> bool:
+        return any(one.is_front and cid_text(one.item) == item for one in self.folder.entries[:1])
+
     @staticmethod
-    def id_of(entry: Entry) -> str:
-        return cid_text(entry.item)
+    def is_folder(child: Child) -> bool:
+        return isinstance(child, Folder)
+
+    @staticmethod
+    def key_of(child: Child) -> str:
+        """Name an item or a folder as a move does."""
+        return child.path + "/" if isinstance(child, Folder) else cid_text(child.item)
 
     def owner_of(self, entry: Entry) -> str:
         return self._near.by_id(did_key(entry.owner), "somebody", claimed=False).name

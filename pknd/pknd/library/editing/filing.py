@@ -1,48 +1,117 @@
-"""Moving of items between folders. A move writes no version, so it gives nobody a text."""
+"""Writing of the places of items, and of the titles and ranks of folders. No text is written or revealed."""
 
 from __future__ import annotations
 
 import sqlite3
 from collections.abc import AsyncGenerator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import partial
 
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.work import Progress
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
-from pkn_protocol.records.places import Placement
+from pkn_protocol.records.places import KIND, Placement, placement_fields
 from pknd.library.editing.placing import place_draft
+from pknd.library.editing.ranks import Key
 from pknd.library.publishing.publisher import Publisher, RecordDraft
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.versions.editors import may_edit
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.folder_settings import setting_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.rows import parts
 from pknd.storage.store.store import Store
 
 _BATCH = 100
 """Number of records stored in one transaction."""
+_AHEAD = "its last change is dated ahead of this machine's clock; check the clocks, or try again later"
 
 
-async def file_items(
+@dataclass(slots=True)
+class Filing:
+    """Settings that are yet to be written. `folders` has them by tree and path."""
+
+    items: dict[Cid, Placement] = field(default_factory=dict)
+    folders: dict[tuple[str, str], Placement] = field(default_factory=dict)
+
+    def set_folder(self, tree: str, path: str, **settings: str | None) -> None:
+        self.folders[tree, path] = replace(self.folders.get((tree, path), Placement(folder=path)), **settings)  # type: ignore[arg-type]
+
+    def set_ranks(self, tree: str | None, parent: str, ranks: Mapping[Key, str]) -> None:
+        for key, rank in ranks.items():
+            if isinstance(key, bytes):
+                self.items[key] = Placement(path=parent, rank=rank)
+            elif tree is not None:
+                self.set_folder(tree, key, rank=rank)
+
+
+def obstacle(state: ItemState, view: PeopleView) -> str | None:
+    """Say why the user cannot move an item; None if they can."""
+    if state.circle is not None and state.circle not in view.circles:
+        return "you are no longer in its circle"
+    if may_edit(state, view):
+        return None
+    return "only its author or an admin can move it" if state.circle else "only its author can move it"
+
+
+def file_items(
     store: Store, publisher: Publisher, folders: Mapping[Cid, str]
 ) -> AsyncGenerator[Progress | UnmovedItem, None]:
-    """Move each item into its folder. Yield progress, and the items that could not be moved."""
+    """Move each item into its folder, without a rank."""
+    return place_items(
+        store, publisher, {item: Placement(path=checked_folder(path)) for item, path in folders.items()}
+    )
 
-    def plan(db: sqlite3.Connection, items: Sequence[Cid]) -> tuple[list[RecordDraft], list[UnmovedItem]]:
-        drafts, left = [], []
-        for state in (state_of(db, cid) for cid in items):
-            if may_edit(state, publisher.people):
-                drafts.append(place_draft(db, state, Placement(path=checked_folder(folders[state.item]))))
-            else:
-                left.append(
-                    UnmovedItem(cid_text(state.item), state.wording.title, "only its author can move it")
-                )
-        return drafts, left
+
+async def place_items(
+    store: Store, publisher: Publisher, places: Mapping[Cid, Placement]
+) -> AsyncGenerator[Progress | UnmovedItem, None]:
+    """Give each item its folder and rank. Yield progress, and the items that stay where they were."""
+
+    def plan(db: sqlite3.Connection, items: Sequence[Cid]) -> list[RecordDraft]:
+        states = (state_of(db, cid) for cid in items)
+        return [
+            place_draft(db, one, places[one.item]) for one in states if not obstacle(one, publisher.people)
+        ]
+
+    def unmoved(db: sqlite3.Connection, items: Sequence[Cid]) -> list[UnmovedItem]:
+        return [
+            UnmovedItem(cid_text(one.item), one.wording.title, obstacle(one, publisher.people) or _AHEAD)
+            for one in (state_of(db, cid) for cid in items)
+            if (one.path, one.position.rank) != (places[one.item].path, places[one.item].rank)
+        ]
 
     done = 0
-    for batch in parts(list(folders), _BATCH):
-        drafts, left = await store.read(partial(plan, items=batch))
-        for one in left:
+    for batch in parts(list(places), _BATCH):
+        if drafts := await store.read(partial(plan, items=batch)):
+            await publisher.write([], records=await publisher.sign(drafts))
+        for one in await store.read(partial(unmoved, items=batch)):
             yield one
-        await publisher.write([], records=await publisher.sign(drafts))
         done += len(batch)
-        yield Progress(done, len(folders), "folders")
+        yield Progress(done, len(places), "folders")
+
+
+async def set_folders(
+    store: Store, publisher: Publisher, folders: Mapping[tuple[str, str], Placement]
+) -> list[str]:
+    """Write the titles and ranks that differ. Return a sentence for each folder that did not take them."""
+
+    def plan(db: sqlite3.Connection, keys: Sequence[tuple[str, str]]) -> dict[tuple[str, str], RecordDraft]:
+        drafts = {}
+        for tree, path in keys:
+            now, new = setting_of(db, tree, path), folders[tree, path]
+            title = None if new.title == now.title else new.title
+            rank = None if new.rank == now.rank else new.rank
+            if times := [time for one, time in ((title, now.titled), (rank, now.ranked)) if one is not None]:
+                fields = placement_fields(Placement(folder=path, title=title, rank=rank))
+                drafts[tree, path] = RecordDraft(KIND, tree, extra=fields, after=max(times))
+        return drafts
+
+    notes = []
+    for batch in parts(list(folders), _BATCH):
+        if drafts := await store.read(partial(plan, keys=batch)):
+            await publisher.write([], records=await publisher.sign(list(drafts.values())))
+            for _, path in await store.read(partial(plan, keys=list(drafts))):
+                notes.append(f'the folder "{path[1:]}" keeps its title or position: {_AHEAD}')
+    return notes

@@ -16,14 +16,13 @@ from pkn_protocol.control.collections import (
     TreeFolder,
     TreeRequest,
 )
-from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import Progress
-from pkn_protocol.records.ids import Cid, cid_text, did_key
+from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.paths import TOP, names_in, trail
 from pkn_protocol.values import value_class
-from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
-from pknd.library.editing.filing import file_items
+from pknd.library.editing.filing import place_items, set_folders
+from pknd.library.editing.moves import no_folder, plan_move
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.reading.whereabouts import note_of
@@ -32,19 +31,25 @@ from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.references import find_person
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.folder_settings import setting_of, split_path
 from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.places import name_order, place_of
-from pknd.storage.store.records.trees import Entry, TreeReader
+from pknd.storage.store.records.trees import Child, Entry, TreeReader, in_order
 
 
 @value_class
 class Level:
-    """Listing of one folder: the names of its subfolders, and one page of its items."""
+    """Listing of one folder: one page of its items and subfolders, in their order."""
 
     path: str
-    folders: list[str]
-    entries: list[Entry]
+    label: str
+    """Its title, or else its name."""
+    children: list[Child]
     has_more: bool
+
+    @property
+    def entries(self) -> list[Entry]:
+        return [one for one in self.children if isinstance(one, Entry)]
 
 
 @value_class
@@ -78,30 +83,31 @@ class Collections:
                 raise no_folder(top)
             for path, count in counts.items():
                 totals.update(dict.fromkeys(trail(path)[above + 1 : above + 1 + request.depth], count))
-            opened = [path for path in counts if len(names_in(path)) < above + request.depth]
+            opened = {path for path in counts if len(names_in(path)) < above + request.depth}
             entries: list[TreeEntry] = []
-            for path in sorted(opened, key=_path_order):
-                entries += (
-                    TreeEntry(
-                        cid_text(one.item),
-                        one.title,
-                        one.kind,
-                        path,
-                        one.name,
-                        one.time,
-                        one.is_front,
-                        audience_label(self._publisher.people, one.audience or PUBLIC),
+            folders: list[TreeFolder] = []
+
+            def add(path: str) -> None:
+                own = reader.entries(path, limit=request.limit - len(entries)) if path in opened else []
+                below = reader.folders(path) if path in parents else []
+                order = {one.key: at for at, one in enumerate(in_order([*own, *below]))}
+                entries.extend(self._entry(one, path, order[one.key]) for one in own)
+                for one in below:
+                    folders.append(
+                        TreeFolder(one.path, totals[one.path], one.title, order[one.key], one.rank)
                     )
-                    for one in reader.entries(path, limit=request.limit - len(entries))
-                )
-            folders = tuple(TreeFolder(path, totals[path]) for path in sorted(totals, key=_path_order))
-            return Tree(top, folders, tuple(entries), sum(counts[path] for path in opened) > len(entries))
+                    add(one.path)
+
+            parents = {split_path(path)[0] for path in totals}
+            add(top)
+            is_cut = sum(counts[path] for path in opened) > len(entries)
+            return Tree(top, tuple(folders), tuple(entries), is_cut)
 
         return await self._env.store.read(work)
 
     async def branch(self, request: TreeRequest, *, skip: int = 0) -> Branch:
         """List the contents of a folder and of every folder above it."""
-        # `skip` is an offset into the items of the deepest folder.
+        # `skip` is an offset into the contents of the deepest folder.
         return await self._env.store.read(lambda db: self._branch(db, request, skip))
 
     async def branch_of(self, ref: str, *, limit: int) -> Branch | None:
@@ -122,37 +128,49 @@ class Collections:
 
         return await self._env.store.read(work)
 
+    async def folder_title(self, request: TreeRequest) -> str:
+        """Read the title that was set for a folder, if any."""
+        path = checked_folder(request.folder)
+        return await self._env.store.read(
+            lambda db: setting_of(db, self._reader(db, request).tree, path).title
+        )
+
     async def move(self, request: MoveRequest) -> AsyncGenerator[Progress | MoveSummary, None]:
-        """Move an item to another folder, or move all of a folder's items that the user may edit."""
-        to, left = checked_folder(request.to), []
-        folders = await self._env.store.read(lambda db: self._planned(db, request, to))
-        async with aclosing(file_items(self._env.store, self._publisher, folders)) as steps:
+        """Move, order or title an item or a folder. Of a folder, the items move that the user may edit."""
+        store, view, now = self._env.store, self._publisher.people, self._env.now()
+        plan = await store.read(lambda db: plan_move(db, view, request, now))
+        notes = [*plan.notes, *await set_folders(store, self._publisher, plan.folders)]
+        left = []
+        async with aclosing(place_items(store, self._publisher, plan.items)) as steps:
             async for step in steps:
                 if isinstance(step, Progress):
                     yield step
                 else:
                     left.append(step)
-        yield MoveSummary(to, len(folders) - len(left), tuple(left))
+        moved = set(map(cid_text, plan.moving)).difference(one.id for one in left)
+        yield MoveSummary(plan.to, len(moved), tuple(left), tuple(notes))
 
-    def _planned(self, db: sqlite3.Connection, request: MoveRequest, to: str) -> dict[Cid, str]:
-        if (request.item is None) == (request.folder is None):
-            raise DomainError(ErrorCode.BAD_REQUEST, "give either an item or a folder")
-        if request.item is not None:
-            item = find_item(db, request.item).record.item_id
-            place = place_of(db, item)
-            return {} if place is not None and (place.path or TOP) == to else {item: to}
-        old, reader = checked_folder(request.folder or TOP), self._reader(db, TreeRequest(request.circle))
-        paths = {path: checked_folder(f"{to}/{path.removeprefix(old)}") for path in reader.counts(old)}
-        if not paths:
-            raise no_folder(old)
-        return {one.item: new for path, new in paths.items() if new != path for one in reader.entries(path)}
+    def _entry(self, one: Entry, path: str, order: int) -> TreeEntry:
+        audience = audience_label(self._publisher.people, one.audience or PUBLIC)
+        return TreeEntry(
+            cid_text(one.item),
+            one.title,
+            one.kind,
+            path,
+            one.name,
+            one.time,
+            one.is_front,
+            audience,
+            order,
+            one.rank,
+        )
 
     def _branch(self, db: sqlite3.Connection, request: TreeRequest, skip: int = 0) -> Branch:
         reader, folder, limit = self._reader(db, request), checked_folder(request.folder), request.limit
         levels = []
         for path in trail(folder):
-            entries = reader.entries(path, limit=limit + 1, skip=skip if path == folder else 0)
-            levels.append(Level(path, reader.subfolders(path), entries[:limit], len(entries) > limit))
+            found = reader.children(path, limit=limit + 1, skip=skip if path == folder else 0)
+            levels.append(Level(path, reader.folder(path).label, found[:limit], len(found) > limit))
         view = self._publisher.people
         circle = None if request.circle is None else audience_label(view, find_audience(view, request.circle))
         return Branch(circle, request.author, levels)
@@ -167,15 +185,3 @@ class Collections:
             clean_tags(request.tags), None, request.kind, request.since, audience, self._env.now()
         )
         return TreeReader(db, replace(wanted, private=request.private), owner)
-
-
-def no_folder(path: str) -> DomainError:
-    return DomainError(
-        ErrorCode.NO_SUCH_FOLDER,
-        f'no items are in a folder "{path[1:]}" of this collection',
-        "check its name and circle; it may have been renamed",
-    )
-
-
-def _path_order(path: str) -> list[tuple[str, str]]:
-    return [(name_order(name), name) for name in names_in(path)]

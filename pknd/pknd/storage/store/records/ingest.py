@@ -36,6 +36,7 @@ from pknd.storage.store.index.index import add_document
 from pknd.storage.store.news.arrivals import note_arrivals
 from pknd.storage.store.records.audience_changes import index_audience_changes
 from pknd.storage.store.records.drops import apply_drop
+from pknd.storage.store.records.folder_settings import add_folder_setting
 from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_links
@@ -228,6 +229,8 @@ def _apply(
         take_waiting(db, record.item_id, now=place.now, near=near)
     elif record.kind == PLACE and record.item is not None:
         refresh_item(db, record.item, near)
+    elif record.kind == PLACE:
+        add_folder_setting(db, rowid, record)
     elif record.kind == RELAYED:
         _take_relayed(db, record, place, near)
     elif record.kind in ABOUT_KINDS:

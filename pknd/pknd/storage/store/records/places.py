@@ -21,8 +21,9 @@ from pknd.storage.store.records.states import packed, state_of
 from pknd.storage.store.rows import insert_rows, select_found
 
 FRONT = "\x01"
-"""Beginning of the `position` of a text that may be a front page."""
-_FRONT_NAMES = ("readme", "index", "_index", "home")
+"""Beginning of the `position` of a text that may be a front page. Its `position_of` follows later."""
+RANKED, UNRANKED = "\x02", "\x03"
+FRONT_NAMES = ("readme", "index", "_index", "home")
 _ORDERED_CHARS = 48
 _NUMBER = re.compile(r"[0-9]+")
 _UNORDERED = re.compile("[\x00-\x1f\u0300-\u036f]")
@@ -82,6 +83,11 @@ def name_order(name: str) -> str:
     return _NUMBER.sub(lambda number: number[0].zfill(6), plain)
 
 
+def position_of(rank: str | None, name: str) -> str:
+    """Make the key by which items and subfolders sort together: by rank and name, the unranked last."""
+    return (UNRANKED if rank is None else f"{RANKED}{rank} ") + name_order(name)
+
+
 def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Item]]) -> None:
     """Store the states of items that have only their first version, each with its row."""
     rows = [(*_row(row, first_state(record), item), None) for row, record, item in items]
@@ -132,13 +138,9 @@ def notes_in_circle(db: sqlite3.Connection, circle: str) -> int:
 def _row(row: int, state: ItemState, item: Item) -> tuple[object, ...]:
     title, path = state.wording.title, state.path
     called = (item.name.rsplit(".", 1)[0] if item.name else title).casefold()
-    is_front = called in _FRONT_NAMES and state.kind in ("note", "page")
+    is_front = called in FRONT_NAMES and state.kind in ("note", "page")
     # A person's own front page comes before that of a circle, and an older one before its copy.
-    position = (
-        f"{FRONT}{bool(state.circle):d}{_FRONT_NAMES.index(called)}{state.begun:015}"
-        if is_front
-        else name_order(title)
-    )
+    front = f"{FRONT}{bool(state.circle):d}{FRONT_NAMES.index(called)}{state.begun:015}" if is_front else ""
     has_folder = bool(state.heads) and (path is not None or state.kind not in ("bookmark", "question"))
     return (
         row,
@@ -147,7 +149,7 @@ def _row(row: int, state: ItemState, item: Item) -> tuple[object, ...]:
         state.circle,
         bool(state.heads) and not state.is_trashed,
         folder_key(path or TOP) if has_folder else None,
-        position,
+        front + position_of(state.position.rank, title),
         title,
         item.name,
         path is not None,

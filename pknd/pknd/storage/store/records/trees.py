@@ -4,12 +4,24 @@
 from __future__ import annotations
 
 import sqlite3
-from typing import NamedTuple
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
-from pknd.storage.store.records.lookup import Filter, filter_clauses
-from pknd.storage.store.records.places import FRONT, folder_key, key_path, name_order
+from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, settings_in, split_path
+from pknd.storage.store.records.lookup import OWNER, Filter, filter_clauses
+from pknd.storage.store.records.places import (
+    FRONT,
+    FRONT_NAMES,
+    RANKED,
+    folder_key,
+    key_path,
+    name_order,
+    position_of,
+)
+from pknd.storage.store.settings import get_setting
 
 
 class Entry(NamedTuple):
@@ -21,35 +33,107 @@ class Entry(NamedTuple):
     owner: AuthorId
     audience: str | None
     is_front: bool
+    rank: str | None = None
+
+    @property
+    def key(self) -> Cid:
+        return self.item
+
+
+class Folder(NamedTuple):
+    """`title` is the one that was set, else that of its front page, else empty."""
+
+    path: str
+    title: str = ""
+    rank: str | None = None
+
+    @property
+    def key(self) -> str:
+        return self.path
+
+    @property
+    def name(self) -> str:
+        return split_path(self.path)[1]
+
+    @property
+    def label(self) -> str:
+        return self.title or self.name
+
+
+Child: TypeAlias = Entry | Folder
+
+
+def in_order(children: Iterable[Child]) -> list[Child]:
+    """Sort a folder's contents: the front page, then items and subfolders together."""
+    return sorted(children, key=_sort_key)
 
 
 class TreeReader:
-    """Reader of the items that match a filter, and that `owner` began if one is given."""
+    """Reader of the items that match a filter, and that `owner` began if one is given.
+
+    `tree` has the titles and ranks of its folders. Those of another person's folders are not known.
+    """
 
     def __init__(self, db: sqlite3.Connection, wanted: Filter, owner: AuthorId | None) -> None:
         self._db = db
-        clause, self._values = filter_clauses(wanted)
         circle = wanted.audience if name_in(wanted.audience or "") is not None else None
-        for column, value in (("circle", circle), ("owner", owner)):
-            if value is not None:
-                clause += f" AND item_state.{column} = ?"
-                self._values.append(value)
+        is_own = wanted.private and owner is not None and owner == get_setting(db, OWNER)
+        self.tree = circle or (OWN_TREE if is_own else None)
+        self._members = {
+            column: one for column, one in (("circle", circle), ("owner", owner)) if one is not None
+        }
+        self._is_member = "".join(f" AND item_state.{column} = ?" for column in self._members)
+        clause, values = filter_clauses(wanted)
+        self._values = (*values, *self._members.values())
         self._rows = (
             "item_state CROSS JOIN record ON record.rowid = item_state.record"
-            f" WHERE live AND NOT attached AND {clause}"
+            f" WHERE live AND NOT attached AND {clause}{self._is_member}"
         )
 
-    def entries(self, folder: str, *, limit: int = -1, skip: int = 0) -> list[Entry]:
-        """List a folder's own items: the front page, then the others by title."""
+    def walk(self, folder: str = TOP) -> Iterator[tuple[str, Child]]:
+        """Yield all below a folder in reading order, each with its parent. Contents follow their folder."""
+        for one in self.children(folder):
+            yield folder, one
+            if isinstance(one, Folder):
+                yield from self.walk(one.path)
+
+    def children(self, folder: str, *, limit: int = -1, skip: int = 0) -> list[Child]:
+        """List a folder's own items and subfolders in their order."""
+        end = None if limit < 0 else skip + limit
+        found = in_order([*self._folders(folder), *self.entries(folder, limit=-1 if end is None else end)])
+        return [self._titled(one) if isinstance(one, Folder) else one for one in found[skip:end]]
+
+    def entries(self, folder: str, *, limit: int = -1) -> list[Entry]:
+        """List a folder's own items in their order."""
+        # Of several texts that are named like a front page, the first is one. The others sort like the rest.
+        found = self._entries(folder, "<", -1)
+        found[:1] = [one._replace(is_front=True) for one in found[:1]]
+        found += self._entries(folder, ">=", limit)
+        return sorted(found, key=_sort_key)[: None if limit < 0 else limit]
+
+    def folders(self, folder: str) -> list[Folder]:
+        """List a folder's own subfolders in their order."""
+        return sorted(map(self._titled, self._folders(folder)), key=_sort_key)
+
+    def folder(self, path: str) -> Folder:
+        setting = setting_of(self._db, self.tree, path)
+        return Folder(TOP) if path == TOP else self._titled(Folder(path, setting.title, setting.rank))
+
+    def has(self, folder: str) -> bool:
+        """Tell whether any item is in or below a folder."""
+        key = folder_key(folder)
+        query = f"SELECT 1 FROM {self._rows} AND folder >= ? AND folder < ? LIMIT 1"
+        return self._db.execute(query, (*self._values, key, _end(key))).fetchone() is not None
+
+    def items_below(self, folder: str) -> list[Cid]:
+        """List the items in and below a folder, with those in the trash."""
+        key = folder_key(folder)
         rows = self._db.execute(
-            f"SELECT record.item, title, kind, name, time, owner, audience, position FROM {self._rows}"
-            " AND folder = ? ORDER BY position LIMIT ? OFFSET ?",
-            (*self._values, folder_key(folder), limit, skip),
+            f"SELECT record.item FROM {self._rows} AND folder >= ? AND folder < ? UNION ALL SELECT item"
+            f" FROM item_state WHERE trashed IS NOT NULL{self._is_member} AND folder >= ? AND folder < ?",
+            (*self._values, key, _end(key), *self._members.values(), key, _end(key)),
         )
-        return [
-            Entry._make((*row, number == 0 and position.startswith(FRONT)))
-            for number, (*row, position) in enumerate(rows, skip)
-        ]
+        return [item for (item,) in rows]
 
     def subfolders(self, folder: str) -> list[str]:
         """List the names of a folder's own subfolders. Each step of the query skips all below one."""
@@ -72,6 +156,37 @@ class TreeReader:
             (*self._values, key, _end(key)),
         )
         return {key_path(found): count for found, count in rows}
+
+    def _entries(self, folder: str, side: str, limit: int) -> list[Entry]:
+        """Read the possible front pages, which lie before all ranks, or the items after them."""
+        rows = self._db.execute(
+            f"SELECT record.item, title, kind, name, time, owner, audience, position FROM {self._rows}"
+            f" AND folder = ? AND position {side} ? ORDER BY position, item_state.item LIMIT ?",
+            (*self._values, folder_key(folder), RANKED, limit),
+        )
+        return [
+            Entry._make((*row, False, position.partition(RANKED)[2].partition(" ")[0] or None))
+            for *row, position in rows
+        ]
+
+    def _folders(self, folder: str) -> Iterator[Folder]:
+        settings = settings_in(self._db, self.tree, folder)
+        for name in self.subfolders(folder):
+            path, one = folder_key(folder) + name, settings.get(name)
+            yield Folder(path) if one is None else Folder(path, one.title, one.rank)
+
+    def _titled(self, folder: Folder) -> Folder:
+        """Give an untitled folder its front page's title, unless that is "Home" or "README"."""
+        for front in () if folder.title else self._entries(folder.path, "<", 1):
+            if front.title.casefold() not in (*FRONT_NAMES, (front.name or "").casefold()):
+                return folder._replace(title=front.title)
+        return folder
+
+
+def _sort_key(one: Child) -> tuple[str, bytes]:
+    if isinstance(one, Folder):
+        return position_of(one.rank, one.name), one.path.encode()
+    return FRONT if one.is_front else position_of(one.rank, one.title), one.item
 
 
 def _end(key: str) -> str:

@@ -1,0 +1,241 @@
+"""Planning of a move: the settings that give an item or a folder its new folder, position and title."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import dataclass, field
+
+from pkn_protocol.control.collections import MoveRequest
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.limits import TITLE_BYTES
+from pkn_protocol.records.paths import TOP, trail
+from pkn_protocol.records.places import Placement
+from pknd.base.errors import DomainError
+from pknd.library.editing.filing import Filing, obstacle
+from pknd.library.editing.ranks import Key, new_ranks
+from pknd.library.publishing.typed_folders import checked_folder, given_folder
+from pknd.library.references import find_item
+from pknd.social.trust.audiences import audience_label, find_audience
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, split_path
+from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.trees import Entry, TreeReader
+
+
+@dataclass(slots=True)
+class Move(Filing):
+    """The settings of one move. The `moving` items change their folder, and the others only their rank."""
+
+    to: str = TOP
+    moving: set[Cid] = field(default_factory=set)
+    notes: list[str] = field(default_factory=list)
+
+
+def plan_move(db: sqlite3.Connection, view: PeopleView, request: MoveRequest, now: int) -> Move:
+    """Plan a move, or raise DomainError."""
+    if (request.item is None) == (request.folder is None):
+        raise _wrong("give either an item or a folder")
+    positions = (request.before is not None) + (request.after is not None) + request.first
+    if positions > 1:
+        raise _wrong("give only one of before, after and first")
+    if request.title is not None and request.folder is None:
+        raise _wrong("a move sets only the title of a folder", "edit the item to change its title")
+    if not positions and request.to is None and request.title is None:
+        raise _wrong("give a folder, a position or a title")
+    planner = _Planner(db, view, request, now)
+    if request.item is not None:
+        planner.move_item(state_of(db, find_item(db, request.item).record.item_id))
+    else:
+        planner.move_folder(checked_folder(request.folder or TOP))
+    return planner.move
+
+
+def no_folder(path: str) -> DomainError:
+    return DomainError(
+        ErrorCode.NO_SUCH_FOLDER,
+        f'no items are in a folder "{path[1:]}" of this collection',
+        "check its name and circle; it may have been renamed",
+    )
+
+
+class _Planner:
+    def __init__(self, db: sqlite3.Connection, view: PeopleView, request: MoveRequest, now: int) -> None:
+        self._db, self._view, self._request, self._now = db, view, request, now
+        self._audience = None if request.circle is None else find_audience(view, request.circle)
+        self._to = given_folder(request.to)
+        self._neighbour: Key | None = None
+        self._neighbours_folder: str | None = None
+        if (named := request.before if request.after is None else request.after) is not None:
+            if named.endswith("/"):
+                self._neighbour = path = checked_folder(named)
+                self._neighbours_folder = split_path(path)[0]
+            else:
+                self._neighbour = item = find_item(db, named).record.item_id
+                self._neighbours_folder = state_of(db, item).path or TOP
+        self._has_position = request.first or named is not None
+        self.move = Move()
+
+    def move_item(self, state: ItemState) -> None:
+        move, old = self.move, state.path or TOP
+        move.to = self._to or self._neighbours_folder or old
+        # A bookmark or question enters the tree by a move, even by one to the top.
+        if move.to != old or (state.path is None and state.kind in ("bookmark", "question")):
+            move.moving.add(state.item)
+            move.items[state.item] = Placement(path=move.to)
+        if self._has_position and (reason := obstacle(state, self._view)):
+            raise DomainError(ErrorCode.NOT_YOURS, f'"{state.wording.title}" stays: {reason}')
+        if self._has_position:
+            self._position(self._reader_for(state), move.to, state.item)
+
+    def move_folder(self, old: str) -> None:
+        move, reader = self.move, self._reader(self._audience)
+        if not reader.has(old):
+            raise no_folder(old)
+        parent, name = split_path(old)
+        move.to = new = self._to or checked_folder(f"{self._neighbours_folder or parent}/{name}")
+        if new == TOP and (self._has_position or self._request.title):
+            raise _wrong("the top of a tree has no title and no position", "name a folder, such as hr/")
+        if self._to is None and new != old and _is_below(new, old):
+            raise _wrong("a folder cannot stand beside its own contents")
+        if new not in (old, TOP) and reader.has(new):
+            if self._to is None:
+                raise _wrong(f'a folder "{new[1:]}" exists already', "rename one of them first")
+            move.notes.append(f'the folder "{new[1:]}" existed already, and now has the items of both')
+        if new != old:
+            self._rename(reader, old, new)
+        if self._has_position:
+            self._position(reader, split_path(new)[0], new, old)
+        if self._request.title is not None and new != TOP:
+            move.set_folder(reader.tree or OWN_TREE, new, title=_checked_title(self._request.title))
+        if new == old and reader.tree == OWN_TREE and not self._request.mine:
+            self._note_circles(old)
+
+    def _rename(self, reader: TreeReader, old: str, new: str) -> None:
+        """Move a folder's items with their ranks. Its settings follow in each tree that has one of them."""
+        move, carried, staying = self.move, set[tuple[str, str]](), set[str]()
+
+        def renamed(path: str) -> str:
+            return checked_folder(f"{new}/{path.removeprefix(old)}")
+
+        for state in (state_of(self._db, item) for item in reader.items_below(old)):
+            path = state.path or TOP
+            folders = [one for one in trail(path) if one != TOP and _is_below(one, old)]
+            is_stuck = obstacle(state, self._view) is not None
+            if not (is_stuck and state.is_trashed):
+                move.items[state.item] = Placement(path=renamed(path), rank=state.position.rank)
+            if not state.is_trashed:
+                move.moving.add(state.item)
+            if is_stuck:
+                staying.update(folders)
+                continue
+            trees = (state.circle, OWN_TREE if state.begun_by == self._view.me else None)
+            carried.update((tree, one) for tree in trees if tree is not None for one in folders)
+        vacated = {
+            (tree, path)
+            for tree, path in carried
+            if path not in staying and move.items.keys() >= set(self._reader_of(tree).items_below(path))
+        }
+        for tree, path in vacated:
+            # A later folder of this name is another one.
+            move.set_folder(tree, path, title="")
+        for tree, path in carried:
+            if (target := renamed(path)) == TOP:
+                continue
+            setting, there = setting_of(self._db, tree, path), setting_of(self._db, tree, target)
+            if (tree, target) not in vacated and self._reader_of(tree).has(target):
+                move.set_folder(
+                    tree, target, title=there.title or setting.title, rank=there.rank or setting.rank
+                )
+            else:
+                move.set_folder(tree, target, title=setting.title, rank=setting.rank)
+
+    def _position(self, reader: TreeReader, parent: str, moved: Key, former: Key | None = None) -> None:
+        """Rank an item or folder beside its neighbour. `former` is a renamed folder's old path."""
+        children, neighbour = reader.children(parent), self._neighbour
+        front = next((one.key for one in children if isinstance(one, Entry) and one.is_front), None)
+        if moved == front:
+            raise _wrong("the front page always comes first in its folder")
+        if neighbour is not None and neighbour in (moved, former):
+            raise _wrong("it cannot stand beside itself", "name another item or folder")
+        order: list[Key] = [one.key for one in children if one.key not in (front, moved, former)]
+        at = 0
+        if neighbour is not None and neighbour != front:
+            if neighbour not in order:
+                where = f'the folder "{parent[1:]}"' if parent != TOP else "the top folder"
+                raise _wrong(
+                    f"the neighbour is not in {where} of this collection", "check its name and circle"
+                )
+            at = order.index(neighbour) + (self._request.after is not None)
+        order.insert(at, moved)
+
+        def may_rank(key: Key) -> bool:
+            if isinstance(key, str):
+                return reader.tree is not None
+            return obstacle(state_of(self._db, key), self._view) is None
+
+        ranks: dict[Key, str | None] = {one.key: one.rank for one in children}
+        found = new_ranks(order, ranks | {moved: None}, {moved}, may_rank)
+        overtaken = [key for key in order[:at] if not (ranks[key] or key in (found or ()))]
+        if found is None or (self._request.after is not None and neighbour in overtaken):
+            raise DomainError(
+                ErrorCode.NOT_YOURS,
+                "this position needs a change to a neighbour that you cannot move",
+                "choose another position, or ask the neighbour's author or an admin",
+            )
+        if overtaken:
+            self.move.notes.append(
+                "items without a position now come after it; only their authors or an admin can give them one"
+            )
+        self.move.set_ranks(reader.tree, parent, found)
+
+    def _note_circles(self, path: str) -> None:
+        """Warn a user who may have meant a circle's folder of the same name."""
+        circles = (one for one in self._view.circles if self._reader(one).has(path))
+        if names := sorted(audience_label(self._view, one) for one in circles):
+            self.move.notes.append(
+                f"this changed your own tree, not the folder in the circle {', '.join(names)}"
+            )
+
+    def _reader_for(self, state: ItemState) -> TreeReader:
+        """Choose the tree for an item's position: its circle's, unless the neighbour is not there."""
+        neighbour = self._neighbour
+        if self._audience is not None:
+            return self._reader(self._audience)
+        if state.circle is not None and not self._request.mine:
+            reader = self._reader(state.circle)
+            if (
+                neighbour is None
+                or state.begun_by != self._view.me
+                or (
+                    reader.has(neighbour)
+                    if isinstance(neighbour, str)
+                    else state_of(self._db, neighbour).circle == state.circle
+                )
+            ):
+                return reader
+        return self._reader(None, state.begun_by)
+
+    def _reader_of(self, tree: str) -> TreeReader:
+        return self._reader(None if tree == OWN_TREE else tree)
+
+    def _reader(self, audience: str | None, owner: AuthorId | None = None) -> TreeReader:
+        owner = None if audience in self._view.circles else owner or self._view.me
+        return TreeReader(self._db, Filter(audience=audience, now=self._now), owner)
+
+
+def _is_below(path: str, folder: str) -> bool:
+    return folder in trail(path)
+
+
+def _checked_title(typed: str) -> str:
+    title = " ".join(typed.split())
+    if len(title.encode(errors="replace")) > TITLE_BYTES:
+        raise _wrong(f"a folder's title has at most {TITLE_BYTES} bytes", "shorten it")
+    return title
+
+
+def _wrong(problem: str, step: str = "") -> DomainError:
+    return DomainError(ErrorCode.BAD_REQUEST, problem, step)

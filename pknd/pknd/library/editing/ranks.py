@@ -1,0 +1,66 @@
+"""Choice of ranks that put items and folders into an order, with as few records as possible."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Container, Mapping, Sequence
+from string import ascii_lowercase, digits
+from typing import TypeAlias
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.limits import RANK_BYTES
+
+Key: TypeAlias = Cid | str
+"""An item, or the path of a folder."""
+_DIGITS = digits + ascii_lowercase
+_BASE = len(_DIGITS)
+
+
+def new_ranks(
+    order: Sequence[Key],
+    ranks: Mapping[Key, str | None],
+    moved: Container[Key],
+    may_rank: Callable[[Key], bool],
+) -> dict[Key, str] | None:
+    """Rank the `moved` ones for their places in `order`. Return None if fixed neighbours leave no room.
+
+    The unranked ones before them need ranks too, or they would come last.
+    """
+    now = {key: None if key in moved else ranks.get(key) for key in order}
+    last = max((at for at, key in enumerate(order) if key in moved), default=-1)
+    row = [key for at, key in enumerate(order) if now[key] or (at <= last and may_rank(key))]
+    found: dict[Key, str] = {}
+    for at, key in enumerate(row):
+        start = end = at
+        while now[key] is None:
+            while end < len(row) and now[row[end]] is None:
+                end += 1
+            low, high = now[row[start - 1]] if start else None, now[row[end]] if end < len(row) else None
+            if spread := ranks_between(low, high, end - start):
+                fresh = dict(zip(row[start:end], spread, strict=True))
+                found.update(fresh)
+                now.update(fresh)
+            elif end < len(row) and may_rank(row[end]):
+                end += 1
+            elif start and may_rank(row[start - 1]):
+                start -= 1
+            else:
+                return None
+    return {key: rank for key, rank in found.items() if rank != ranks.get(key)}
+
+
+def ranks_between(low: str | None, high: str | None, count: int) -> list[str]:
+    """Spread short ranks evenly between two others, read as fractions. Empty if there is no room."""
+    for width in range(1, RANK_BYTES + 1):
+        first = _number(low or "", width)
+        end = _BASE**width if high is None else _number(high, width) + (len(high) > width)
+        if end - first > count:
+            return [_rank(first + (end - first) * at // (count + 1), width) for at in range(1, count + 1)]
+    return []
+
+
+def _number(rank: str, width: int) -> int:
+    return int(rank[:width].ljust(width, "0"), _BASE)
+
+
+def _rank(number: int, width: int) -> str:
+    return "".join(_DIGITS[number // _BASE**place % _BASE] for place in reversed(range(width))).rstrip("0")

@@ -1,0 +1,68 @@
+"""The titles and ranks of folders (SPEC, Pages, The tree).
+
+Each record has a row, and reading picks the greatest. So a withheld or deleted record needs no undoing.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from typing import NamedTuple
+
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.places import read_placement
+from pkn_protocol.records.rosters import name_in
+from pknd.storage.store.records.lookup import OWNER
+
+OWN_TREE = "private"
+"""The audience of the settings of the user's own tree. A circle's tree has the circle's audience."""
+
+
+class FolderSetting(NamedTuple):
+    """A folder's title and rank, each with the time of its record."""
+
+    title: str = ""
+    titled: int = -1
+    rank: str | None = None
+    ranked: int = -1
+
+
+def add_folder_setting(db: sqlite3.Connection, row: int, record: Record) -> None:
+    """Note a `place` record without an item."""
+    said, tree = read_placement(record), record.audience or ""
+    if said.folder not in (None, TOP) and (tree == OWN_TREE or name_in(tree) is not None):
+        db.execute(
+            "INSERT OR IGNORE INTO folder_setting VALUES (?, ?, ?, ?, ?, ?)",
+            (row, tree, *split_path(said.folder or TOP), said.title, said.rank),
+        )
+
+
+def settings_in(
+    db: sqlite3.Connection, tree: str | None, parent: str, name: str | None = None
+) -> dict[str, FolderSetting]:
+    """Read the settings of a folder's subfolders by name, or only those of one name."""
+    rows = db.execute(
+        "SELECT name, title, rank, time FROM folder_setting"  # noqa: S608
+        " CROSS JOIN record ON record.rowid = folder_setting.record"
+        f" WHERE tree = ?1 AND parent = ?2 AND {'?3 IS NULL' if name is None else 'name = ?3'} AND understood"
+        f" AND (tree <> '{OWN_TREE}' OR author = (SELECT value FROM setting WHERE key = '{OWNER}'))"
+        " ORDER BY time, id",
+        (tree, parent, name),
+    )
+    found: dict[str, FolderSetting] = {}
+    for called, title, rank, time in rows:
+        one = found.get(called, FolderSetting())
+        one = one if title is None else one._replace(title=title, titled=time)
+        found[called] = one if rank is None else one._replace(rank=rank, ranked=time)
+    return found
+
+
+def setting_of(db: sqlite3.Connection, tree: str | None, path: str) -> FolderSetting:
+    parent, name = split_path(path)
+    return settings_in(db, tree, parent, name).get(name, FolderSetting())
+
+
+def split_path(path: str) -> tuple[str, str]:
+    """Split a path into its parent and its name."""
+    parent, _, name = path.rpartition("/")
+    return parent or TOP, name
