@@ -136,7 +136,7 @@ async def test_a_move_back_counts_beside_a_concurrent_edit(anna):
     note = await library.items.publish(PublishRequest(text="# Leave\n\nThirty.", folder="hr"))
     await library.items.edit(note.item, EditRequest(text="# Leave\n\nForty.", folder="old"))
     # An edit that another machine made before it knew of the move.
-    await library.items.edit(note.item, EditRequest(text="# Leave\n\nTen.", folder="hr", base=note.id))
+    await library.items.edit(note.item, EditRequest(text="# Leave\n\nTen.", base=note.id))
     assert await folders(anna.daemon) == {"Leave": "/old"}
     await done(library.collections.move(MoveRequest("hr", note.item)))
     assert await folders(anna.daemon) == {"Leave": "/hr"}
