@@ -39,8 +39,9 @@ def described(planned: RetractSummary) -> Iterator[str]:
     if more := len(planned.items) - named:
         yield f"  and {count(more, 'other')}"
     yield f"{count(len(planned.items), 'item')}: {', '.join(_who_has(planned))}"
-    if archived := sum(one.archived for one in planned.items):
-        yield f"{count(archived, 'page')} that others wrote on will be archived instead"
+    for note, number in Counter(note for one in planned.items for note in one.notes).items():
+        yield harmless(note if len(planned.items) == 1 else f"{count(number, 'item')}: {note}")
+    yield from map(harmless, planned.warnings)
     yield from attachment_lines(planned.attachments)
 
 
@@ -87,9 +88,11 @@ def name_former_readers(app: App, readers: Sequence[FormerReader]) -> None:
 
 def name_archived(app: App, items: list[str]) -> None:
     for item in items:
-        app.say(f"{item_ref(item)}  archived, because others wrote on it; members still read its history")
+        app.say(f"{item_ref(item)}  put into the trash")
     if items:
-        app.note(f"to delete all versions: {app.typed('retract --erase ' + ' '.join(map(item_ref, items)))}")
+        refs = " ".join(map(item_ref, items))
+        app.note(f"to bring it back: {app.typed(f'retract --undo {refs}')}")
+        app.note(f"to erase it: {app.typed(f'retract --erase {refs}')}")
 
 
 def retract_items(app: App, request: RetractRequest) -> JsonObject:

@@ -12,7 +12,11 @@ from pkn_cli.command import command
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.numbers import remember_items
-from pkn_cli.output.items import id_of, print_items
+from pkn_cli.output.amounts import moment
+from pkn_cli.output.foreign import harmless
+from pkn_cli.output.items import id_of, print_items, title_of
+from pkn_cli.output.references import item_ref, name_of
+from pkn_cli.output.tables import print_table
 from pkn_cli.trees import show_tree
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.kinds import Kind
@@ -39,6 +43,7 @@ _PAGE = 1_000
     is_flag=True,
     help="Only texts that are out of date, or a year unchanged and unconfirmed.",
 )
+@click.option("--trash", is_flag=True, help="Show the trash of your circles, or of one.")
 @click.option("--tree", is_flag=True, help="Show the folders of a circle, of an author, or your own.")
 @click.option("--folder", metavar="PATH", help="Show the tree below this folder.")
 def list_items(
@@ -53,6 +58,7 @@ def list_items(
     mine: bool,
     unanswered: bool,
     unconfirmed: bool,
+    trash: bool,
     tree: bool,
     folder: str | None,
 ) -> None:
@@ -74,6 +80,11 @@ def list_items(
         unanswered=unanswered,
         unconfirmed=unconfirmed,
     )
+    if trash:
+        if tree or folder is not None or wanted != ListFilter(audience=audience):
+            raise click.UsageError("--trash goes only with --circle and --limit")
+        _show_trash(app, app.result(ItemList, _pages(app, replace(wanted, trash=True), limit)))
+        return
     if tree or folder is not None:
         show_tree(app, _as_tree(wanted, folder or "/", limit))
         return
@@ -92,6 +103,25 @@ def list_items(
     print_items(found.items, numbered=remember_items(app.home, ids))
     if found.cursor is not None:
         app.note(f"--limit N shows more than the newest {len(found.items)}")
+
+
+def _show_trash(app: App, found: ItemList) -> None:
+    if not found.items:
+        app.note("the trash is empty")
+        return
+    rows = [
+        [
+            item_ref(one.item),
+            title_of(one.title),
+            harmless(one.audience),
+            moment(one.trashed or 0),
+            "" if one.trashed_by is None else name_of(one.trashed_by, own=one.trashed_by.own),
+        ]
+        for one in found.items
+    ]
+    print_table(["item", "title", "circle", "trashed", "by"], rows, flexible=1)
+    more = "" if found.cursor is None else "--limit N shows more; "
+    app.note(f"{more}to bring one back: {app.typed('retract --undo ITEM')}")
 
 
 def _as_tree(wanted: ListFilter, folder: str, limit: int) -> TreeRequest:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import re
+from dataclasses import replace
 
 import click
 
@@ -15,6 +16,7 @@ from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure, NotRunning
 from pkn_cli.numbers import is_number, numbered_item
 from pkn_cli.output.amounts import count
+from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import can_ask, clip
@@ -26,12 +28,28 @@ from pkn_cli.taking_back import (
     planned_retraction,
     retract_items,
 )
-from pkn_protocol.control.items import ITEM, RETRACT, RetractOptions, ShowOptions
+from pkn_cli.writing import text_from_stdin
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import (
+    EDIT,
+    ITEM,
+    RETRACT,
+    EditRequest,
+    Retracted,
+    RetractOptions,
+    ShowOptions,
+)
 from pkn_protocol.control.references import without_address
-from pkn_protocol.control.work import RetractRequest, RetractSummary
+from pkn_protocol.control.work import RETRACTED, RetractRequest, RetractSummary
 from pkn_system import system
 
 _COMMENT_COLUMNS = 60
+_QUESTIONS = {
+    "trashed": "Put it into the trash?",
+    "taken-back": "Take your versions back?",
+    "erased": "Erase for good?",
+    "cleaned": "Erase the words for good?",
+}
 _REFERENCE = re.compile(r"(?:pkn:)?[a-z2-7]{4,}", re.IGNORECASE)
 
 
@@ -43,17 +61,40 @@ _REFERENCE = re.compile(r"(?:pkn:)?[a-z2-7]{4,}", re.IGNORECASE)
         "pkn retract h2kq7xmv3a k5wd3nqz7e --yes",
         "pkn retract ~/notes/old",
         "pkn retract --import",
+        "pkn retract h2kq7xmv3a --trash",
+        "pkn retract h2kq7xmv3a@3 --erase --others",
+        "pkn retract --words - --circle team",
     ],
 )
 @click.argument("what", nargs=-1, metavar="[ITEM|PATH]...")
 @click.option("--import", "last_import", is_flag=True, help="Everything that the last import added.")
-@click.option("--erase", is_flag=True, help="Also delete a circle's pages that others wrote on.")
+@click.option("--trash", is_flag=True, help="Put a circle's items into its trash, and erase nothing.")
+@click.option("--undo", is_flag=True, help="Bring items back from the trash.")
+@click.option(
+    "--erase", is_flag=True, help="Erase all that you may of a circle's pages that others wrote on."
+)
+@click.option("--others", is_flag=True, help="With --erase, as an admin: erase other people's work too.")
+@click.option(
+    "--words", metavar="TEXT|-", help="As an admin, erase these words wherever the circle has them."
+)
+@click.option("--circle", metavar="NAME", help="The circle for --words.")
 @options.yes()
-def retract(app: App, what: tuple[str, ...], last_import: bool, erase: bool, yes: bool) -> None:
-    """Retract items or comments for good.
+def retract(
+    app: App,
+    what: tuple[str, ...],
+    last_import: bool,
+    trash: bool,
+    undo: bool,
+    erase: bool,
+    others: bool,
+    words: str | None,
+    circle: str | None,
+    yes: bool,
+) -> None:
+    """Retract, trash or erase items and comments.
 
-    This deletes all versions here, and every honest peer that hears of it deletes them too. There is no undo,
-    so the command asks first; without a terminal it needs --yes.
+    An item that you alone wrote is deleted with all its versions, here and at every honest peer that hears of
+    it. There is no undo, so the command asks first; without a terminal it needs --yes.
 
     A file or folder stands for all items that came from it, even if it no longer exists. The files themselves
     stay, and later imports leave them out.
@@ -61,19 +102,23 @@ def retract(app: App, what: tuple[str, ...], last_import: bool, erase: bool, yes
     Pictures and attachments go with their note, unless another note shows them or you published them on
     their own.
 
-    A circle's page that others wrote on is archived instead: a notice replaces its text, and its history
-    stays.
+    Your page in a circle that others wrote on goes into the trash instead; pkn list --trash shows it. Of
+    another person's page, only your own versions are taken back.
+
+    An admin erases anybody's item, version (ITEM@3) or comment with --erase. On a terminal the question is
+    enough; with --yes that needs --others. --words - reads the words from standard input, which keeps them
+    out of your shell's history.
     """
-    if not what and not last_import:
-        raise click.UsageError("name an item, a file or a folder, or use --import")
-    if not yes and not can_ask():
-        typed = " ".join(
-            [
-                *map(system.shell_word, what),
-                *(["--import"] if last_import else []),
-                *(["--erase"] if erase else []),
-            ]
-        )
+    _check_usage(bool(what), last_import, trash, undo, erase, others, words, circle)
+    if not (yes or trash or undo or can_ask()):
+        flags = {
+            "--import": last_import,
+            "--erase": erase,
+            "--others": others,
+            "--words -": words is not None,
+        }
+        named = (*what, *(() if circle is None else ("--circle", circle)))
+        typed = " ".join([*map(system.shell_word, named), *(flag for flag, is_on in flags.items() if is_on)])
         raise Failure(
             "usage",
             f"retracting {typed} cannot be undone, and there is no terminal to ask on",
@@ -81,68 +126,133 @@ def retract(app: App, what: tuple[str, ...], last_import: bool, erase: bool, yes
             status=Exit.WRONG_USAGE,
         )
     what = tuple(_numbered(app, without_address(one)) for one in what)
-    paths = [one for one in what if _is_path(app, one)]
-    if len(what) == 1 and not paths and not last_import:
-        _retract_one(app, what[0], yes=yes, archive=not erase)
+    if undo:
+        _undo(app, what)
         return
-    items = tuple(one for one in what if one not in paths)
-    request = RetractRequest(items, tuple(map(os.path.abspath, paths)), last_import, archive=not erase)
-    if not yes:
-        planned = planned_retraction(app, request)
-        for line in described(planned):
-            click.echo(line, err=True)
-        confirm("Retract for good?", otherwise="nothing was retracted")
-        # Only the items that were shown: an import may have added more since.
-        request = RetractRequest(tuple(one.id for one in planned.items), archive=not erase)
-    reply = retract_items(app, request)
-    done = app.result(RetractSummary, reply)
-    deleted = count(sum(one.versions for one in done.items), "version")
-    archived = [one.id for one in done.items if one.archived]
-    app.say(f"{count(len(done.items) - len(archived), 'item')} retracted, {deleted} deleted here")
-    name_archived(app, archived)
-    name_former_readers(app, done.former_readers)
-    for line in attachment_lines(done.attachments):
-        app.note(line)
+    paths = [one for one in what if _is_path(app, one)]
+    request = RetractRequest(
+        tuple(one for one in what if one not in paths),
+        tuple(map(os.path.abspath, paths)),
+        last_import,
+        archive=not (erase or trash),
+        trash=trash,
+        others=others,
+        words=_secret_words() if words == "-" else words,
+        circle=circle,
+    )
+    is_one = len(what) == 1 and not paths and not last_import
+    if not (yes or trash):
+        request = _confirmed(app, request, is_one=is_one)
+    if is_one and not request.anyway:
+        how = RetractOptions(request.archive, trash, request.others)
+        _print_one(app, app.answer(RETRACT.of(request.items[0]), how))
+    else:
+        _print_several(app, app.result(RetractSummary, retract_items(app, request)))
 
 
-def _retract_one(app: App, item: str, *, yes: bool, archive: bool) -> None:
-    if not yes and (comment := comment_named(app, item)) is not None:
-        text = clip(title_of(comment.text), _COMMENT_COLUMNS)
-        confirm(f"Retract the comment {text!r} for good?", otherwise="nothing was retracted")
-        item = comment.id
-    elif not yes:
-        detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
-        if (
-            item.removeprefix("pkn:") not in detail.item + detail.id
-            and (meant := planned_retraction(app, RetractRequest((item,))).items[0].id) != detail.item
-        ):
-            # An old reference shows the new item, and retracts the old one.
-            earlier = (app.client.call(ITEM.of(one), ShowOptions(fetch=False)) for one in detail.earlier)
-            detail = next(one for one in earlier if one.item == meant)
-        archives = archive and detail.joint
-        if detail.linked and not archives:
-            for line in attachment_lines(planned_retraction(app, RetractRequest((detail.item,))).attachments):
-                click.echo(line, err=True)
-        named = f"{item_ref(detail.item)} {title_of(detail.title)!r}"
-        versions = count(detail.versions, "version") + (", those of others too" if detail.joint else "")
-        confirm(
-            f"Others wrote on {named} too. Archive it?"
-            if archives
-            else f"Retract {named} ({versions}) for good?",
-            otherwise="nothing was retracted",
+def _check_usage(
+    has_items: bool,
+    last_import: bool,
+    trash: bool,
+    undo: bool,
+    erase: bool,
+    others: bool,
+    words: str | None,
+    circle: str | None,
+) -> None:
+    if (words is None) != (circle is None):
+        raise click.UsageError("--words and --circle go together")
+    if words is not None and (has_items or last_import or trash or undo):
+        raise click.UsageError("--words searches the whole circle, and takes no item")
+    if words is None and not has_items and (undo or not last_import):
+        raise click.UsageError("name an item, a file or a folder, or use --import")
+    if trash + undo + erase > 1:
+        raise click.UsageError("use only one of --trash, --undo and --erase")
+    if others and not erase:
+        raise click.UsageError("--others needs --erase")
+
+
+def _secret_words() -> str:
+    return str(click.prompt("Words to erase", hide_input=True, err=True)) if can_ask() else text_from_stdin()
+
+
+def _confirmed(app: App, request: RetractRequest, *, is_one: bool) -> RetractRequest:
+    """Show exactly what would go, and ask. The yes covers other people's work if the plan names it."""
+    if not request.archive and request.words is None:
+        try:
+            planned = planned_retraction(app, asked := replace(request, others=True))
+        except Failure as failure:
+            if failure.code != ErrorCode.BAD_REQUEST or "others" not in failure.message:
+                raise
+            # A daemon from before an update does not know the key.
+            planned = planned_retraction(app, asked := request)
+    else:
+        planned = planned_retraction(app, asked := request)
+    if request.words is not None and not planned.items:
+        return request
+    acts = {one.act for one in planned.items}
+    if is_one and acts == {RETRACTED}:
+        first = planned.items[0]
+        lines, comment = attachment_lines(planned.attachments), comment_named(app, first.id)
+        question = (
+            f"Retract {item_ref(first.id)} {title_of(first.title)!r} ({count(first.versions, 'version')})"
         )
-        item = detail.item
-    done = app.answer(RETRACT.of(item), RetractOptions(archive))
+        if comment is not None:
+            question = f"Retract the comment {clip(title_of(comment.text), _COMMENT_COLUMNS)!r}"
+        question += " for good?"
+    else:
+        lines = described(planned)
+        question = _QUESTIONS.get(acts.pop(), "") if len(acts) == 1 else ""
+    for line in lines:
+        click.echo(line, err=True)
+    confirm(question or "Retract for good?", otherwise="nothing was retracted")
+    anyway = planned.needs_anyway
+    if request.words is not None:
+        return replace(request, anyway=anyway)
+    # Only the items that were shown: an import may have added more since.
+    shown = planned.items[:1] if is_one else planned.items
+    return replace(asked, items=tuple(one.id for one in shown), paths=(), last_import=False, anyway=anyway)
+
+
+def _undo(app: App, items: tuple[str, ...]) -> None:
+    found = [app.client.call(ITEM.of(item), ShowOptions(fetch=False)) for item in items]
+    for one in found:
+        if one.trashed is None:
+            raise Failure(ErrorCode.CONFLICT, f"{title_of(one.title)!r} is not in the trash")
+    for one in found:
+        app.answer(EDIT.of(one.item), EditRequest(restore=True))
+        app.say(f"{item_ref(one.item)}  {title_of(one.title)}  is out of the trash")
+
+
+def _print_one(app: App, done: Retracted) -> None:
     if done.archived:
         name_archived(app, [done.id])
-        return
-    app.say(f"{item_ref(done.id)}  retracted, {count(done.versions, 'version')} deleted here")
+    else:
+        verb = "erased" if done.act == "erased" else "retracted"
+        app.say(f"{item_ref(done.id)}  {verb}, {count(done.versions, 'version')} deleted here")
     if done.moved_to is not None:
         app.note(
             f"its new item stays; to retract that too: {app.typed(f'retract {item_ref(done.moved_to)}')}"
         )
     name_former_readers(app, done.former_readers)
-    for line in attachment_lines(done.attachments):
+    for line in (*map(harmless, done.notes), *attachment_lines(done.attachments)):
+        app.note(line)
+
+
+def _print_several(app: App, done: RetractSummary) -> None:
+    deleted = count(sum(one.versions for one in done.items), "version")
+    archived = [one.id for one in done.items if one.archived]
+    verb = "cleaned" if all(one.act == "cleaned" for one in done.items) else "retracted"
+    if not done.items:
+        app.say("nothing was found")
+    elif len(archived) < len(done.items):
+        app.say(f"{count(len(done.items) - len(archived), 'item')} {verb}, {deleted} deleted here")
+    name_archived(app, archived)
+    name_former_readers(app, done.former_readers)
+    for one in done.items:
+        for note in () if one.archived and not one.versions else one.notes:
+            app.note(f"{item_ref(one.id)} {title_of(one.title)!r} {harmless(note)}")
+    for line in (*attachment_lines(done.attachments), *map(harmless, done.warnings)):
         app.note(line)
 
 

@@ -22,6 +22,7 @@ from pkn_protocol.control.items import (
     PublishRequest,
     Reference,
     Retracted,
+    RetractOptions,
     TagCount,
     Tags,
 )
@@ -39,6 +40,7 @@ from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import shown as shown_path
+from pknd.library.audience_changes.deleting import Deleting
 from pknd.library.audience_changes.retract import Retracting
 from pknd.library.contents.payloads import keeps_place
 from pknd.library.contents.previews import Media
@@ -46,6 +48,7 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.contents.secret_check import check_secret
 from pknd.library.editing.attaching import Attaching, WithFiles
 from pknd.library.editing.edit import edited, links_after
+from pknd.library.editing.erasing import Erasing
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.editing.placing import place_draft
 from pknd.library.editing.plan import EditPlan, plan_edit
@@ -60,6 +63,7 @@ from pknd.library.publishing.web_pages import WebPage, WebPageFetcher
 from pknd.library.reading.bookmarks import BookmarkList
 from pknd.library.reading.detail import detail_of
 from pknd.library.reading.summaries import Holders, summary_of
+from pknd.library.reading.trash import list_trash
 from pknd.library.references import exact_ref, find_item, find_record, is_old_id
 from pknd.library.remarks.service import Remarks
 from pknd.library.remarks.verdicts import unconfirmed
@@ -73,7 +77,7 @@ from pknd.library.versions.shown_text import fetch_shown, joined_payload, with_j
 from pknd.library.versions.successors import note_on_others, notes_on_past
 from pknd.library.versions.suggestion_views import with_editors
 from pknd.network.contents.fetcher import Fetcher
-from pknd.social.trust.audiences import audience_label, find_audience
+from pknd.social.trust.audiences import audience_label, find_audience, find_circle
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.references import find_person
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -126,7 +130,8 @@ class Items:
         self._media = media
         self._web_pages = web_pages
         self._bookmarks = BookmarkList(env.store.files)
-        self._retracting = Retracting(env, people, publisher)
+        self.erasing = Erasing(env, publisher)
+        self.deleting = Deleting(env, publisher, self.erasing, Retracting(env, people, publisher))
         self._clock_warning = clock_warning
 
     async def publish(self, request: PublishRequest) -> Published:
@@ -258,16 +263,26 @@ class Items:
 
         return await self._env.store.read(work)
 
-    async def retract(self, ref: str, *, archive: bool = False) -> Retracted:
-        return await self._retracting.one(ref, archive=archive)
+    async def retract(
+        self, ref: str, *, archive: bool = False, trash: bool = False, others: bool = False
+    ) -> Retracted:
+        return await self.deleting.one(ref, RetractOptions(archive, trash, others))
 
     def retract_all(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
-        return self._retracting.several(request)
+        return self.deleting.several(request)
+
+    async def drop_attachments(self, dropped: Sequence[Record]) -> list[str]:
+        return await self.deleting.after_drop(dropped)
 
     async def listed(self, wanted: ListFilter) -> ItemList:
         view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> ItemList:
+            if wanted.trash:
+                circles = view.circles if wanted.audience is None else [find_circle(view, wanted.audience).id]
+                return list_trash(
+                    db, circles, view, holders, limit=wanted.limit, before=_cursor(wanted.cursor)
+                )
             found = (partial(unconfirmed, view=view) if wanted.unconfirmed else listed)(
                 db,
                 _filter(db, wanted, view, self._env),

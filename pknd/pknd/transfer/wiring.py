@@ -7,7 +7,6 @@ from collections.abc import Awaitable, Callable
 
 from pknd.base.tasks import Loop
 from pknd.formats.media.feed_reader import FeedReader
-from pknd.library.audience_changes.retract import Retracting
 from pknd.library.contents.verifier import Verifier
 from pknd.library.wiring import LibraryWing
 from pknd.network.peers.mdns import has_network
@@ -44,7 +43,7 @@ class TransferWing:
             env,
             refresher,
             self.feed_reader,
-            Retracting(env, people, publisher),
+            library.items.deleting,
             Enclosures(env, publisher, library.http),
         )
         importer = Importer(env, publisher, config)

@@ -12,7 +12,7 @@ from pkn_protocol.control.routes import NOTHING, Route, between
 from pkn_protocol.control.summaries import Contributor as Contributor
 from pkn_protocol.control.summaries import ParentNote
 from pkn_protocol.control.verdicts import Verdict
-from pkn_protocol.control.work import AttachmentOutcome, FormerReader, Work
+from pkn_protocol.control.work import RETRACTED, AttachmentOutcome, FormerReader, Work
 
 MOST_COPIED_BYTES = 64 * 1024 * 1024
 MOST_RATINGS_BY = 100
@@ -111,16 +111,27 @@ class Retracted:
     attachments: tuple[AttachmentOutcome, ...] = ()
     former_readers: tuple[FormerReader, ...] = ()
     archived: bool = False
-    """Nothing is deleted, and `retraction` is the version with the notice."""
+    """It is in its circle's trash, and `retraction` is the record that says so."""
     moved_to: str | None = None
     """The item that has taken its place, and stays."""
+    act: str = RETRACTED
+    """As in `RetractedItem`."""
+    notes: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class RetractOptions:
-    """`archive`: a circle's page that others wrote on gets a version with a notice, and keeps its history."""
+    """An item that the user alone wrote is retracted. The options matter for the others in a circle.
+
+    `archive`: the user's page that others wrote on goes into the trash. Without it, it also loses the user's
+    old versions. Of another person's item, only the user's own versions are taken back.
+    `trash`: any item that the user may edit goes into the trash.
+    `others`, without these two: an admin erases other people's work, also one version or a comment.
+    """
 
     archive: bool = False
+    trash: bool = False
+    others: bool = False
 
 
 class TextState(StrEnum):
@@ -334,6 +345,8 @@ class ItemDetail:
     trashed: int | None = None
     """The time at which it was put into its circle's trash."""
     trashed_by: Contributor | None = None
+    in_circle: bool = False
+    """It is for a named circle that the user is in."""
     admin: bool = False
     """The user is an admin of its circle."""
 

@@ -55,6 +55,9 @@ class ItemSummary:
     verdicts: tuple[Verdict, ...] = field(default=(), kw_only=True)
     begun_by: Contributor | None = field(default=None, kw_only=True)
     author_left: bool = field(default=False, kw_only=True)
+    trashed: int | None = field(default=None, kw_only=True)
+    """In a list of the trash, the time at which it was put there."""
+    trashed_by: Contributor | None = field(default=None, kw_only=True)
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,6 +86,8 @@ class ListFilter:
     """Also the pictures and files that belong to a note."""
     unconfirmed: bool = False
     """Only texts that are out of date, or that nobody has changed or confirmed for a year."""
+    trash: bool = False
+    """The trash of the user's circles instead, the last trashed first. Only `audience` narrows it."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -9,6 +9,8 @@ from typing import Any
 from pkn_protocol.control.routes import Request, Result, Stream
 from pkn_protocol.control.stream import StreamEvent
 
+RETRACTED = "retracted"
+
 
 @dataclass(frozen=True, slots=True)
 class ImportRequest:
@@ -185,9 +187,16 @@ class RetractRequest:
     last_import: bool = False
     dry_run: bool = False
     archive: bool = False
-    """Archive the pages of circles that others wrote on, in place of retracting them."""
+    """This, `trash` and `others` are as in `RetractOptions`."""
     moved: bool = False
     """Keep the old versions and comments of items that have a new item, in private notes."""
+    trash: bool = False
+    others: bool = False
+    words: str | None = None
+    """As an admin of `circle`, erase each version and remark there that has these words."""
+    circle: str | None = None
+    anyway: bool = False
+    """Erase also so much that members with an older release cannot sync until they update."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -212,7 +221,11 @@ class RetractedItem:
     versions: int
     retraction: str = ""
     archived: bool = False
-    """Nothing is deleted, and `retraction` is the version with the notice."""
+    """It is in its circle's trash, and `retraction` is the record that says so."""
+    act: str = RETRACTED
+    """`retracted`, `trashed`, `taken-back` (own versions), `erased` or `cleaned` (of some words)."""
+    notes: tuple[str, ...] = ()
+    """Sentences that say what goes and what stays, unless it is retracted."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -236,6 +249,10 @@ class RetractSummary:
     dry_run: bool = False
     attachments: tuple[AttachmentOutcome, ...] = ()
     former_readers: tuple[FormerReader, ...] = ()
+    warnings: tuple[str, ...] = ()
+    """The people who may keep a copy, and the places that could not be cleaned."""
+    needs_anyway: bool = False
+    """The request is refused without `anyway`, and `warnings` say why."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -145,7 +145,12 @@ def _items(router: Router, to: Services) -> None:
     bind(items.FETCH, lambda ref, wait: to.items.fetch(ref, timeout_s=_seconds(wait)))
     bind(items.HISTORY, to.items.history)
     bind(items.EDIT, lambda ref, asked: to.items.edit(ref, bases.completed(asked)))
-    bind(items.RETRACT, lambda ref, asked: to.items.retract(ref, archive=asked.archive))
+    bind(
+        items.RETRACT,
+        lambda ref, asked: to.items.retract(
+            ref, archive=asked.archive, trash=asked.trash, others=asked.others
+        ),
+    )
     bind(work.RETRACT_ALL, to.items.retract_all)
     router.bind_any(pages.MERGE, merge, whole=True)
     bind(comments.DECLINE, to.editing.decline)

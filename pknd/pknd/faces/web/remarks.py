@@ -1,4 +1,4 @@
-"""Forms below an item: comments, verdicts, ratings, tags, sharing and deleting."""
+"""Forms below an item: comments, verdicts, ratings, tags and sharing."""
 
 from __future__ import annotations
 
@@ -24,7 +24,6 @@ def routes() -> list[web.RouteDef]:
         web.post("/items/{item}/rating", _about(_rate)),
         web.post("/items/{item}/tags", _about(_tag)),
         web.post("/items/{item}/share", _share),
-        web.post("/items/{item}/retract", _retract),
         web.post("/items/{item}/verdict", _verdict),
         web.get("/unconfirmed", _unconfirmed),
     ]
@@ -85,23 +84,6 @@ async def _share(sent: web.Request) -> web.StreamResponse:
     shared = await face.services.remarks.share(ref, request)
     # An entry of a feed has become an item of its own.
     return go_to(f"/items/{shared.id}" if shared.kind == Kind.BOOKMARK else f"/items/{ref}#shared")
-
-
-async def _retract(request: web.Request) -> web.StreamResponse:
-    face = request.app[FACE]
-    fields = await face.form(request)
-    if field(fields, "sure") != "yes":
-        raise DomainError(ErrorCode.BAD_REQUEST, "say that you are sure")
-    done = await face.services.items.retract(
-        request.match_info["item"], archive=field(fields, "erase") != "yes"
-    )
-    if done.archived:
-        return go_to(f"/items/{done.id}")
-    back = field(fields, "back")
-    onward = f"/items/{back}#comments" if back else "/"
-    if done.former_readers:
-        return face.render(request, "retracted.html", readers=done.former_readers, onward=onward)
-    return go_to(onward)
 
 
 async def _verdict(request: web.Request) -> web.StreamResponse:

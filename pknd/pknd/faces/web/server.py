@@ -38,6 +38,7 @@ from pknd.faces.web import (
     sharing,
     sources,
     suggestions,
+    trash,
     versions,
     welcome,
     writing,
@@ -115,6 +116,7 @@ def all_routes() -> list[web.RouteDef]:
         feeds,
         sharing,
         sources,
+        trash,
     )
     return [web.get("/enter/{token}", _enter), *(route for part in faces for route in part.routes())]
 

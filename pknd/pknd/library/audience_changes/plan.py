@@ -17,7 +17,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import CaptureError, ItemKind
 from pknd.formats.capture.files.reading import capture_file, shown
 from pknd.library.audience_changes.drafts import body_of, loses_readers
-from pknd.library.editing.archive import is_joint_page
+from pknd.library.editing.erasing_plans import is_joint
 from pknd.library.links.tables import targets_in
 from pknd.library.links.titles import name_in_link, names_file
 from pknd.library.publishing.attachments import MARKUP, attachments_of
@@ -186,7 +186,7 @@ def _ending(db: sqlite3.Connection, held: Held, now: str, people: PeopleView) ->
         return Ending.STAYS
     if not loses_readers(had, now, people):
         return Ending.NOTICE
-    return Ending.STAYS if is_joint_page(db, people, held.record.item_id) else Ending.RETRACTED
+    return Ending.STAYS if is_joint(db, people, state_of(db, held.record.item_id)) else Ending.RETRACTED
 
 
 def _retracted(db: sqlite3.Connection, one: ReplacedItem, now: str, people: PeopleView) -> list[Cid]:

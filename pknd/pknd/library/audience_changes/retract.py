@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import Retracted
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import (
@@ -22,6 +21,7 @@ from pkn_protocol.control.work import (
     RetractSummary,
 )
 from pkn_protocol.pages.rules import MOVED
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, Comment, Item, Retraction
 from pkn_protocol.records.rosters import name_in
@@ -32,27 +32,26 @@ from pknd.library.audience_changes.drafts import restored_draft
 from pknd.library.audience_changes.kept_history import history_drafts
 from pknd.library.audience_changes.narrowing import narrow
 from pknd.library.contents.fingerprints import fingerprint
-from pknd.library.editing.archive import archived_version, is_joint_page
+from pknd.library.editing.erasing_plans import is_joint
 from pknd.library.publishing.attachments import Attachment, attachments_of
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.references import check_certain, find_record
 from pknd.library.sources.carry_over import stored_text
-from pknd.library.sources.places import canonical
+from pknd.library.versions.editors import is_admin
 from pknd.social.trust.audiences import audience_label, readers_in_words
 from pknd.social.trust.former_readers import former_readers
 from pknd.social.trust.own_circles import PUBLIC
-from pknd.social.trust.view import CurrentView
+from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import is_private_now, new_item_of, return_files
+from pknd.storage.store.records.audience_changes import is_private_now, return_files
 from pknd.storage.store.records.lookup import Held, get, notices_before, versions
 from pknd.storage.store.records.remarks import name_of, remarks_named
+from pknd.storage.store.records.seen import seen_fields
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.imports import last_import
 from pknd.storage.store.sources.left_items import left_below
 from pknd.storage.store.sources.source_files import (
     SourceFile,
-    forget_sources,
     note_retracted_text,
     source_at,
     sources_below,
@@ -71,7 +70,6 @@ class _Planned:
     title: str
     audience: str | None  # None if it is public.
     versions: int
-    archive: bool = False
 
 
 class Retracting:
@@ -80,50 +78,24 @@ class Retracting:
         self._publisher = publisher
         self._people = people
 
-    async def one(self, ref: str, *, archive: bool = False) -> Retracted:
-        """Delete one of the user's items or comments for all readers."""
-        planned = await self._env.store.read(lambda db: _planned(db, self._own(db, ref)))
-        if archive:
-            [planned] = await self._sparing([planned])
-        earlier = await self._earlier([planned], archive=archive)
-        attachments = await self._attachments([planned, *earlier])
-        former = await self._former_readers([planned, *earlier])
-        followed = tuple([await self._follow(one) for one in attachments])
-        await asyncio.gather(*map(self._retract, earlier))
-        done = await self._retract(planned)
-        await self._env.store.erase_traces()
-        new = await self._env.store.read(lambda db: new_item_of(db, planned.item))
-        return Retracted(
-            done.id,
-            done.retraction,
-            done.versions,
-            attachments=followed,
-            former_readers=former,
-            archived=done.archived,
-            moved_to=None if new is None else cid_text(new),
-        )
+    async def alone(self, held: Held) -> None:
+        """Retract an item, and nothing with it."""
+        await self._retract(await self._env.store.read(lambda db: _planned(db, held)))
 
-    async def several(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
-        """Delete several of the user's items for all readers, and yield progress."""
-        # The newest go first. Closing the generator stops the work. Finished deletions stay, and are erased
-        # from disk when the store is idle.
-        paths = await asyncio.to_thread(lambda: [canonical(Path(path)) for path in request.paths])
-        planned = await self._env.store.read(partial(self._plan, request=request, paths=paths))
-        if request.archive:
-            planned = await self._sparing(planned)
-        undone = await self._env.store.read(partial(_undone, request=request))
+    async def several(
+        self, named: Sequence[Held], request: RetractRequest, *, is_typed: bool
+    ) -> AsyncGenerator[Progress | RetractSummary, None]:
+        """Retract some of the user's items and remarks, newest first. `is_typed`: one item, and no import."""
+        planned = await self._env.store.read(partial(self._plan, named=named, request=request))
+        undone = set() if is_typed else await self._env.store.read(partial(_undone, request=request))
         if not request.moved:
-            planned += await self._earlier(
-                [one for one in planned if one.item not in undone], archive=request.archive
-            )
+            planned += await self._earlier([one for one in planned if one.item not in undone])
         attachments = await self._attachments(planned)
         former = await self._former_readers(planned)
         readers = len(self._people.view.trusted)
         if request.dry_run:
             told = (
-                RetractedItem(
-                    cid_text(one.item), one.title, self._readers(one), one.versions, archived=one.archive
-                )
+                RetractedItem(cid_text(one.item), one.title, self._readers(one), one.versions)
                 for one in planned
             )
             yield RetractSummary(
@@ -137,9 +109,9 @@ class Retracting:
         done: list[RetractedItem] = []
         yield Progress(0, len(planned))
         for one in planned:
-            if request.moved and not one.archive:
+            if request.moved:
                 await self._keep_history(one.item)
-            elif one.item in undone and not one.archive:
+            elif one.item in undone:
                 await self._undo_audience_change(one.item)
         followed = []
         # They come first: once a note is gone, a second call would not find them.
@@ -154,7 +126,7 @@ class Retracting:
             await self._env.store.erase_traces()
         yield RetractSummary(tuple(done), readers, attachments=tuple(followed), former_readers=former)
 
-    async def _earlier(self, planned: Sequence[_Planned], *, archive: bool) -> list[_Planned]:
+    async def _earlier(self, planned: Sequence[_Planned]) -> list[_Planned]:
         """Find the older copies of items that are about to be deleted."""
         # An item leaves such a copy behind when it gets other readers.
         view, named = self._people.view, {one.item for one in planned}
@@ -162,11 +134,10 @@ class Retracting:
             lambda db: [
                 _planned(db, notice)
                 for one in planned
-                if not one.archive
                 for notice in notices_before(db, one.item)
                 if notice.record.author == view.me
                 and notice.record.item_id not in named
-                and not (archive and is_joint_page(db, view, notice.record.item_id))
+                and not is_joint(db, view, state_of(db, notice.record.item_id))
             ]
         )
 
@@ -185,25 +156,15 @@ class Retracting:
                 [made] = await self._publisher.publish([draft])
                 await store.write(partial(return_files, item=item, version=made.record))
 
-    async def _sparing(self, planned: Sequence[_Planned]) -> list[_Planned]:
-        """Mark the wiki pages that must be archived rather than deleted, because other people edited them."""
-        view = self._people.view
-        return await self._env.store.read(
-            lambda db: [
-                replace(one, versions=0, archive=True) if is_joint_page(db, view, one.item) else one
-                for one in planned
-            ]
-        )
-
     async def _former_readers(self, planned: Sequence[_Planned]) -> tuple[FormerReader, ...]:
-        items, view = [(one.item, one.audience) for one in planned if not one.archive], self._people.view
+        items, view = [(one.item, one.audience) for one in planned], self._people.view
         found = await self._env.store.read(lambda db: former_readers(db, view, items))
         return tuple(
             FormerReader(did_key(one), *view.name(one), found[one]) for one in sorted(found, key=view.name)
         )
 
     async def _attachments(self, planned: Sequence[_Planned]) -> list[Attachment]:
-        items, view = [one.item for one in planned if not one.archive], self._people.view
+        items, view = [one.item for one in planned], self._people.view
         return await self._env.store.read(lambda db: attachments_of(db, items, view))
 
     async def _follow(self, one: Attachment) -> AttachmentOutcome:
@@ -216,7 +177,7 @@ class Retracting:
                 await narrow(self._env.store, self._publisher, one, one.now)
             except DomainError as error:
                 return replace(outcome, outcome="kept", note=f"keeps its readers: {error.message}")
-        await self._retract(await self._env.store.read(lambda db: _planned(db, one.held)))
+        await self.alone(one.held)
         return outcome
 
     def _outcome(self, one: Attachment) -> AttachmentOutcome:
@@ -229,23 +190,19 @@ class Retracting:
         reason = "it may be an item of its own" if one.is_standalone else "another note shows it"
         return told("kept", f"stays for {readers}: {reason}")
 
-    async def _retract(self, one: _Planned, *, replaced: bool = False) -> RetractedItem:
-        texts = await self._env.store.read(partial(_fingerprints, files=self._env.store.files, item=one.item))
+    async def remembering(self, item: Cid) -> Callable[[sqlite3.Connection], None]:
+        """Make the write that keeps a deleted item's texts out of later imports."""
+        texts = await self._env.store.read(partial(_fingerprints, files=self._env.store.files, item=item))
 
         def remember(db: sqlite3.Connection) -> None:
             for file, text in texts:
                 note_retracted_text(db, file, text)
-            if one.archive:
-                forget_sources(db, one.item)
 
-        if one.archive and (circle := one.audience) is not None:
-            draft = await self._env.store.read(lambda db: archived_version(db, one.item, circle))
-            epochs = {circle: await self._publisher.epoch(circle)}
-            [made] = await asyncio.to_thread(self._publisher.make_all, [draft], epochs)
-            await self._publisher.write([made], along=remember)
-            return RetractedItem(
-                cid_text(one.item), one.title, self._readers(one), 0, cid_text(made.record.id), archived=True
-            )
+        return remember
+
+    async def _retract(self, one: _Planned, *, replaced: bool = False) -> RetractedItem:
+        remember = await self.remembering(one.item)
+        seen = await self._env.store.read(lambda db: seen_fields(db, one.item, self._env.keys.author))
         is_kept = replaced and await self._env.store.read(lambda db: is_private_now(db, one.item))
         record, outcome = await self._publisher.write_record(
             "retraction",
@@ -253,7 +210,7 @@ class Retracting:
             audience=one.audience,
             item=one.item,
             along=remember,
-            extra={MOVED: True} if is_kept else None,
+            extra={**seen, MOVED: True} if is_kept else seen,
         )
         return RetractedItem(
             cid_text(one.item), one.title, self._readers(one), outcome.removed, cid_text(record.id)
@@ -262,51 +219,57 @@ class Retracting:
     def _readers(self, one: _Planned) -> str:
         return audience_label(self._people.view, one.audience or PUBLIC)
 
-    def _plan(self, db: sqlite3.Connection, request: RetractRequest, paths: Sequence[Path]) -> list[_Planned]:
-        named = [self._own(db, ref) for ref in request.items]
-        remarks = {name_of(one.record): one for one in named if one.record.kind in ABOUT_KINDS}
-        items = {one.record.item_id: None for one in named if one.record.kind not in ABOUT_KINDS}
-        for path in paths:
-            at = source_at(db, path)
-            found = [one.item for one in (*([] if at is None else [at]), *sources_below(db, path))]
-            found += [item for item, _ in left_below(db, path)]
-            if not found:
-                raise DomainError(
-                    ErrorCode.NO_SUCH_ITEM,
-                    f"no item was published from {shown(path)}",
-                    NextStep(Step.LIST_OWN_ITEMS),
+    def _plan(self, db: sqlite3.Connection, named: Sequence[Held], request: RetractRequest) -> list[_Planned]:
+        me, held = self._env.keys.author, dict[Cid, Held]()
+        for one in named:
+            if one.record.kind in ABOUT_KINDS:
+                held[name_of(one.record)] = _own_remark(
+                    one, self._people.view, state_of(db, one.record.item_id)
                 )
-            items |= dict.fromkeys(found)
-        if request.last_import:
-            last = last_import(db)
-            if last is None or not last.items:
-                raise DomainError(ErrorCode.NO_SUCH_ITEM, "no items of the last import are left")
-            items |= dict.fromkeys(last.items)
-        held = [one for item in items if (one := _newest(db, item, self._env.keys.author)) is not None]
-        held += remarks.values()
-        held.sort(key=lambda one: one.record.time, reverse=True)
-        return [_planned(db, one) for one in held]
+            # An import may have continued other people's items.
+            elif request.items or _newest(db, one.record.item_id, me):
+                held[one.record.item_id] = _own_version(db, one, self._people.view)
+        return [_planned(db, one) for one in sorted(held.values(), key=lambda one: -one.record.time)]
 
-    def _own(self, db: sqlite3.Connection, ref: str) -> Held:
-        whole, version = split_version(ref)
-        if version is not None:
+
+def check_whole(ref: str) -> None:
+    """Raise DomainError if a reference names one version."""
+    whole, version = split_version(ref)
+    if version is not None:
+        raise DomainError(
+            ErrorCode.BAD_REQUEST,
+            f"{ref!r} is one version, and an item can only be retracted with all its versions",
+            NextStep(Step.RETRACT_ITEM, {"item": whole}),
+        )
+
+
+def items_from_files(db: sqlite3.Connection, paths: Sequence[Path], *, last: bool) -> list[Cid]:
+    """List the items that came from files at and below `paths`, and with `last` those of the last import."""
+    items: list[Cid] = []
+    for path in paths:
+        at = source_at(db, path)
+        found = [one.item for one in (*([] if at is None else [at]), *sources_below(db, path))]
+        found += [item for item, _ in left_below(db, path)]
+        if not found:
             raise DomainError(
-                ErrorCode.BAD_REQUEST,
-                f"{ref!r} is one version, and an item can only be retracted with all its versions",
-                NextStep(Step.RETRACT_ITEM, {"item": whole}),
+                ErrorCode.NO_SUCH_ITEM,
+                f"no item was published from {shown(path)}",
+                NextStep(Step.LIST_OWN_ITEMS),
             )
-        check_certain(db, ref)
-        # There is no undo, so an old id means the old item.
-        held = find_record(db, ref, follow=False)
-        if held.record.kind not in ABOUT_KINDS:
-            return _own_version(db, held, self._env.keys.author)
-        if held.record.author != self._env.keys.author:
-            raise DomainError(
-                ErrorCode.NOT_YOURS,
-                f"only its author can retract a {held.record.kind}",
-                _instead_of_retracting(held),
-            )
-        return held
+        items += found
+    if last:
+        imported = last_import(db)
+        if imported is None or not imported.items:
+            raise DomainError(ErrorCode.NO_SUCH_ITEM, "no items of the last import are left")
+        items += imported.items
+    return list(dict.fromkeys(items))
+
+
+def _own_remark(held: Held, view: PeopleView, state: ItemState) -> Held:
+    if held.record.author != view.me:
+        problem = f"only its author can retract a {held.record.kind}"
+        raise DomainError(ErrorCode.NOT_YOURS, problem, _instead_of_retracting(held, view, state))
+    return held
 
 
 def _undone(db: sqlite3.Connection, request: RetractRequest) -> set[Cid]:
@@ -319,11 +282,15 @@ def _undone(db: sqlite3.Connection, request: RetractRequest) -> set[Cid]:
     return set()
 
 
-def _instead_of_retracting(held: Held) -> NextStep | str:
+def _instead_of_retracting(held: Held, view: PeopleView, state: ItemState) -> NextStep | str:
     if name_in(held.record.audience or "") is None:
         return NextStep(Step.BLOCK_PERSON, {"person": did_key(held.record.author)})
     # Blocking a colleague would hide all their work for the circle.
-    return "edit the page instead" if held.record.kind == "page" else "say in a comment what is wrong with it"
+    if is_admin(state, view):
+        return "as an admin you can erase it with --erase --others"
+    return (
+        "put it into the trash with --trash" if held.record.kind == "page" else "ask its author or an admin"
+    )
 
 
 def _fingerprints(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> list[tuple[SourceFile, bytes]]:
@@ -358,15 +325,15 @@ def _planned(db: sqlite3.Connection, held: Held) -> _Planned:
     return _Planned(item, title, held.record.audience, number)
 
 
-def _own_version(db: sqlite3.Connection, held: Held, me: AuthorId) -> Held:
+def _own_version(db: sqlite3.Connection, held: Held, view: PeopleView) -> Held:
     """Return the user's newest version of an item. Raises DomainError if the user wrote none."""
     if not isinstance(held.record.body, Item):
         raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot be retracted", "name an item")
-    own = _newest(db, held.record.item_id, me)
+    own = _newest(db, held.record.item_id, view.me)
     if own is None:
         raise DomainError(
             ErrorCode.NOT_YOURS,
             "only its author can retract an item",
-            _instead_of_retracting(held),
+            _instead_of_retracting(held, view, state_of(db, held.record.item_id)),
         )
     return own

@@ -13,13 +13,14 @@ from pknd.formats.capture.files.reading import shown
 from pknd.library.audience_changes.drafts import body_of
 from pknd.library.audience_changes.kept_history import past_of
 from pknd.library.audience_changes.plan import AudienceChangePlan, Ending
-from pknd.library.editing.archive import is_joint_page
+from pknd.library.editing.erasing_plans import is_joint
 from pknd.library.publishing.attachments import attachments_of
 from pknd.library.sources.files import file_of
 from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held, notices_before, versions
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import came_of_file
 
 _MOST_NAMED = 10
@@ -34,7 +35,7 @@ def sentences(
     members = _few(sorted(people.name(one)[0] for one in people.readers(plan.audience)))
     whom = new if members in ("", new) else f"{new} ({members})"
     if is_copy:
-        why = ", since others wrote on it" if is_joint_page(db, people, item.id) else ""
+        why = ", since others wrote on it" if is_joint(db, people, state_of(db, item.id)) else ""
         yield f"{title} stays with {had}{why}, and a separate copy is for {whom}"
     else:
         yield f"{title} will be for {whom}, and links to it keep working"

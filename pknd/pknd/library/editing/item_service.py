@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Sequence
 from typing import Protocol
 
 from pkn_protocol.control.items import Comment, EditRequest, Published
@@ -10,6 +10,7 @@ from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
 from pkn_protocol.records.model import Record
 from pknd.library.contents.reader import ContentReader
 from pknd.library.editing.attaching import Attaching
+from pknd.library.editing.erasing import Erasing
 from pknd.library.publishing.publisher import Draft
 
 
@@ -18,9 +19,11 @@ class ItemService(Protocol):
 
     contents: ContentReader
     attaching: Attaching
+    erasing: Erasing
 
     async def edit(self, ref: str, request: EditRequest, *, is_suggested: bool = False) -> Published: ...
     async def comment(self, ref: str) -> Comment: ...
     async def told(self, record: Record, notes: tuple[str, ...], *, unchanged: bool = False) -> Published: ...
     def note_on_place(self, draft: Draft) -> tuple[str, ...]: ...
     def retract_all(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]: ...
+    async def drop_attachments(self, dropped: Sequence[Record]) -> list[str]: ...

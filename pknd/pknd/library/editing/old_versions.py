@@ -11,14 +11,16 @@ from pkn_protocol.control.pages import Dropped
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.records.cbor import CidLink
-from pkn_protocol.records.drops import KIND as DROP
-from pkn_protocol.records.drops import in_drops
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.rules import names_of
 from pkn_protocol.records.ids import Cid, cid_text
-from pkn_protocol.records.model import Comment, Item, Unknown
+from pkn_protocol.records.limits import FORMER_NAMES
+from pkn_protocol.records.model import Comment, Item, Record
+from pkn_protocol.records.targets import former_names
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.comments import HTML, MARKDOWN, comment_spans
+from pknd.library.editing.erasing_plans import Act, Erasure, rewritten
 from pknd.library.editing.item_service import ItemService
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import (
@@ -26,13 +28,13 @@ from pknd.library.references import (
     find_item,
     find_record,
     is_old_id,
-    version_numbers,
 )
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, get_row, notices_before, versions
 from pknd.storage.store.records.remarks import remarks_on
+from pknd.storage.store.records.states import state_of
 
 _MOST_NAMED = 20
 _READ_AT_ONCE = 500
@@ -50,7 +52,7 @@ class OldVersions:
 
         Raises DomainError if the user wrote no version, or if concurrent versions need merging first.
         """
-        store, me = self._env.store, self._env.keys.author
+        store = self._env.store
         if split_version(ref)[1] is not None:
             raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name the item without the @")
         await store.read(partial(check_certain, typed=ref))
@@ -62,14 +64,11 @@ class OldVersions:
             is_shared = bool(old) and notice.record.audience != PRIVATE
             quoted = await store.read(partial(self._quoted, items=[notice]))
             return Dropped(cid_text(notice.record.item_id), len(old), (_COPIES, *quoted) if is_shared else ())
-        head, old, others = await store.read(partial(self._plan, ref=ref))
-        item = cid_text(head.record.item_id)
-        is_own = head.record.author == me
-        # Readers who do not see the author of the current version would be left without a text.
-        if await store.read(partial(self._shares_comments, held=head)) if is_own else old:
-            await self._items.edit(item, EditRequest(base=cid_text(head.record.id)))
-            head, old, others = await store.read(partial(self._plan, ref=item))
-        await self._write_drops(head, old)
+        plan, head, others = await store.read(partial(self._plan, ref=ref))
+        item, old = cid_text(plan.state.item), plan.dropped
+        attached = await self._items.drop_attachments(plan.lost)
+        if old or plan.version is not None:
+            await self._items.erasing.write(plan)
         notices = await store.read(lambda db: notices_before(db, head.record.item_id))
         for notice in notices:
             old += await self._drop_before(notice)
@@ -78,7 +77,7 @@ class OldVersions:
         if names := sorted({self._publisher.people.name(one.record.author)[0] for one in others}):
             notes.append(f"the versions by {', '.join(names)} stay: each author drops their own")
         notes += await store.read(partial(self._quoted, items=[head, *notices]))
-        return Dropped(item, len(old), tuple(notes))
+        return Dropped(item, len(old), (*notes, *attached))
 
     def _quoted(self, db: sqlite3.Connection, items: list[Held]) -> list[str]:
         """Warn that other people's suggestions still quote lines of the deleted versions."""
@@ -91,24 +90,14 @@ class OldVersions:
         who = ", ".join(sorted(names))
         return [f"the changes sent by {who} quote old lines: each writer retracts their own"] if who else []
 
-    async def _drop_before(self, notice: Held) -> list[Cid]:
+    async def _drop_before(self, notice: Held) -> tuple[Record, ...]:
         """Delete the user's old versions of a moved item. The "This has moved" notice stays."""
-        found = await self._env.store.read(partial(versions, item=notice.record.item_id))
-        me = self._env.keys.author
-        own = [one.record.id for one in reversed(found) if one.record.author == me and one != notice]
-        await self._write_drops(notice, own)
+        item, me = notice.record.item_id, self._env.keys.author
+        found, state = await self._env.store.read(lambda db: (versions(db, item), state_of(db, item)))
+        own = tuple(one.record for one in reversed(found) if one.record.author == me and one != notice)
+        if own:
+            await self._items.erasing.write(Erasure(state, Act.TAKEN_BACK, own, about=notice.record.id))
         return own
-
-    async def _write_drops(self, head: Held, old: list[Cid]) -> None:
-        for named in in_drops(old):
-            await self._publisher.write_record(
-                DROP,
-                Unknown(),
-                audience=head.record.audience,
-                item=head.record.item_id,
-                replaces=named,
-                extra={"about": CidLink(head.record.id)},
-            )
 
     async def alerts(self) -> list[Alert]:
         """Warn about items whose author-only comments an earlier pkn release sent to readers."""
@@ -132,21 +121,33 @@ class OldVersions:
             alerts.append(Alert("hidden-comments", f"{more} more items were shared with hidden comments"))
         return alerts
 
-    def _plan(self, db: sqlite3.Connection, ref: str) -> tuple[Held, list[Cid], list[Held]]:
-        """Group an item's versions: the current one, the user's old ones, and other people's."""
-        item, me = find_item(db, ref).record.item_id, self._env.keys.author
-        found = versions(db, item)
-        others = [one for one in found if one.record.author != me]
+    def _plan(self, db: sqlite3.Connection, ref: str) -> tuple[Erasure, Held, list[Held]]:
+        """Plan the drop. Also return the current version, and other people's versions."""
+        item, view = find_item(db, ref).record.item_id, self._publisher.people
+        found, state = versions(db, item), state_of(db, item)
+        others = [one for one in found if one.record.author != view.me]
         if len(others) == len(found):
             raise DomainError(
                 ErrorCode.NOT_YOURS, "you wrote no version of this item", "ask its author to drop them"
             )
-        heads = [one for one in found if one.head]
-        if len(heads) != 1:
+        if len(state.heads) != 1:
             step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(item)})
-            raise DomainError(ErrorCode.CONFLICT, f"it has {len(heads)} current versions", step)
-        old = [one.record.id for one in found if one.record.author == me and not one.head]
-        return heads[0], sorted(old, key=version_numbers(found, item).__getitem__), others
+            raise DomainError(ErrorCode.CONFLICT, f"it has {len(state.heads)} current versions", step)
+        if state.readable != state.heads:
+            raise DomainError(ErrorCode.UNREACHABLE, "its newest text has not arrived", "try again later")
+        head = next(one for one in found if one.record.id == state.lead)
+        body, is_own = body_of(head.record), head.record.author == view.me
+        own = [one.record for one in reversed(found) if one.record.author == view.me]
+        old = [one for one in own if one.id != head.record.id]
+        keeps_names = set(state.names[:FORMER_NAMES]) <= {*names_of(body), *former_names(body.formerly)}
+        # Readers who do not see the author of the current version would be left without a text.
+        if self._shares_comments(db, head) or (old and not keeps_names) if is_own else old:
+            return (
+                Erasure(state, Act.TAKEN_BACK, tuple(own), rewritten(db, state, view, EditRequest())),
+                head,
+                others,
+            )
+        return Erasure(state, Act.TAKEN_BACK, tuple(old), about=head.record.id), head, others
 
     def _with_comments(self, db: sqlite3.Connection, rows: list[int]) -> dict[Cid, str]:
         return {

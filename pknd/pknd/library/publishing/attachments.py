@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Collection, Iterator
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.rosters import name_in
@@ -13,9 +14,10 @@ from pkn_protocol.values import value_class
 from pknd.social.trust.audiences import at_most, widens
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import Held, backlinks, versions
-from pknd.storage.store.records.places import is_marked_attached
+from pknd.storage.store.records.links import LINKING, linked_ids
+from pknd.storage.store.records.lookup import COLUMNS, Held, backlinks, held_of_row, versions
+from pknd.storage.store.records.places import is_marked_attached, place_of
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.folders import followed_folders
 from pknd.storage.store.sources.imports import imported_together
 from pknd.storage.store.sources.source_files import sources_of
@@ -59,7 +61,7 @@ def attachments_of(
                 continue
             notes = tuple(
                 one
-                for one in backlinks(db, cid, most=_MOST_NOTES)
+                for one in (*backlinks(db, cid, most=_MOST_NOTES), *_trashed_notes(db, cid))
                 if one.record.item_id not in gone and _counts(one.record, audience, people)
             )
             now = (
@@ -72,6 +74,35 @@ def attachments_of(
                 gone.add(cid)
                 waiting.append(cid)
     return list(found.values())
+
+
+def orphaned_attachments(db: sqlite3.Connection, dropped: Collection[Record]) -> list[ItemState]:
+    """Find the attachments that only these versions show. Old versions and those in the trash count too."""
+    ids = {one.id for one in dropped}
+    shown = {cid: one for one in dropped for cid in linked_ids(db, one) if cid != one.item_id}
+    linking = f"SELECT id FROM record NOT INDEXED WHERE {LINKING} AND shown AND item <> ?1"  # noqa: S608
+    return [
+        state
+        for cid, note in shown.items()
+        if (state := state_of(db, cid)).audience == note.audience
+        and (place := place_of(db, cid)) is not None
+        and place.is_attached
+        and ids.issuperset(one for (one,) in db.execute(linking, (cid,)))
+    ]
+
+
+def is_only_attached(db: sqlite3.Connection, state: ItemState) -> bool:
+    """Tell whether a file may be deleted unasked, because it was published only for a note."""
+    return state.is_attached and not is_standalone(db, state.item)
+
+
+def _trashed_notes(db: sqlite3.Connection, file: Cid) -> list[Held]:
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM record NOT INDEXED WHERE {LINKING} AND EXISTS"  # noqa: S608
+        " (SELECT 1 FROM item_state WHERE item_state.record = record.rowid AND trashed NOT NULL)",
+        (file,),
+    )
+    return [held_of_row(row) for row in rows]
 
 
 def _narrowed(audience: str, showing: Collection[str], people: PeopleView) -> str:

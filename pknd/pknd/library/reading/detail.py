@@ -18,12 +18,13 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
-from pknd.library.editing.archive import is_joint_page
+from pknd.library.editing.erasing_plans import is_joint
 from pknd.library.links.resolved import links_in
 from pknd.library.links.tables import missing_in
 from pknd.library.links.titles import linking_by_name
 from pknd.library.publishing.bookmarks import is_feed_entry
 from pknd.library.reading.summaries import Holders, summary_of
+from pknd.library.reading.trash import trasher
 from pknd.library.reading.whereabouts import folder_of, parent_note
 from pknd.library.remarks.views import comments_of, ratings_of, shares_of, tags_of
 from pknd.library.versions.history import named
@@ -103,11 +104,10 @@ def detail_of(
         derived_from=None if item.derived_from is None else cid_text(item.derived_from),
         links=tuple(map(cid_text, linked_ids(db, record))),
         heads=tuple(map(cid_text, item_state.readable)),
+        in_circle=item_state.circle in view.circles,
         awaited=tuple(Contributor(*named(view, one), own=one == view.me) for one in dict.fromkeys(awaited)),
         trashed=trash.time if item_state.is_trashed else None,
-        trashed_by=Contributor(*named(view, trash.author), own=trash.author == view.me)
-        if item_state.is_trashed and trash.author
-        else None,
+        trashed_by=trasher(item_state, view),
         versions=len(all_versions),
         contributors=tuple(
             Contributor(*named(view, author), own=author == view.me) for author in contributors
@@ -137,7 +137,7 @@ def detail_of(
         cuttings=cuttings,
         moved_to=cid_text(new) if (new := new_item_of(db, record.item_id)) else None,
         earlier=tuple(cid_text(one.record.id) for one in notices_before(db, record.item_id)),
-        joint=is_joint_page(db, view, record.item_id),
+        joint=item_state.owner == view.me and is_joint(db, view, item_state),
         cut_from=origin_of(db, item, view),
         lost_original=str(lost) if (lost := lost_original(db, held.rowid)) is not None else None,
         tags_by=tags_of(said.taggings, view),

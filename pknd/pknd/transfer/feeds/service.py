@@ -22,6 +22,7 @@ from pkn_protocol.control.feeds import (
     RefreshFeedsRequest,
     RemovedFeed,
 )
+from pkn_protocol.control.items import RetractOptions
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import Progress
 from pkn_protocol.records.ids import cid_text
@@ -33,7 +34,7 @@ from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.http_client.urls import web_address
 from pknd.formats.media.feed_facts import ListedFeed
 from pknd.formats.media.feed_reader import FeedReader
-from pknd.library.audience_changes.retract import Retracting
+from pknd.library.audience_changes.deleting import Deleting
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.feeds import (
     StoredFeed,
@@ -63,14 +64,14 @@ class FeedService:
         env: Environment,
         refresher: Refresher,
         reader: FeedReader,
-        retracting: Retracting,
+        deleting: Deleting,
         enclosures: Enclosures,
     ) -> None:
         self._env = env
         self._refresher = refresher
         self._reader = reader
         self._enclosures = enclosures
-        self._retracting = retracting
+        self._deleting = deleting
 
     async def add(self, request: AddFeedRequest) -> AddedFeeds:
         """Follow a feed, the feed of a web page, or all feeds of an OPML file.
@@ -128,7 +129,7 @@ class FeedService:
         await self._env.store.write(lambda db: remove_feed(db, feed.number))
         for item in retracted:
             try:
-                await self._retracting.one(item)
+                await self._deleting.one(item, RetractOptions())
             except DomainError as error:
                 # An entry may have expired meanwhile.
                 if error.code not in (ErrorCode.NO_SUCH_ITEM, ErrorCode.RETRACTED):

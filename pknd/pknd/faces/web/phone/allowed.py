@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 _READ = (
     *("/", "/events", "/inbox", "/inbox/events", "/inbox/unread", "/open/{path:.+}"),
     *("/search", "/tags", "/who", "/unconfirmed"),
-    *("/circle", "/mine", "/people/{person}", "/folder", "/recent"),
+    *("/circle", "/mine", "/people/{person}", "/folder", "/recent", "/trash"),
     *("/complete/titles", "/complete/people", "/complete/question", "/pending/{key}/content"),
     *("/items/{item}" + part for part in ("", "/events", "/content", "/small", "/changes")),
 )

@@ -1,0 +1,90 @@
+"""Deleting: the trash of a circle, retractions, and an admin's erasures."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from urllib.parse import urlencode
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.control.work import RetractRequest, RetractSummary
+from pknd.base.errors import DomainError
+from pknd.faces.web.face import FACE, Face, field, go_to
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/trash", _trash),
+        web.post("/items/{item}/retract", _delete),
+        web.get("/items/{item}/erase", _erase_item),
+        web.post("/items/{item}/erase", _erase_item),
+        web.get("/erase", _erase_words),
+        web.post("/erase", _erase_words),
+    ]
+
+
+async def _trash(request: web.Request) -> web.StreamResponse:
+    face, name = request.app[FACE], request.query.get("circle", "")
+    wanted = ListFilter(audience=name, cursor=request.query.get("after") or None, trash=True)
+    found, circle = await face.services.items.listed(wanted), await face.services.circles.circle(name)
+    return face.render(
+        request, "trash.html", circle=name, is_admin=circle.admin, found=found, near=await face.speakers()
+    )
+
+
+async def _delete(request: web.Request) -> web.StreamResponse:
+    """Put a circle's item into the trash. Retract any other item, or a comment on the item `back`."""
+    face, ref = request.app[FACE], request.match_info["item"]
+    fields, items = await face.form(request), face.services.items
+    if field(fields, "sure") != "yes":
+        raise DomainError(ErrorCode.BAD_REQUEST, "say that you are sure")
+    back, erases = field(fields, "back"), field(fields, "erase") == "yes"
+    trashes = field(fields, "trash") == "yes" or not (
+        back or erases or not (await items.show(ref, fetch=False, timeout_s=0, related=False)).in_circle
+    )
+    done = await items.retract(ref, archive=not erases, trash=trashes)
+    if done.archived:
+        return face.saved(request, f"/items/{done.id}", done.notes[1:] if trashes else done.notes)
+    onward = f"/items/{back}#comments" if back else "/"
+    if done.former_readers:
+        return face.render(request, "retracted.html", readers=done.former_readers, onward=onward)
+    return go_to(onward)
+
+
+async def _erase_item(request: web.Request) -> web.StreamResponse:
+    """Show the plan for an item, a version or a comment. Its form carries it out."""
+    wanted = RetractRequest((request.match_info["item"],), others=True)
+    fields = await request.app[FACE].form(request) if request.method == "POST" else {}
+    return await _answer(request, wanted, sure=field(fields, "sure"))
+
+
+async def _erase_words(request: web.Request) -> web.StreamResponse:
+    """Ask for the words, show where they are, and erase them. They never stand in an address."""
+    face, circle = request.app[FACE], request.query.get("circle", "")
+    if request.method != "POST":
+        return face.render(request, "erase.html", circle=circle, plan=None, words="")
+    fields = await face.form(request)
+    return await _answer(
+        request, RetractRequest(words=field(fields, "words"), circle=circle), sure=field(fields, "sure")
+    )
+
+
+async def _answer(request: web.Request, wanted: RetractRequest, *, sure: str) -> web.StreamResponse:
+    face = request.app[FACE]
+    summary = await _run(
+        face, replace(wanted, dry_run=sure not in ("yes", "anyway"), anyway=sure == "anyway")
+    )
+    circle = wanted.circle or next((one.audience for one in summary.items), "")
+    onward = (
+        f"/circle?{urlencode({'name': circle})}"
+        if circle in face.services.collections.circle_names()
+        else "/"
+    )
+    return face.render(request, "erase.html", circle=circle, plan=summary, words=wanted.words, onward=onward)
+
+
+async def _run(face: Face, wanted: RetractRequest) -> RetractSummary:
+    steps = [one async for one in face.services.items.retract_all(wanted) if isinstance(one, RetractSummary)]
+    return steps[-1]

@@ -1,0 +1,295 @@
+"""Service that deletes what the user names: by a retraction, or in a circle by the trash or an erasure."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections import Counter
+from collections.abc import AsyncGenerator, Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import Retracted, RetractOptions
+from pkn_protocol.control.references import split_version
+from pkn_protocol.control.work import (
+    RETRACTED,
+    AttachmentOutcome,
+    Progress,
+    RetractedItem,
+    RetractRequest,
+    RetractSummary,
+)
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.library.audience_changes.retract import Retracting, check_whole, items_from_files
+from pknd.library.editing.erasing import Erasing
+from pknd.library.editing.erasing_plans import (
+    Act,
+    Erasure,
+    erase_item,
+    erase_version,
+    is_joint,
+    plan_deletion,
+)
+from pknd.library.editing.erasing_words import Words, circle_items, find_words
+from pknd.library.publishing.attachments import is_only_attached, orphaned_attachments
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.references import check_certain, exact_ref, find_record
+from pknd.library.sources.places import canonical
+from pknd.library.versions.editors import is_admin, is_own
+from pknd.social.circles.membership import find_own_circle
+from pknd.social.circles.older_members import older_members, refusal_room
+from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.audience_changes import new_item_of
+from pknd.storage.store.records.lookup import Held, notices_before
+from pknd.storage.store.records.remarks import name_of
+from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.rows import parts
+
+_SEARCHED_AT_ONCE = 50
+_TOO_MANY = "after erasing so much, members with a pkn older than 0.4 cannot sync until they update"
+_CHANGE_IT = "copies that members saved, and their backups, stay; if this was a password or a key, change it"
+
+
+@value_class
+class _Deletion:
+    """An erasure, with the reference and title by which the user knows its subject."""
+
+    ref: str
+    title: str
+    plan: Erasure
+
+
+class Deleting:
+    def __init__(
+        self, env: Environment, publisher: Publisher, erasing: Erasing, retracting: Retracting
+    ) -> None:
+        self._store = env.store
+        self._publisher = publisher
+        self._erasing = erasing
+        self._retracting = retracting
+
+    async def one(self, ref: str, how: RetractOptions) -> Retracted:
+        """Delete one item, version or remark."""
+        request = RetractRequest((ref,), archive=how.archive, trash=how.trash, others=how.others)
+        [done] = [
+            one async for one in self.several(request, is_typed=True) if isinstance(one, RetractSummary)
+        ]
+        first = done.items[0]
+        new = await self._store.read(lambda db: _new_item(db, first))
+        return Retracted(
+            first.id,
+            first.retraction,
+            first.versions,
+            done.attachments,
+            done.former_readers,
+            first.archived,
+            new,
+            first.act,
+            (*first.notes, *done.warnings),
+        )
+
+    async def several(
+        self, request: RetractRequest, *, is_typed: bool = False
+    ) -> AsyncGenerator[Progress | RetractSummary, None]:
+        """Delete all that a request names, and yield progress. Finished deletions outlast a stop."""
+        store, view = self._store, self._publisher.people
+        deletions, retracted, problems = list[_Deletion](), list[Held](), list[str]()
+        if request.words is not None:
+            words, circle = Words(request.words), find_own_circle(view, request.circle or "").id
+            items = await store.read(lambda db: circle_items(db, circle))
+            for number, some in enumerate(parts(items, _SEARCHED_AT_ONCE)):
+                yield Progress(number * _SEARCHED_AT_ONCE, len(items), "searching")
+                found, said = await store.read(partial(self._search, items=some, words=words))
+                deletions, problems = deletions + found, problems + said
+        else:
+            paths = await asyncio.to_thread(lambda: [canonical(Path(path)) for path in request.paths])
+            deletions, retracted = await store.read(partial(self._plan, request=request, paths=paths))
+        dropped = [one for each in deletions for one in each.plan.lost]
+        orphans = await store.read(partial(self._orphans, dropped=dropped, erases_others=_erases(request)))
+        plans = [one.plan for one in deletions] + [plan for _, plan in orphans if isinstance(plan, Erasure)]
+        warnings, too_many = await store.read(
+            lambda db: (_warnings(db, view, plans), _too_many(db, view, plans))
+        )
+        if too_many and not (request.dry_run or request.anyway):
+            raise DomainError(ErrorCode.UNCONFIRMED, _TOO_MANY, "have them update, or answer on a terminal")
+        summary = RetractSummary((), len(view.trusted), request.dry_run)
+        if retracted:
+            async for step in self._retracting.several(retracted, request, is_typed=is_typed):
+                if isinstance(step, Progress):
+                    yield step
+                else:
+                    summary = step
+        attachments = [outcome for outcome, _ in orphans]
+        if not request.dry_run:
+            # They come first: once their versions are gone, a second call would not find them.
+            await self._delete_orphans(orphans)
+        done = []
+        for number, one in enumerate(deletions):
+            if not request.dry_run:
+                yield Progress(number, len(deletions), one.title)
+            done.append(await self._carry_out(one, dry_run=request.dry_run))
+        if any(one.dropped for one in plans) and not request.dry_run:
+            await store.erase_traces()
+        yield replace(
+            summary,
+            items=(*summary.items, *done),
+            attachments=(*summary.attachments, *attachments),
+            warnings=(*problems, *warnings, *[_TOO_MANY] * too_many),
+            needs_anyway=too_many,
+        )
+
+    async def after_drop(self, dropped: Sequence[Record]) -> list[str]:
+        """Delete the user's attachments that only these versions show. Say what becomes of each."""
+        orphans = await self._store.read(partial(self._orphans, dropped=dropped, erases_others=False))
+        await self._delete_orphans(orphans)
+        return [f"the attachment {one.title!r} {one.note}" for one, _ in orphans]
+
+    async def _carry_out(self, one: _Deletion, *, dry_run: bool) -> RetractedItem:
+        plan, written = one.plan, None
+        if not dry_run:
+            remember = await self._retracting.remembering(plan.state.item) if plan.is_whole else None
+            written = await self._erasing.write(plan, remember)
+        return RetractedItem(
+            one.ref,
+            one.title,
+            audience_label(self._publisher.people, plan.state.audience or PUBLIC),
+            plan.versions,
+            "" if written is None else cid_text(written.id),
+            archived=plan.act is Act.TRASHED,
+            act=plan.act.value,
+            notes=plan.notes,
+        )
+
+    def _plan(
+        self, db: sqlite3.Connection, request: RetractRequest, paths: Sequence[Path]
+    ) -> tuple[list[_Deletion], list[Held]]:
+        """Divide the named things into erasures, and those that are to be retracted."""
+        view, how = self._publisher.people, RetractOptions(request.archive, request.trash, request.others)
+        deletions: dict[str, _Deletion] = {}
+        retracted: list[Held] = []
+
+        def add(held: Held) -> None:
+            record, state = held.record, state_of(db, held.record.item_id)
+            if (plan := plan_deletion(db, held, state, view, how)) is None:
+                retracted.append(held)
+                return
+            ref = cid_text(state.item if record.is_item else name_of(record))
+            title = record.body.text if isinstance(record.body, Comment) else state.wording.title
+            deletions[ref] = _Deletion(ref, title, plan)
+
+        for ref in request.items:
+            check_certain(db, ref)
+            # There is no undo, so an old id means the old item.
+            held = find_record(db, ref, follow=False)
+            state = state_of(db, held.record.item_id)
+            is_old = held.record.item is not None and state.heads and not state.is_current(held.record.id)
+            if _erases(request) and held.record.is_item and (split_version(ref)[1] is not None or is_old):
+                plan, name = erase_version(db, held.record, state, view), exact_ref(held.record)
+                deletions[name] = _Deletion(name, body_of(held.record).title, plan)
+            else:
+                check_whole(ref)
+                add(held)
+        for item in items_from_files(db, paths, last=request.last_import):
+            if (head := current_version(db, item)) is not None:
+                add(head)
+        # The earlier items of an erased one have its old versions.
+        for one in [one for one in deletions.values() if one.plan.is_whole]:
+            for notice in notices_before(db, one.plan.state.item):
+                if is_admin(state_of(db, notice.record.item_id), view):
+                    add(notice)
+        return list(deletions.values()), retracted
+
+    def _search(
+        self, db: sqlite3.Connection, items: Sequence[Cid], words: Words
+    ) -> tuple[list[_Deletion], list[str]]:
+        found, problems = [], []
+        for state in (state_of(db, item) for item in items):
+            finding = find_words(db, self._store.files, state, words, self._publisher.people)
+            title = words.cleaned(state.wording.title)
+            if finding.plan is not None:
+                found.append(_Deletion(cid_text(state.item), title, finding.plan))
+            if finding.problem is not None:
+                problems.append(f"{title!r} (pkn:{cid_text(state.item)}): {finding.problem}")
+        return found, problems
+
+    def _orphans(
+        self, db: sqlite3.Connection, dropped: Sequence[Record], *, erases_others: bool
+    ) -> list[tuple[AttachmentOutcome, Erasure | Held | None]]:
+        """Decide on each attachment that loses its last version: erase it, retract it, or name it."""
+        view = self._publisher.people
+
+        def decide(state: ItemState) -> tuple[AttachmentOutcome, Erasure | Held | None]:
+            told = partial(AttachmentOutcome, cid_text(state.item), state.wording.title)
+            gone = told("retracted", "is erased with the last version that showed it")
+            if not is_only_attached(db, state):
+                return told("kept", "stays, because it may be an item of its own; no version shows it"), None
+            if is_own(state, view.me) and not is_joint(db, view, state):
+                return gone, current_version(db, state.item)
+            if erases_others and is_admin(state, view):
+                return gone, erase_item(db, state)
+            return told(
+                "kept", "stays, although no version shows it; its author or an admin can erase it"
+            ), None
+
+        return [decide(state) for state in orphaned_attachments(db, [one for one in dropped if one.is_item])]
+
+    async def _delete_orphans(
+        self, orphans: Sequence[tuple[AttachmentOutcome, Erasure | Held | None]]
+    ) -> None:
+        for _, act in orphans:
+            if isinstance(act, Erasure):
+                await self._erasing.write(act)
+            elif act is not None:
+                await self._retracting.alone(act)
+
+
+def _erases(request: RetractRequest) -> bool:
+    """Tell whether the user has said yes to erasing other people's work."""
+    return request.words is not None or (request.others and not (request.archive or request.trash))
+
+
+def _new_item(db: sqlite3.Connection, done: RetractedItem) -> str | None:
+    new = new_item_of(db, parse_cid(done.id)) if done.act == RETRACTED else None
+    return None if new is None else cid_text(new)
+
+
+def _too_many(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]) -> bool:
+    dropped = Counter(
+        plan.state.circle or "" for plan in plans for one in plan.dropped if one.author != view.me
+    )
+    return any(
+        (room := refusal_room(db, view, one)) is not None and number > room for one, number in dropped.items()
+    )
+
+
+def _warnings(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]) -> list[str]:
+    """Name the people who may keep a copy."""
+    said = []
+    for circle in sorted({one.state.circle or "" for one in plans}):
+        mine = [one for one in plans if one.state.circle == circle]
+        others = [one for plan in mine for one in plan.dropped if one.author != view.me]
+        older = view.listed(older_members(db, view, circle))
+        if older and any(one.act is Act.TRASHED for one in mine):
+            said.append(f"members with a pkn older than 0.4 see no trash; that may be {older}")
+        if not others:
+            continue
+        if authors := {one.author for one in others} & view.members(circle):
+            said.append(f"writers keep their own erased words in a private note: {view.listed(authors)}")
+        if older:
+            said.append(
+                f"members with a pkn older than 0.4 keep their copy until they update; that may be {older}"
+            )
+        if former := view.former_members(circle):
+            said.append(f"former members may keep a copy: {view.listed(former)}")
+    erases = any(one.act in (Act.ERASED, Act.CLEANED) for one in plans)
+    return [*said, _CHANGE_IT] if erases else said

@@ -1,0 +1,77 @@
+"""Trashing and erasing in a circle, by `place` and `drop` records (SPEC, Pages, Trash and erasure).
+
+`erasing_plans` and `erasing_words` decide what goes. Each item's records are stored in one transaction.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable
+from functools import partial
+
+from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.drops import drop_fields, in_drops
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.places import Placement
+from pknd.library.editing.erasing_plans import Act, Erasure, erase_item
+from pknd.library.editing.placing import place_draft
+from pknd.library.publishing.publisher import Made, Publisher, RecordDraft
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.sources.source_files import forget_sources
+
+
+class Erasing:
+    def __init__(self, env: Environment, publisher: Publisher) -> None:
+        self._store = env.store
+        self._publisher = publisher
+
+    async def item(self, item: Cid) -> Record:
+        """Erase all versions and remarks of an item, as an admin. Its attachments stay."""
+        written = await self.write(await self._store.read(lambda db: erase_item(db, state_of(db, item))))
+        await self._store.erase_traces()
+        return written
+
+    async def write(
+        self, plan: Erasure, along: Callable[[sqlite3.Connection], object] | None = None
+    ) -> Record:
+        """Carry a plan out, and return the last record that it wrote."""
+        publisher, made = self._publisher, list[Made]()
+        if plan.version is not None:
+            draft = await asyncio.to_thread(plan.version, self._store)
+            epochs = (
+                {} if plan.state.audience is None else {draft.audience: await publisher.epoch(draft.audience)}
+            )
+            made = await asyncio.to_thread(publisher.make_all, [draft], epochs)
+        drafts = await self._store.read(partial(_drafts, plan=plan, new=made[0].record if made else None))
+        records = await publisher.sign(drafts)
+
+        def finish(db: sqlite3.Connection) -> None:
+            if along is not None:
+                along(db)
+            if plan.act is Act.ERASED and plan.is_whole:
+                forget_sources(db, plan.state.item)
+
+        await publisher.write(made, records=records, along=finish)
+        return records[-1].cited if records else made[0].record
+
+
+def _drafts(db: sqlite3.Connection, plan: Erasure, new: Record | None) -> list[RecordDraft]:
+    state, about = plan.state, plan.about if new is None else new.id
+    owner = state.owner if state.circle else None
+    if about is not None:
+        fields = drop_fields(plan.dropped, about, owner)
+    else:
+        fields = [
+            (ids, {} if owner is None else {"owner": owner})
+            for ids in in_drops([one.id for one in plan.dropped])
+        ]
+    drafts = [RecordDraft(DROP, state.audience, state.item, named, extra) for named, extra in fields]
+    # A new version would take the item out of the trash.
+    if plan.trashes or (state.is_trashed and new is not None):
+        gone = {*(one.id for one in plan.dropped), *(() if new is None else new.replaces)}
+        heads = (*(() if new is None else (new.id,)), *(one for one in state.heads if one not in gone))
+        drafts.append(place_draft(db, state, Placement(trash=heads)))
+    return drafts

@@ -1,0 +1,233 @@
+"""Plans for deleting in a circle, each with the sentences that tell the user what goes and what stays."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import replace
+from enum import StrEnum
+
+from pkn_protocol.amounts import count
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest, RetractOptions
+from pkn_protocol.pages.history import History, body_of
+from pkn_protocol.pages.state import PAGE, ItemState
+from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.drops import read_drop
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.limits import REPLACES
+from pkn_protocol.records.model import ABOUT_KINDS, Record
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import ItemKind
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.library.editing.edit import edited
+from pknd.library.editing.plan import plan_edit
+from pknd.library.publishing.publisher import Draft
+from pknd.library.versions.editors import is_admin, is_own, may_edit
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
+from pknd.storage.store.records.remarks import REMARKS, name_of
+from pknd.storage.store.records.versions import records_of
+from pknd.storage.store.store import Store
+
+ERASED_TITLE = "Erased"
+_ERASED_TEXT = "An admin erased this item, with its history and comments.\n"
+
+
+class Act(StrEnum):
+    TRASHED = "trashed"
+    TAKEN_BACK = "taken-back"
+    ERASED = "erased"
+    CLEANED = "cleaned"
+
+
+@value_class
+class Erasure:
+    """The records that one item loses. `version` drafts a version that stays, and else `about` names one."""
+
+    state: ItemState
+    act: Act
+    dropped: tuple[Record, ...] = ()
+    version: Callable[[Store], Draft] | None = None
+    about: Cid | None = None
+    trashes: bool = False
+    is_whole: bool = False
+    notes: tuple[str, ...] = ()
+
+    @property
+    def lost(self) -> list[Record]:
+        """The dropped records, but for the current versions whose text the new version takes over."""
+        taken = () if self.version is None or self.is_whole else self.state.readable
+        return [one for one in self.dropped if one.id not in taken]
+
+    @property
+    def versions(self) -> int:
+        return sum(one.is_item for one in self.dropped)
+
+
+def is_joint(db: sqlite3.Connection, view: PeopleView, state: ItemState) -> bool:
+    """Tell whether other people wrote on an item of one of the user's circles, also in dropped versions."""
+    query = "SELECT 1 FROM record WHERE item = ? AND kind IN (?, ?, ?) AND +author <> ? AND +audience = ?"
+    values = (state.item, PAGE, state.kind, DROP, view.me, state.circle)
+    return state.circle in view.circles and db.execute(query, values).fetchone() is not None
+
+
+def plan_deletion(
+    db: sqlite3.Connection, held: Held, state: ItemState, view: PeopleView, how: RetractOptions
+) -> Erasure | None:
+    """Choose what deleting an item or a remark means. None stands for a retraction."""
+    in_circle, erases_others = state.circle in view.circles, how.others and is_admin(state, view)
+    if held.record.kind in ABOUT_KINDS:
+        if how.trash:
+            raise DomainError(
+                ErrorCode.CONFLICT, f"a {held.record.kind} cannot go into the trash", "retract it"
+            )
+        is_others = held.record.author != view.me and held.record.audience == state.circle
+        return _erase_remark(db, held.record, state, view) if erases_others and is_others else None
+    if how.trash:
+        return _trash(state, view)
+    if not in_circle or (is_own(state, view.me) and not is_joint(db, view, state)):
+        return None
+    if erases_others and not how.archive:
+        return erase_item(db, state, view)
+    if is_own(state, view.me) and how.archive:
+        return _trash(state, view)
+    if is_own(state, view.me) or (how.others and not how.archive and may_edit(state, view)):
+        return _trash_and_drop(db, state, view)
+    return _take_back(db, state, view)
+
+
+def erase_item(db: sqlite3.Connection, state: ItemState, view: PeopleView | None = None) -> Erasure:
+    """Plan an admin's erasure of a whole item. With `view`, the plan says whose work goes."""
+    versions, remarks = _versions(db, state), remarks_in(db, state)
+    kind = ItemKind.PAGE if state.kind == PAGE else ItemKind.NOTE
+    captured = replace(
+        capture_markdown(_ERASED_TEXT, fallback_title=ERASED_TITLE), kind=kind, title=ERASED_TITLE
+    )
+    replaces = (state.heads or tuple(one.id for one in reversed(versions)))[:REPLACES]
+    draft = Draft(captured, state.audience or PUBLIC, state.item, replaces)
+    notes = () if view is None else (f"erases {described((*versions, *remarks), view)}, for all members",)
+    return Erasure(
+        state, Act.ERASED, (*versions, *remarks), lambda _: draft, trashes=True, is_whole=True, notes=notes
+    )
+
+
+def erase_version(db: sqlite3.Connection, version: Record, state: ItemState, view: PeopleView) -> Erasure:
+    """Plan an admin's erasure of one version that is not part of the current text."""
+    if not is_admin(state, view) or version.audience != state.circle:
+        raise DomainError(ErrorCode.NOT_YOURS, "only an admin of its circle can erase one version", "ask one")
+    if state.is_current(version.id):
+        raise DomainError(ErrorCode.CONFLICT, "this version is the current text", "edit the item first")
+    note = f"erases {described([version], view)}, for all members; the other versions stay"
+    return with_survivor(db, Erasure(state, Act.ERASED, (version,), notes=(note,)), view)
+
+
+def with_survivor(db: sqlite3.Connection, plan: Erasure, view: PeopleView) -> Erasure:
+    """Name the version that stays. A merged text is written down first, since the drop may take its base."""
+    state = plan.state
+    if len(state.wording.merged) < 2:
+        return replace(plan, about=next(iter(state.wording.merged), None))
+    return replace(plan, version=rewritten(db, state, view, EditRequest()))
+
+
+def rewritten(
+    db: sqlite3.Connection, state: ItemState, view: PeopleView, request: EditRequest
+) -> Callable[[Store], Draft]:
+    """Make the function that drafts an item's current text as a version, with the changes of `request`."""
+    lead = None if state.lead is None else get(db, state.lead)
+    if lead is None:
+        raise DomainError(ErrorCode.CONFLICT, "the item has no current version")
+
+    def draft(store: Store) -> Draft:
+        plan = store.read_now(lambda db: plan_edit(db, store.files, lead, state, request, view))
+        captured = edited(store, plan.held, plan.item, plan.request, view, plan.text)
+        is_same = captured.data is None and plan.item.payload is not None
+        return Draft(
+            replace(captured, kind=plan.kind),
+            state.audience or PUBLIC,
+            state.item,
+            plan.replaces,
+            plan.item.links if plan.request.text is None else (),
+            same_as=plan.held.record if is_same else None,
+            derived_from=body_of(plan.held.record).derived_from,
+            is_by_others=True,
+        )
+
+    return draft
+
+
+def remarks_in(db: sqlite3.Connection, state: ItemState) -> list[Record]:
+    """List all held versions of the remarks on an item that were written for its circle."""
+    query = f"SELECT {COLUMNS} FROM record WHERE item = ? AND {REMARKS} AND +audience = ?"  # noqa: S608
+    return [held_of_row(row).record for row in db.execute(query, (state.item, state.circle))]
+
+
+def described(records: Sequence[Record], view: PeopleView) -> str:
+    """Count versions and comments, and name their writers."""
+    versions, comments = sum(one.is_item for one in records), sum(one.kind == "comment" for one in records)
+    counts = (
+        (versions, "version"),
+        (comments, "comment"),
+        (len(records) - versions - comments, "other remark"),
+    )
+    return f"{' and '.join(count(*one) for one in counts if one[0])} by {writers(records, view)}"
+
+
+def writers(records: Iterable[Record], view: PeopleView) -> str:
+    people = {one.author for one in records}
+    return ", ".join(filter(None, ("you" if view.me in people else "", view.listed(people - {view.me}))))
+
+
+def _versions(db: sqlite3.Connection, state: ItemState) -> list[Record]:
+    found = (one.record for one in records_of(db, state.item))
+    return sorted(
+        (one for one in found if one.is_item and one.audience == state.circle), key=lambda one: one.time
+    )
+
+
+def _trash(state: ItemState, view: PeopleView) -> Erasure:
+    if state.circle not in view.circles:
+        raise DomainError(
+            ErrorCode.CONFLICT, "only the items of your circles have a trash", "retract it for good"
+        )
+    if not may_edit(state, view):
+        raise DomainError(
+            ErrorCode.NOT_YOURS, f"only its author or an admin can trash this {state.kind}", "ask one"
+        )
+    if not state.heads:
+        raise DomainError(ErrorCode.CONFLICT, "it has moved, so nothing is left to trash")
+    note = "goes into the trash for all members; nothing is erased, and any member can bring it back"
+    return Erasure(state, Act.TRASHED, trashes=True, notes=(note,))
+
+
+def _trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Erasure:
+    """Erase as much as a writer may: their versions behind the current text."""
+    versions, merged = _versions(db, state), state.wording.merged
+    drops = [read_drop(one.record) for one in records_of(db, state.item) if one.record.kind == DROP]
+    past = History(versions, drops).upto(merged).difference(merged if len(merged) == 1 else ())
+    own = tuple(one for one in versions if one.author == view.me and one.id in past)
+    others = writers((one for one in versions if one.author != view.me), view)
+    notes = (
+        f"goes into the trash for all members, and loses {count(len(own), 'old version')} of yours",
+        f"the current text, the comments{f' and the versions by {others}' if others else ''} stay;"
+        " only an admin can erase these",
+    )
+    plan = replace(_trash(state, view), dropped=own, notes=notes)
+    return with_survivor(db, plan, view) if own else plan
+
+
+def _take_back(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Erasure | None:
+    """Drop the user's versions of another person's item. Unlike a retraction, this lets them write again."""
+    own = tuple(one for one in _versions(db, state) if one.author == view.me)
+    notes = [f"takes back only your {count(len(own), 'version')}, for all members; the item stays"]
+    if any(one.id in state.readable for one in own):
+        notes.append("its text goes back to an earlier version, with any words that you took out")
+    return Erasure(state, Act.TAKEN_BACK, own, notes=tuple(notes)) if own else None
+
+
+def _erase_remark(db: sqlite3.Connection, remark: Record, state: ItemState, view: PeopleView) -> Erasure:
+    same = tuple(one for one in remarks_in(db, state) if name_of(one) == name_of(remark))
+    note = f"erases the {remark.kind} by {writers([remark], view)}, for all members"
+    return Erasure(state, Act.ERASED, same, notes=(note,))

@@ -1,0 +1,170 @@
+"""An admin's erasure of some words, such as a password, from all items of a circle."""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+import unicodedata
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.pages.history import body_of, merged_type
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.limits import REPLACES
+from pkn_protocol.records.model import Comment, Item, Record, Share, Tagging
+from pkn_protocol.records.suggestions import patch_of
+from pkn_protocol.search.believed import is_text
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.library.editing.erasing_plans import Act, Erasure, described, remarks_in, rewritten, with_survivor
+from pknd.library.publishing.publisher import Draft
+from pknd.library.versions.item_text import read_wording
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.reading import read_text
+from pknd.storage.store.index.document_texts import document_text
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.versions import records_of
+from pknd.storage.store.store import Store
+
+GAP = "[erased]"
+_LEAST_CHARS = 4
+"""Fewer would be found in most texts."""
+_READ_BYTES = 64 * 1024 * 1024
+
+
+class Words:
+    """Finder of typed words, whatever their case, accents' encoding, spacing or Markdown escapes."""
+
+    def __init__(self, typed: str) -> None:
+        if len("".join(typed.split())) < _LEAST_CHARS:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, "the words are too short", f"give {_LEAST_CHARS} or more characters"
+            )
+        forms = dict.fromkeys(unicodedata.normalize(form, typed) for form in ("NFC", "NFD"))
+        spelt = (r"\s+".join("".join(map(_character, word)) for word in form.split()) for form in forms)
+        self._pattern = re.compile("|".join(spelt), re.IGNORECASE)
+
+    def are_in(self, *texts: str | None) -> bool:
+        return any(self._pattern.search(text) for text in texts if text)
+
+    def cleaned(self, text: str) -> str:
+        text = self._pattern.sub(GAP, text)
+        while self.are_in(text):
+            text = self._pattern.sub("", text)
+        return text
+
+
+@value_class
+class Finding:
+    """The plan for one item, if it has the words, and the reason why some may stay."""
+
+    plan: Erasure | None = None
+    problem: str | None = None
+
+
+def circle_items(db: sqlite3.Connection, circle: str) -> list[Cid]:
+    """List all items of a circle, also those in the trash and those that have moved."""
+    query = "SELECT item FROM item_state WHERE circle = ?"
+    return [item for (item,) in db.execute(query, (circle,))]
+
+
+def find_words(
+    db: sqlite3.Connection, files: BlockFiles, state: ItemState, words: Words, view: PeopleView
+) -> Finding:
+    """Plan to drop each version and remark of an item that has the words, and to clean its current text."""
+    held = [
+        one
+        for one in records_of(db, state.item)
+        if one.record.is_item and one.record.audience == state.circle
+    ]
+    texts = {one.record.id: _text(db, files, one) for one in held}
+    versions = [one.record for one in held if words.are_in(texts[one.record.id], *_fields(one.record))]
+    dropped = (*versions, *(one for one in remarks_in(db, state) if words.are_in(*_fields(one))))
+    problem = None
+    if words.are_in(state.path):
+        problem = "the name of its folder has the words; rename the folder, but members keep the old name"
+    if None in texts.values():
+        problem = "some of its versions have not arrived, and were not searched; try again later"
+    current = [one for one in versions if one.id in state.readable]
+    if any(words.are_in(texts[one.id]) and merged_type(one) is None for one in current):
+        return Finding(problem="the words are in its content, which pkn cannot edit; erase it as a whole")
+    if not dropped:
+        return Finding(problem=problem)
+    plan = Erasure(state, Act.CLEANED, dropped, notes=(f"erases {described(dropped, view)}",))
+    if not current:
+        return Finding(with_survivor(db, plan, view) if versions else plan, problem)
+    beside = [one for one in current if one.id in state.wording.beside]
+    version = _clean_version(db, files, state, words, view, {one.id: texts[one.id] or "" for one in beside})
+    notes = (*plan.notes, f"its current text has {GAP} in place of the words")
+    return Finding(replace(plan, version=version, notes=notes), problem)
+
+
+def _clean_version(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    state: ItemState,
+    words: Words,
+    view: PeopleView,
+    beside: dict[Cid, str],
+) -> Callable[[Store], Draft]:
+    """Draft the current text without the words. The lines of the dropped heads beside it go to its end."""
+    now = read_wording(db, files, state.wording)
+    text = (
+        None
+        if now is None
+        else words.cleaned(_with_lines(now.own_text(db, files, view.me), list(beside.values())))
+    )
+    tags = tuple(tag for tag in state.wording.tags if not words.are_in(tag))
+    request = EditRequest(text=text, title=words.cleaned(state.wording.title) or GAP, tags=tags)
+    draft_of = rewritten(db, state, view, request)
+
+    def draft(store: Store) -> Draft:
+        made = draft_of(store)
+        captured = made.captured
+        name, url = (
+            captured.name and words.cleaned(captured.name),
+            None if words.are_in(captured.url) else captured.url,
+        )
+        replaces = tuple(
+            dict.fromkeys((*made.replaces[: len(state.wording.merged)], *beside, *made.replaces))
+        )
+        return replace(made, captured=replace(captured, name=name, url=url), replaces=replaces[:REPLACES])
+
+    return draft
+
+
+def _with_lines(text: str, others: Sequence[str]) -> str:
+    known = set(text.split("\n"))
+    lacking = [line for other in others for line in other.split("\n") if line.strip() and line not in known]
+    return text.rstrip("\n") + "\n\n" + "\n".join(lacking) + "\n" if lacking else text
+
+
+def _text(db: sqlite3.Connection, files: BlockFiles, held: Held) -> str | None:
+    """Read the words of a version's content; None if its text has not arrived."""
+    payload = body_of(held.record).payload
+    if payload is not None and is_text(payload):
+        return read_text(db, files, held, most=_READ_BYTES)
+    extracted = document_text(db, held.rowid)
+    return "" if extracted is None else extracted.text
+
+
+def _fields(record: Record) -> Iterator[str | None]:
+    match record.body:
+        case Item() as item:
+            yield from (item.title, item.excerpt, item.name, item.url, *item.tags)
+        case Comment() as comment:
+            yield comment.text
+            if (patch := patch_of(record)) is not None:
+                yield from (patch.diff, patch.title, *patch.tags_added, *patch.tags_removed)
+        case Tagging() as tagging:
+            yield from tagging.tags
+        case Share() as share:
+            yield share.note
+
+
+def _character(char: str) -> str:
+    return re.escape(char) if char.isalnum() else r"\\?" + re.escape(char)
