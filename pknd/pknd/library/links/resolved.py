@@ -13,7 +13,7 @@ from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.targets import link_key
-from pknd.library.links.tables import current_items, targets_in
+from pknd.library.links.tables import current_items, is_trashed, targets_in
 from pknd.library.links.titles import name_in_link, names_file
 from pknd.storage.store.records.links import linked_ids
 
@@ -72,12 +72,18 @@ class Links:
         elif link_key(plain := html.unescape(href)) in self._missing:
             more = ". Click to write it" if self.find(plain) else ", or it is not shared with you"
             rest += f' title="This page does not exist yet{more}."'
+        elif self._explains and self._is_trashed(plain):
+            rest += ' title="This page is in the trash."'
         elif self._explains and name_in_link(plain) and not self.item(plain):
             if plain.startswith("[["):
                 rest += ' title="It has not arrived yet, or it is not shared with you."'
             else:
                 rest += ' title="This path leads to no page or file that you can read."'
         return f'<a href="{href}"{rest}>{words}'
+
+    def _is_trashed(self, href: str) -> bool:
+        item = self._targets.get(link_key(href.strip()))
+        return item is not None and item not in self._linked
 
     def _embedded(self, picture: re.Match[str]) -> str:
         source, words = picture.groups()
@@ -109,13 +115,18 @@ def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[L
 def described_targets(
     db: sqlite3.Connection, targets: Mapping[str, Cid], others: Sequence[Cid] = ()
 ) -> tuple[tuple[Linked, ...], dict[str, str]]:
-    """Look up the title and type of each linked item. Also return a map from each link to its item's id."""
+    """Look up the title and type of each linked item. Also return a map from each link to its item's id.
+
+    An item in the trash is in the map, but has no description.
+    """
     items = current_items(db, dict.fromkeys((*others, *targets.values())))
     linked = tuple(
         Linked(cid_text(cid), item.title, item.name, None if item.payload is None else item.payload.type)
         for cid, item in items.items()
     )
-    return linked, {href: cid_text(cid) for href, cid in targets.items() if cid in items}
+    return linked, {
+        href: cid_text(cid) for href, cid in targets.items() if cid in items or is_trashed(db, cid)
+    }
 
 
 def player_of(media_type: str | None) -> str | None:

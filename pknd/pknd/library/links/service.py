@@ -13,7 +13,8 @@ from pkn_protocol.records.paths import TOP, typed_path
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.links.resolved import described_targets
-from pknd.library.links.tables import comment_targets, draft_targets, missing_in, targets_in
+from pknd.library.links.reused_titles import renew_links
+from pknd.library.links.tables import comment_targets, draft_targets, missing_in, next_targets, targets_in
 from pknd.library.links.targets import local_hrefs
 from pknd.library.links.titles import Origin, Titles, origin_in
 from pknd.library.links.warnings import link_warnings
@@ -90,7 +91,11 @@ class Linking:
 
         def work(db: sqlite3.Connection) -> DraftLinks:
             origin, before = self._origin(db, to, folder, item)
-            targets, missing = draft_targets(db, local_hrefs(links_of(text)), origin, before)
+            hrefs, bases = local_hrefs(links_of(text)), [before.id] if before else []
+            kept, _ = renew_links(
+                db, self._store.files, text, next_targets(db, hrefs, None, bases), origin, bases
+            )
+            targets, missing = draft_targets(db, hrefs, origin, kept)
             warnings = link_warnings(db, self._people.view, origin, targets.values(), missing)
             return DraftLinks(*described_targets(db, targets), missing, warnings)
 

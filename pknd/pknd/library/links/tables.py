@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import Counter
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
@@ -36,6 +36,7 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.records.audience_changes import later_items, present_id
 from pknd.storage.store.records.links import linked_ids, target_item
 from pknd.storage.store.records.lookup import VISIBLE, decoded, get, versions
+from pknd.storage.store.records.states import OF_ITEM
 from pknd.storage.store.sources.source_files import path_of, source_at
 
 Targets = Mapping[str, bytes]
@@ -67,6 +68,7 @@ def targets_in(db: sqlite3.Connection, record: Record, text: str) -> dict[str, C
     ]:
         titles = Titles(db, origin_in(db, record))
         found |= {href: meant.item for href in by_name if (meant := titles.find(href))}
+    found |= _live_namesakes(db, found, lambda: Titles(db, origin_in(db, record)))
     return {href: found[href] for href in hrefs if href in found}
 
 
@@ -78,10 +80,9 @@ def missing_in(db: sqlite3.Connection, record: Record, text: str, found: Collect
 
 
 def draft_targets(
-    db: sqlite3.Connection, hrefs: Sequence[str], origin: Origin, before: Record | None = None
+    db: sqlite3.Connection, hrefs: Sequence[str], origin: Origin, stated: Targets
 ) -> tuple[dict[str, Cid], tuple[str, ...]]:
     """Find the items that an unsaved text links to. Also return the links to pages that do not exist."""
-    stated = next_targets(db, hrefs, None, [before.id] if before else [])
     titles, found, missing = Titles(db, origin, friends=True), {}, []
     for href in hrefs:
         if _is_id(target := stated.get(href, NOWHERE)):
@@ -91,7 +92,7 @@ def draft_targets(
                 found[href] = meant.item
             else:
                 missing.append(href)
-    return found, _page_links(missing)
+    return found | _live_namesakes(db, found, lambda: titles), _page_links(missing)
 
 
 def comment_targets(
@@ -101,7 +102,8 @@ def comment_targets(
     hrefs = [href for href in local_hrefs(links_of(text)) if href.startswith(("[[", "pkn:"))]
     if not hrefs:
         return {}, ()
-    return draft_targets(db, hrefs[: limits.LINKS], replace(origin_in(db, about), author=author))
+    hrefs, origin = hrefs[: limits.LINKS], replace(origin_in(db, about), author=author)
+    return draft_targets(db, hrefs, origin, next_targets(db, hrefs, None, ()))
 
 
 def with_titles(
@@ -213,9 +215,24 @@ def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
 
 def current_items(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, Item]:
     """Read the current version of each of these items that is stored."""
-    newest = "SELECT block FROM record WHERE item = ? AND +head ORDER BY time DESC, id DESC LIMIT 1"
+    newest = f"SELECT block FROM {OF_ITEM} AND live"  # noqa: S608
     rows = ((cid, db.execute(newest, (cid,)).fetchone()) for cid in ids)
     return {cid: body for cid, row in rows if row and isinstance(body := decoded(row[0]).body, Item)}
+
+
+def is_trashed(db: sqlite3.Connection, item: Cid) -> bool:
+    query = "SELECT 1 FROM item_state WHERE item = ? AND trashed NOT NULL"
+    return db.execute(query, (item,)).fetchone() is not None
+
+
+def _live_namesakes(
+    db: sqlite3.Connection, found: Mapping[str, Cid], make_titles: Callable[[], Titles]
+) -> dict[str, Cid]:
+    """Find other targets for the links by name that lead into the trash."""
+    if not (hrefs := [href for href in _page_links(list(found)) if is_trashed(db, found[href])]):
+        return {}
+    titles = make_titles()
+    return {href: one.item for href in hrefs if (one := titles.find(href)) and one.is_current}
 
 
 def _for_any_reader(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> dict[str, Cid]:

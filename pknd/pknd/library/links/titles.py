@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 import sqlite3
+from collections.abc import Iterator
 from itertools import takewhile
 from typing import NamedTuple
 from urllib.parse import unquote
@@ -13,12 +14,12 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import MOST_LEVELS, TOP
 from pkn_protocol.records.rosters import name_in
-from pkn_protocol.records.targets import name_key, wanted_target
+from pkn_protocol.records.targets import former_name, name_key, wanted_target
 from pkn_protocol.values import value_class
 from pknd.library.links.file_names import FOLDER_NOTES
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
-from pknd.storage.store.records.audience_changes import earlier_items, has_head, new_item_of
-from pknd.storage.store.records.item_names import MOST_NAMESAKES, NAMED, folder_key
+from pknd.storage.store.records.audience_changes import earlier_items, new_item_of
+from pknd.storage.store.records.item_names import MOST_NAMESAKES, NAMED, PRESENT_FOLDER, folder_key
 from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, NO_FEED_ENTRY, VISIBLE, Held, held_of_row
 from pknd.storage.store.records.states import state_of
 
@@ -32,12 +33,16 @@ _FILE = re.compile(
     re.IGNORECASE,
 )
 _NAMESAKES = (
-    "SELECT item, author, coalesce(audience, 'public'), head, is_file, folder, name"  # noqa: S608
-    f" FROM {NAMED} WHERE name = :name AND shown AND {NO_FEED_ENTRY}"
-    " AND instr(coalesce(folder, '/'), :above)"
+    "SELECT record.item, author, coalesce(audience, 'public'), is_file, item_name.folder,"  # noqa: S608
+    " iif(filed, item_state.folder, NULL),"
+    " item_name.name = :name AND (head OR record.rowid = item_state.record),"
+    f" live, trashed NOT NULL FROM {NAMED} LEFT JOIN item_state ON item_state.item = record.item"
+    f" WHERE item_name.name IN (:name, :hash) AND shown AND {NO_FEED_ENTRY}"
+    # Only an item with later records can have moved. `_fits` checks its folder.
+    " AND (instr(coalesce(item_name.folder, '/'), :above) OR state NOT NULL AND filed"
+    " AND item_name.folder IS NOT lower(replace(replace(item_state.folder, '-', ' '), '_', ' ')))"
     " AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
-    " AND (head OR EXISTS (SELECT 1 FROM record AS now WHERE now.item = record.item AND +now.head)"
-    " OR EXISTS (SELECT 1 FROM moved WHERE old = record.item))"
+    " AND (live OR trashed NOT NULL OR EXISTS (SELECT 1 FROM moved WHERE old = record.item))"
     " AND (author IN (:author, :owner) OR audience = :circle"
     " OR audience IN (SELECT circle FROM circle_member WHERE person = :author AND present)"
     " OR :friends AND (author IN (SELECT author FROM person WHERE trust = 'trusted')"
@@ -72,10 +77,16 @@ class Namesake(NamedTuple):
     item: Cid
     author: AuthorId
     audience: str
-    is_current: bool
     is_file: bool
     folder: str | None
     name: str
+    is_latest: bool
+    """Whether the item still has this name and folder."""
+    is_trashed: bool
+
+    @property
+    def is_current(self) -> bool:
+        return self.is_latest and not self.is_trashed
 
 
 def name_in_link(href: str, folder: str = TOP) -> str:
@@ -131,6 +142,29 @@ class Titles:
         found = (one for name in _endings(key) for one in self._named(name, key.removesuffix(name)))
         return min((one for one in found if self._fits(one, key)), key=self._rank, default=None)
 
+    def formerly_called(self, hashed: bytes) -> Namesake | None:
+        """Find the best match for a name of which only the hash is known."""
+        rivals = self._db.execute(
+            "SELECT title FROM item_state WHERE live AND NOT attached"
+            " AND (circle = :circle OR owner IN (:author, :owner))",
+            self._scope,
+        ).fetchall()
+        if name := next((key for (title,) in rivals if former_name(key := name_key(title)) == hashed), None):
+            return self.called(name)
+        return min(self._matches("", hashed, TOP), key=self._rank, default=None)
+
+    def has_passed_on(self, href: str, item: Cid) -> bool:
+        """Tell whether an item has lost the name in a link, and another item has it now."""
+        name = name_key(name_in_link(href, self.origin.folder)).rpartition("/")[2]
+        has_it = (
+            "SELECT 1 FROM record CROSS JOIN item_name ON item_name.record = record.rowid"
+            " WHERE item = ? AND +head AND +name = ?"
+        )
+        if self._db.execute(has_it, (item, name)).fetchone():
+            return False
+        meant = self.find(href)
+        return meant is not None and meant.is_current and meant.item != item
+
     def is_in_several_folders(self, name: str) -> bool:
         return len({one.folder for one in self._named(name_key(name)) if one.is_current}) > 1
 
@@ -138,19 +172,38 @@ class Titles:
         """List the item versions that have this title or file name."""
         if (name, above) not in self._namesakes:
             # The path of the item's folder must contain `above`.
-            rows = self._db.execute(_NAMESAKES, {**self._scope, "name": name, "above": above or TOP})
-            found = (self._present(Namesake(*row)) for row in rows.fetchall())
-            self._namesakes[name, above] = list(filter(None, found))
+            self._namesakes[name, above] = list(self._matches(name, former_name(name), above or TOP))
         return self._namesakes[name, above]
 
+    def _matches(self, name: str, hashed: bytes, above: str) -> Iterator[Namesake]:
+        rows = self._db.execute(_NAMESAKES, {**self._scope, "name": name, "hash": hashed, "above": above})
+        for (
+            item,
+            author,
+            audience,
+            is_file,
+            folder,
+            filed_in,
+            is_latest,
+            is_live,
+            is_trashed,
+        ) in rows.fetchall():
+            one = Namesake(item, author, audience, is_file, folder, name, bool(is_latest), is_trashed)
+            if (present := one if is_live else self._present(one)) is None:
+                continue
+            if filed_in is not None and folder_key(filed_in) != folder:
+                yield present._replace(folder=folder_key(filed_in))
+                present = present._replace(is_latest=False)
+            yield present
+
     def _present(self, one: Namesake) -> Namesake | None:
-        """Bring a search match up to date with its item's current id. Return None if the item is gone."""
-        if one.is_current or has_head(self._db, one.item):
-            return one
+        """Bring a match without a head up to date with its item's current id. None if the item is gone."""
         # An item gets a new id when its audience changes.
         head = "SELECT item, coalesce(audience, 'public') FROM record WHERE item = ? AND +head"
         new = self._db.execute(head, (new_item_of(self._db, one.item),)).fetchone()
-        return None if new is None else one._replace(item=new[0], audience=new[1])
+        if new is None:
+            return one if one.is_trashed else None
+        return one._replace(item=new[0], audience=new[1], is_latest=False, is_trashed=False)
 
     def _fits(self, one: Namesake, key: str) -> bool:
         if not key.startswith("/") or key == one.name:
@@ -169,7 +222,8 @@ class Titles:
             is_outside,
             not self.origin.may_name(one.audience),
             is_outside and not self._is_writers(one),
-            not one.is_current,
+            not one.is_latest,
+            one.is_trashed,
             one.audience != self.origin.audience,
             -sum(takewhile(bool, map(str.__eq__, folders, self._folders))),
             not one.is_file,
@@ -180,19 +234,26 @@ class Titles:
 def linking_by_name(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
     """List the texts that link to an item by its title or path rather than by its id."""
     names = (
-        "SELECT DISTINCT coalesce(folder, '') || name FROM record CROSS JOIN item_name"
+        f"SELECT DISTINCT name, folder, {PRESENT_FOLDER} FROM record CROSS JOIN item_name"  # noqa: S608
         " ON item_name.record = record.rowid WHERE item = ? AND +shown LIMIT ?"
     )
-    paths = [row for one in (item, *earlier_items(db, item)) for row in db.execute(names, (one, most))]
+    rows = [row for one in (item, *earlier_items(db, item)) for row in db.execute(names, (one, most))]
+    plain = [row for row in rows if isinstance(row[0], str)]
+    paths = {f"{folder or ''}{name}" for name, folder, _ in plain}
+    paths |= {folder_key(filed_in) + name for name, _, filed_in in plain if filed_in}
+    keys = sorted({key for path in paths for key in _endings(path)})
+    hashes = {row[0] for row in rows if isinstance(row[0], bytes)}.difference(map(former_name, keys))
     found: dict[Cid, Held] = {}
-    for key in sorted({key for (path,) in paths for key in _endings(path)}):
-        rows = db.execute(
+    for key in (*keys, *sorted(hashes)):
+        target = wanted_target(key) if isinstance(key, str) else key
+        linking = db.execute(
             f"SELECT {COLUMNS} FROM link CROSS JOIN record ON record.rowid = link.record"  # noqa: S608
             f" WHERE target = ? AND item <> ? AND {VISIBLE} ORDER BY {BY_KNOWN} DESC, time DESC LIMIT ?",
-            (wanted_target(key), item, most - len(found)),
+            (target, item, most - len(found)),
         ).fetchall()
-        for held in map(held_of_row, rows):
-            meant = Titles(db, origin_in(db, held.record)).called(key)
+        for held in map(held_of_row, linking):
+            titles = Titles(db, origin_in(db, held.record))
+            meant = titles.called(key) if isinstance(key, str) else titles.formerly_called(key)
             if meant is not None and meant.item == item:
                 found[held.record.item_id] = held
     return list(found.values())

@@ -6,15 +6,16 @@ import sqlite3
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
 from pknd.library.links.tables import comment_targets
 from pknd.library.links.titles import Origin, name_in_link, origin_in
 from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.states import current_version, owner_of
+from pknd.storage.store.records.states import state_of
 
 _MOST_NAMED = 5
 
@@ -24,15 +25,19 @@ def link_warnings(
 ) -> tuple[str, ...]:
     """Return warnings about links to missing pages, and to items that some readers cannot open."""
     narrower: dict[str, list[str]] = {}
-    for cid in dict.fromkeys(targets):
-        held = current_version(db, cid)
-        if held and isinstance(held.record.body, Item) and (only := _fewer(db, view, origin, held.record)):
-            narrower.setdefault(only, []).append(held.record.body.title)
+    trashed = []
+    for state in (state_of(db, cid) for cid in dict.fromkeys(targets)):
+        if state.is_trashed:
+            trashed.append(state.wording.title)
+        elif state.heads and (only := _fewer(view, origin, state)):
+            narrower.setdefault(only, []).append(state.wording.title)
     warnings = [
         f"some readers may not be able to open {_some(titles)}:"
         f" {'they are' if titles[1:] else 'it is'} for {only}"
         for only, titles in narrower.items()
     ]
+    if trashed:
+        warnings.append(f"it links to {_some(trashed)} in the trash")
     if names := list(dict.fromkeys(map(name_in_link, missing))):
         warnings.append(f"no page is called {_some(names)} yet; a link works as soon as its page exists")
     return tuple(warnings)
@@ -44,15 +49,15 @@ def comment_warnings(db: sqlite3.Connection, view: PeopleView, about: Record, te
     return link_warnings(db, view, replace(origin_in(db, about), author=view.me), targets.values(), missing)
 
 
-def _fewer(db: sqlite3.Connection, view: PeopleView, origin: Origin, target: Record) -> str | None:
+def _fewer(view: PeopleView, origin: Origin, target: ItemState) -> str | None:
     """Describe who can read a linked item, if some readers of the link cannot open that item."""
-    audience, owner = target.audience or PUBLIC, owner_of(db, target.item_id) or target.author
+    audience, owner = target.audience or PUBLIC, target.begun_by
     writer = origin.owner or origin.author
     if audience == PUBLIC or origin.audience == PRIVATE or (audience, owner) == (origin.audience, writer):
         return None
     # Each person has trusted people of their own, and only the user's are known here.
     are_known = origin.audience != PUBLIC and (writer == view.me or name_in(origin.audience) is not None)
-    if owner != view.me and name_in(audience) is None:
+    if owner is not None and owner != view.me and name_in(audience) is None:
         if are_known and view.readers(origin.audience) <= {owner}:
             return None
         name = view.name(owner)[0]

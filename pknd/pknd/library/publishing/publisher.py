@@ -27,11 +27,14 @@ from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.media.reader import MediaReader
 from pknd.library.contents.hidden_comments import for_others
 from pknd.library.contents.media_texts import described, keep_text
 from pknd.library.contents.payloads import FileReference, PlannedPayload, plan_payload, same_payload
 from pknd.library.links.mentions import with_known_mentions, with_mentions
+from pknd.library.links.reused_titles import renew_links
 from pknd.library.links.tables import (
     Targets,
     handle_of,
@@ -227,7 +230,9 @@ class Publisher:
         body: Item = item_body(
             captured, analysed, payload=payload, links=draft.links, derived_from=draft.derived_from
         )
-        body, time = self._completed(body, draft)
+        body, time, text = self._completed(body, draft)
+        if text is not None and text != draft.captured.text:
+            return self.make(replace(draft, captured=_respelled(draft.captured, text)), analysed, epoch)
         body = with_mentions(body, captured, draft.audience, self.people)
         if body.mentions and draft.is_by_others and (item := draft.item) and name_in(draft.audience) is None:
             body = self._env.store.read_now(lambda db: with_known_mentions(db, body, item, self.people.me))
@@ -404,8 +409,11 @@ class Publisher:
             return _circle_key(db, self._people.view, audience, has_left=has_left)
         return known_epoch(db, self._env.keys.author, audience)
 
-    def _completed(self, body: Item, draft: Draft) -> tuple[Item, int]:
-        """Add the fields that depend on the store, in at most one read. Also return the version's time."""
+    def _completed(self, body: Item, draft: Draft) -> tuple[Item, int, str | None]:
+        """Add the fields that depend on the store, in at most one read.
+
+        Also return the version's time, and its text if a link in it may need another spelling.
+        """
         hrefs, item, now = hrefs_of(draft.captured), draft.item, self._env.now()
         body = replace(
             with_web_page(body, draft.web_page_text) if draft.web_page_text else body,
@@ -419,28 +427,30 @@ class Publisher:
         )
         is_resolved = bool(draft.targets) and NOWHERE not in (draft.targets or {}).values()
 
-        def linked(body: Item, find: Callable[[Item], Targets]) -> Item:
-            return (
-                with_targets(body, draft.targets if is_resolved and draft.targets else find(body), item)
-                if hrefs or is_resolved
-                else body
-            )
+        def linked(db: sqlite3.Connection, body: Item) -> tuple[Item, str | None]:
+            if is_resolved and draft.targets:
+                return with_targets(body, draft.targets, item), None
+            if not hrefs:
+                return body, None
+            targets, text = self._targets(db, body, draft, hrefs)
+            return with_targets(body, targets, item), text
 
-        def later(db: sqlite3.Connection, item: Cid) -> tuple[Item, int]:
+        def later(db: sqlite3.Connection, item: Cid) -> tuple[Item, int, str | None]:
             state = state_of(db, item)
             time = version_time(db, state, draft.replaces, now)
             new = with_lasting(self._opened(body, draft, state.kind), state, time)
             if not draft.web_page_text and new.url is not None and draft.replaces:
                 new = with_web_page_of(db, new, draft.replaces[0])
-            new = replace(new, handle=handle_of(db, item))
-            return linked(new, lambda one: self._targets(db, one, draft, hrefs)), time
+            new, text = linked(db, replace(new, handle=handle_of(db, item)))
+            return new, time, text
 
         read = self._env.store.read_now
         if item is not None:
             return read(lambda db: later(db, item))
-        return linked(
-            self._opened(body, draft, ""), lambda one: read(lambda db: self._targets(db, one, draft, hrefs))
-        ), now
+        first = self._opened(body, draft, "")
+        if is_resolved and draft.targets:
+            return with_targets(first, draft.targets, None), now, None
+        return read(lambda db: linked(db, first))[0] if hrefs else first, now, None
 
     def _opened(self, body: Item, draft: Draft, kind_before: str) -> Item:
         """Let this device take friends' edits to an item that becomes a page for them."""
@@ -450,8 +460,10 @@ class Publisher:
         ) and kind_before != ItemKind.PAGE
         return replace(body, editors=body.editors or self._env.keys.device.hex()) if opens else body
 
-    def _targets(self, db: sqlite3.Connection, body: Item, draft: Draft, hrefs: Sequence[str]) -> Targets:
-        item = draft.item
+    def _targets(
+        self, db: sqlite3.Connection, body: Item, draft: Draft, hrefs: Sequence[str]
+    ) -> tuple[Targets, str | None]:
+        item, text = draft.item, None
         path = draft.written_at if draft.source is None else draft.source.path
         before = filter(None, (*draft.replaces, draft.derived_from))
         stated = draft.targets or next_targets(
@@ -460,9 +472,16 @@ class Publisher:
         origin = Origin(
             self._env.keys.author, draft.audience, body.path or TOP, owner_of(db, item) if item else None
         )
-        return with_titles(
+        if draft.replaces and draft.captured.text and not draft.targets:
+            files, whole = self._env.store.files, draft.captured.text
+            stated, text = renew_links(db, files, whole, stated, origin, draft.replaces)
+            # A file's text stays as it is, and so does a text of which only a part was read.
+            if draft.source is not None or draft.captured.data != whole.encode():
+                text = None
+        targets = with_titles(
             db, hrefs, stated, origin, is_import=bool(draft.targets), is_by_others=draft.is_by_others
         )
+        return targets, text
 
     async def _sign_hidden(self, texts: Sequence[tuple[Record, Sequence[Insertion]]]) -> list[Arrival]:
         """Sign the private comments cut from texts, as records that only the user's devices can decrypt."""
@@ -513,6 +532,11 @@ class Publisher:
             raise DomainError(
                 ErrorCode.NOT_CAPTURED, f"this cannot be published: {error}", "shorten or change it"
             ) from error
+
+
+def _respelled(captured: Captured, text: str) -> Captured:
+    data, links = text.encode(), links_of(without_comments(text, captured.media_type))
+    return replace(captured, text=text, data=data, size=len(data), links=links)
 
 
 def _circle_key(

@@ -1,4 +1,7 @@
-"""Index of the titles and file names of items. Old versions stay in it, so an old name still leads on."""
+"""Index of the titles and file names of items. Old versions stay in it, so an old name still leads on.
+
+The names of dropped versions stay as the hashes in `formerly`. These are blobs in the column `name`.
+"""
 
 from __future__ import annotations
 
@@ -6,23 +9,30 @@ import sqlite3
 from collections.abc import Sequence
 
 from pkn_protocol.records.model import Item
-from pkn_protocol.records.targets import name_key
+from pkn_protocol.records.targets import former_names, name_key
 from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, NO_FEED_ENTRY, VISIBLE, Held, held_of_row
 from pknd.storage.store.rows import insert_rows
 
 NAMED = "item_name CROSS JOIN record ON record.rowid = item_name.record"
+PRESENT_FOLDER = "(SELECT item_state.folder FROM item_state WHERE item_state.item = record.item AND filed)"
+"""SQL for the folder of a record's item, as its user spelled it. A move writes no version."""
 MOST_NAMESAKES = 2000
 """Versions of one name that are compared. Each folder may have its README."""
+_PATH = (
+    "coalesce(iif(state NOT NULL AND filed, folder_key(item_state.folder), item_name.folder), '')"
+    " || item_name.name"
+)
 
 
 def index_names(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
     """Note the names of items, each with its row."""
-    rows = []
+    rows: list[tuple[str | bytes, int, bool, str | None]] = []
     for row, item in items:
         # A file without a path was imported from a folder that readers do not know.
         folder = None if item.name and not item.path else folder_key(item.path)
         names = {name_key(item.title): False, name_key(item.name or ""): True}
         rows += [(name, row, is_file, folder) for name, is_file in names.items() if name]
+        rows += [(name, row, False, folder) for name in former_names(item.formerly)]
     insert_rows(db, "INSERT INTO item_name", 4, rows, then="ON CONFLICT DO NOTHING")
 
 
@@ -53,14 +63,17 @@ def named_like(db: sqlite3.Connection, typed: str, audience: str, *, most: int) 
     For a circle, the items of other circles are left out.
     """
     key = name_key(typed)
+    db.create_function("folder_key", 1, folder_key, deterministic=True)
     words = key.split()
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM record WHERE rowid IN (SELECT record FROM item_name WHERE 1"  # noqa: S608
-        + "".join(f" AND instr(coalesce(folder, '') || name, ?{at})" for at in range(4, len(words) + 4))
+        f"SELECT {COLUMNS} FROM record WHERE rowid IN (SELECT record FROM item_name"  # noqa: S608
+        " LEFT JOIN item_state USING (record) WHERE typeof(item_name.name) = 'text'"
+        + "".join(f" AND instr({_PATH}, ?{at})" for at in range(4, len(words) + 4))
         + f") AND {VISIBLE} AND {NO_FEED_ENTRY}"  # noqa: S608
         " AND (audience IS ?1 OR NOT instr(?1, '/') OR NOT instr(coalesce(audience, ''), '/'))"
         f" ORDER BY {BY_KNOWN} DESC, kind = 'file', (SELECT max((name = ?2) + (instr(name, ?2) = 1)"
-        " + (instr(name, ?2) > 0)) FROM item_name WHERE item_name.record = record.rowid) DESC,"
+        " + (instr(name, ?2) > 0)) FROM item_name WHERE item_name.record = record.rowid"
+        " AND typeof(name) = 'text') DESC,"
         " coalesce(audience, 'public') <> ?1, time DESC LIMIT ?3",
         (audience, key, most, *words),
     )

@@ -1,0 +1,95 @@
+"""Links to a title that has passed from one page to another (SPEC, Records, Links by name).
+
+A link keeps its target through edits. A link that is written anew means the page that has the title now.
+"""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+
+from pkn_protocol.records.ids import CID_BYTES, Cid
+from pknd.formats.capture.syntax.links import links_of
+from pknd.library.links.titles import Origin, Titles, name_in_link
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.lookup import get
+
+_WORD = re.compile(r"\w+")
+_MOST_LINES = 200
+"""Limit on the changed lines that are compared for one link. Beyond it the link keeps its target."""
+
+
+def renew_links(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    text: str,
+    kept: Mapping[str, bytes],
+    origin: Origin,
+    before: Sequence[Cid],
+) -> tuple[dict[str, bytes], str]:
+    """Leave out the `kept` targets of links that are written anew. Also return the text to publish.
+
+    Equal links share one target. So a new link gets a label in that text if an equal old one stays.
+    """
+    titles, targets = Titles(db, origin, friends=True), dict(kept)
+    reused = [
+        href
+        for href, target in kept.items()
+        if href.startswith("[[") and len(target) == CID_BYTES and titles.has_passed_on(href, Cid(target))
+    ]
+    versions = filter(None, (get(db, cid) for cid in before)) if reused else ()
+    earlier = [one for held in versions if (one := read_text(db, files, held, most=SHOWN_TEXT_BYTES))]
+    for href in reused:
+        lines, old = _lines_with(href, text), Counter[str]()
+        for one in earlier:
+            old |= Counter(_lines_with(href, one).values())
+        new = _new_lines(href, lines, old) if earlier else []
+        if new and len(new) == len(lines):
+            del targets[href]
+        elif new:
+            text = _respelled(text, href, new, origin)
+    return targets, text
+
+
+def _lines_with(href: str, text: str) -> dict[int, str]:
+    lines = enumerate(text.split("\n"))
+    return {at: line.strip() for at, line in lines if "[[" in line and href in links_of(line.strip())}
+
+
+def _new_lines(href: str, lines: Mapping[int, str], old: Counter[str]) -> list[int]:
+    """Find the lines that continue no old one. An edited line keeps at least half of its other words."""
+    changed = []
+    for at, line in lines.items():
+        if old[line]:
+            old[line] -= 1
+        else:
+            changed.append(at)
+    if max(len(changed), old.total()) > _MOST_LINES:
+        return []
+    words = {at: _words(href, lines[at]) for at in changed}
+    for had in (_words(href, line) for line in old.elements()):
+        shared, at = max(((len(had & has), -at) for at, has in words.items()), default=(0, 0))
+        if 2 * shared >= len(had):
+            words.pop(-at, None)
+    return list(words)
+
+
+def _words(href: str, line: str) -> set[str]:
+    return set(_WORD.findall(line.replace(href, " ").casefold()))
+
+
+def _respelled(text: str, href: str, numbers: Iterable[int], origin: Origin) -> str:
+    """Spell a link in some lines so that it reads the same, but has a target of its own."""
+    lines, inside = text.split("\n"), href[2:-2]
+    name, bar, label = inside.partition("|")
+    name = name.rstrip("\\")
+    for at in numbers:
+        # In a table a bare bar would end the cell.
+        separator = "\\|" if lines[at].lstrip().startswith("|") else "|"
+        other = f"[[{name} {separator}{label}]]" if bar else f"[[{name}{separator}{name}]]"
+        if name_in_link(other, origin.folder) == name_in_link(href, origin.folder):
+            lines[at] = lines[at].replace(href, other)
+    return "\n".join(lines)

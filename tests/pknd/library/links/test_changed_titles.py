@@ -1,0 +1,92 @@
+"""Links by name, crossed with renames, drops, moves, the trash and titles that are used again."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.records.places import Placement
+from pknd.daemon import Daemon
+from pknd.library.editing.placing import place_draft
+from pknd.storage.store.records.states import state_of
+from tests.support.audience_changes import write
+from tests.support.authoring import friends, seen
+from tests.support.inside import Inside
+from tests.support.page import browser_of
+from tests.support.settling import settle
+
+
+async def page(daemon: Daemon, title: str, text: str = "Words.") -> str:
+    return (await write(daemon, text, "team", kind=Kind.PAGE, title=title)).item
+
+
+async def place(daemon: Daemon, item: str, path: str | None = None) -> None:
+    """Move an item, or put it into the trash."""
+    store, publisher = daemon.storage.env.store, daemon.library.publisher
+    state = store.read_now(lambda db: state_of(db, parse_cid(item)))
+    placement = Placement(path=path) if path else Placement(trash=state.heads)
+    draft = store.read_now(lambda db: place_draft(db, state, placement))
+    await publisher.write([], records=await publisher.sign([draft]))
+
+
+async def test_a_link_outlasts_a_rename_and_a_drop_also_for_a_newcomer(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben):
+        await ann.social.circles.new("team", CircleRequest())
+        costs = await page(ann, "Expenses")
+        await ann.library.items.edit(costs, EditRequest(title="Costs"))
+        await ann.library.editing.drop_old(costs)
+        await ann.social.circles.add("team", CircleRequest(("Ben",)))
+        await ann.library.items.edit(costs, EditRequest(text="Keep receipts."))
+        await settle()
+        travel = await page(ben, "Travel", "See [[Expenses]] and [[Visa]].")
+        visa = await page(ann, "Visa")
+        await ann.library.items.edit(visa, EditRequest(title="Permits"))
+        await ann.library.editing.drop_old(visa)
+        await settle()
+        for one in (ann, ben):
+            assert (await seen(one, travel)).targets == {"[[Expenses]]": costs, "[[Visa]]": visa}
+            assert [link.title for link in (await seen(one, costs)).backlinks] == ["Travel"]
+        assert await ann.library.items.links.complete("visa", to="team") == []
+
+
+async def test_links_follow_a_move_and_name_the_trash(tmp_path: Path) -> None:
+    async with Inside("Ann", tmp_path).running() as ann:
+        await ann.social.circles.new("team", CircleRequest())
+        start, rules = await page(ann, "Start", "[[Über-uns/Rules]]"), await page(ann, "Rules")
+        await place(ann, rules, "/Über-uns")
+        assert (await seen(ann, start)).targets == {"[[Über-uns/Rules]]": rules}
+        assert [link.title for link in (await seen(ann, rules)).backlinks] == ["Start"]
+        assert [one.label for one in await ann.library.items.links.complete("über ru", to="team")] == [
+            "Rules"
+        ]
+
+        index = await page(ann, "Index", "[[Rules]]")
+        await place(ann, rules)
+        async with browser_of(ann) as browser:
+            for item in (start, index):
+                assert "This page is in the trash." in (await browser.get(f"/items/{item}"))[1]
+        draft = await ann.library.items.links.draft("[[Rules]]", to="team")
+        assert draft.warnings == ('it links to "Rules" in the trash',)
+        newer = await page(ann, "Rules")
+        assert (await seen(ann, index)).targets == {"[[Rules]]": newer}
+
+
+async def test_a_title_that_is_used_again_means_the_new_page_only_in_new_links(tmp_path: Path) -> None:
+    async with Inside("Ann", tmp_path).running() as ann:
+        await ann.social.circles.new("team", CircleRequest())
+        old = await page(ann, "Roadmap")
+        cases = {
+            "See the old [[Roadmap]] first.\n\nMore.": "o",
+            "This year: [[Roadmap]].": "n",
+            "See the [[Roadmap]].\n\nThis year: [[Roadmap]].": "on",
+        }
+        pages = [await page(ann, "Start", "See the [[Roadmap]].") for _ in cases]
+        await ann.library.items.edit(old, EditRequest(title="Roadmap 2025"))
+        ids = {"o": old, "n": await page(ann, "Roadmap")}
+        for item, (text, expected) in zip(pages, cases.items(), strict=True):
+            await ann.library.items.edit(item, EditRequest(text=text))
+            await ann.library.items.edit(item, EditRequest(title="Home"))
+            assert list((await seen(ann, item)).targets.values()) == [ids[one] for one in expected]
