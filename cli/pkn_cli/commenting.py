@@ -2,14 +2,24 @@
 
 from __future__ import annotations
 
-from pkn_cli.context import App
+from typing import TypeVar
+
+import click
+
+from pkn_cli.asking import confirm
+from pkn_cli.context import WRITTEN, App
 from pkn_cli.failures import Failure
+from pkn_cli.output.foreign import harmless
 from pkn_cli.output.published import print_remark
+from pkn_cli.output.terminal import can_ask
 from pkn_cli.writing import text_given
 from pkn_protocol.control.comments import COMMENT
-from pkn_protocol.control.items import Comment
-from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import ITEM, Comment, ItemDetail, ShowOptions
+from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest, Remark
+from pkn_protocol.control.routes import Route
 
+_T = TypeVar("_T")
 _NO_COMMENT = frozenset({"conflict", "moved", "no-such-route"})
 """Codes if the reference names an item, or the daemon is too old for comments."""
 
@@ -18,14 +28,45 @@ def write_comment(
     app: App, item: str, words: tuple[str, ...], *, reply_to: str | None = None, answer: bool = False
 ) -> None:
     """Send a text that was typed, piped in or written in an editor, and print the result."""
-    request = CommentRequest(text_given(words, "text"), reply_to, answer)
-    print_remark(app, app.answer(ADD_COMMENT.of(item), request), "answer" if answer else "comment")
+    text, seen = _text_with_versions(app, item, words)
+    request = CommentRequest(text, reply_to, answer, base=seen)
+    print_remark(app, send_remark(app, ADD_COMMENT, item, request), "answer" if answer else "comment")
 
 
 def write_mark(app: App, item: str, words: tuple[str, ...], mark: str, *, reply_to: str | None) -> None:
     """Send a verdict, and print the result."""
-    request = CommentRequest(text_given(words, "text") if words else "", reply_to, mark=mark)
-    print_remark(app, app.answer(ADD_COMMENT.of(item), request), mark.replace("-", " "))
+    text, seen = _text_with_versions(app, item, words) if words else ("", ())
+    request = CommentRequest(text, reply_to, mark=mark, base=seen)
+    print_remark(app, send_remark(app, ADD_COMMENT, item, request), mark.replace("-", " "))
+
+
+def send_remark(app: App, route: Route[_T, Remark], item: str, request: _T) -> Remark:
+    """Send a remark. If the item has just got more readers, ask on a terminal. A script goes on."""
+    try:
+        return app.answer(route.of(item), request)
+    except Failure as failure:
+        if failure.code != ErrorCode.WIDENS:
+            raise
+        now = _present(app, item)
+        if can_ask():
+            app.note(harmless(failure.message))
+            confirm("Send it to these readers?", otherwise="nothing was sent")
+    return app.answer(route.of(now.item), request)
+
+
+def _text_with_versions(app: App, item: str, words: tuple[str, ...]) -> tuple[str, tuple[str, ...]]:
+    """Return a remark's text. If the user takes time to write it, also return the versions from before."""
+    if words not in ((), ("-",)):
+        return text_given(words, "text"), ()
+    # A comment stays with its readers, so a reply needs no versions.
+    before = None if comment_named(app, item) else _present(app, item)
+    text = text_given(words, "text")
+    click.get_current_context().meta[WRITTEN] = text
+    return text, () if before is None else before.shown or (before.id,)
+
+
+def _present(app: App, item: str) -> ItemDetail:
+    return app.client.call(ITEM.of(item), ShowOptions(fetch=False))
 
 
 def comment_named(app: App, reference: str) -> Comment | None:

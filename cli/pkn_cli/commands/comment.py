@@ -43,6 +43,8 @@ def comment(
     TEXT is the comment, or - for standard input. Without TEXT your editor opens. To change a comment: pkn
     edit COMMENT. To take it back: pkn retract COMMENT.
 
+    If the item gets other readers while you write, nothing is sent, and your text is kept in a file.
+
     @Name tells that person. A mark needs no TEXT, and does not pass to a later version.
     """
     given = {STILL_TRUE: still_true, OUT_OF_DATE: out_of_date, SOLVED: solved}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from pkn_cli.command import command
+from pkn_cli.commenting import send_remark
 from pkn_cli.context import App
 from pkn_cli.output.published import print_remark
 from pkn_protocol.control.remarks import RATE, UNRATE, RatingRequest
@@ -29,4 +30,4 @@ def rate(app: App, item: str, value: int | None, remove: bool) -> None:
     if value is None:
         print_remark(app, app.answer(UNRATE.of(item)), "rating removed")
     else:
-        print_remark(app, app.answer(RATE.of(item), RatingRequest(value)), f"rated {value} of 5")
+        print_remark(app, send_remark(app, RATE, item, RatingRequest(value)), f"rated {value} of 5")

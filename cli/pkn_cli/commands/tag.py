@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from pkn_cli.command import command
+from pkn_cli.commenting import send_remark
 from pkn_cli.context import App
 from pkn_cli.output.published import print_remark
 from pkn_protocol.control.remarks import TAG, TagRequest
@@ -31,4 +32,4 @@ def tag(app: App, item: str, tags: tuple[str, ...], remove: bool) -> None:
     if not tags and not remove:
         raise click.UsageError("name a tag")
     request = TagRequest(remove=tags, clear=not tags) if remove else TagRequest(add=tags)
-    print_remark(app, app.answer(TAG.of(item), request), "tags removed" if remove else "tagged")
+    print_remark(app, send_remark(app, TAG, item, request), "tags removed" if remove else "tagged")

@@ -18,7 +18,8 @@ class CommentRequest:
     mark: str | None = None
     """As in `Verdict`; `text` may then be empty. A solved question's answer is `reply_to`."""
     base: tuple[str, ...] = ()
-    """The versions that were read, from the item's `shown`. By default the mark is on the present text."""
+    """The versions that were read, from the item's `shown`. By default the mark is on the present text.
+    If the item has got other readers since, the daemon refuses the comment."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,6 +27,8 @@ class RatingRequest:
     """`value` is 1 to 5."""
 
     value: int
+    shown: tuple[str, ...] = ()
+    """The versions that were read. If the item has got other readers since, the daemon refuses."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,6 +38,8 @@ class TagRequest:
     add: tuple[str, ...] = ()
     remove: tuple[str, ...] = ()
     clear: bool = False
+    shown: tuple[str, ...] = ()
+    """As in `RatingRequest`."""
 
 
 @dataclass(frozen=True, slots=True)

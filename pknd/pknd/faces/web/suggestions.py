@@ -9,9 +9,12 @@ from aiohttp import web
 
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.people import Trust
+from pknd.base.errors import DomainError
 from pknd.faces.web.editing import change_in, context_of, editable
 from pknd.faces.web.editor import Sheet, submitted, values_of
 from pknd.faces.web.face import FACE, field, go_to
+from pknd.library.remarks.seen_readers import ReadersChangedError
 
 
 def routes() -> list[web.RouteDef]:
@@ -26,7 +29,8 @@ def routes() -> list[web.RouteDef]:
 async def _open(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     item = await editable(face, request.match_info["item"])
-    if item.decides:
+    # An admin decides on other people's items too, and may still prefer to suggest.
+    if item.decides and (item.trust is Trust.SELF if item.begun_by is None else item.begun_by.own):
         return go_to(f"/items/{item.item}/edit")
     return face.render(request, "suggest.html", values=values_of(item), **await context_of(face, item))
 
@@ -38,7 +42,12 @@ async def _suggest(request: web.Request) -> web.StreamResponse:
     async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
         change = await change_in(sheet, item)
         change = replace(change, suggest=True, message=sheet.values["message"])
-        sent = await face.services.items.edit(ref, change)
+        try:
+            sent = await face.services.items.edit(ref, change)
+        except ReadersChangedError as error:
+            # The form comes back for the new item, and names its readers.
+            sheet.values["base"] = values_of(item)["base"]
+            raise DomainError(error.code, error.message, "send it again to reach them") from error
         return f"/items/{sent.item}", sent.warnings
 
     return await submitted(request, save, "suggest.html", **await context_of(face, item))

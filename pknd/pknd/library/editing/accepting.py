@@ -26,7 +26,7 @@ from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.editing.item_service import ItemService
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import exact_ref, find_record
-from pknd.library.versions.editors import accepting_device, is_own
+from pknd.library.versions.editors import accepting_device, governs
 from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.shown_text import fetch_current, fetch_versions
 from pknd.library.versions.suggestions import OPEN, Suggested, edits_by, suggestions_among, with_edits
@@ -35,6 +35,7 @@ from pknd.network.sync.service import Sync
 from pknd.social.trust.own_circles import PUBLIC, TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.audience_changes import present_id
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.states import current_version, state_of
@@ -63,8 +64,8 @@ class Accepting:
         """Publish a reader's suggested edit as the item's next version."""
         store = self._env.store
         async with self._deciding:
-            one, _ = await store.read(partial(self._undecided, ref=ref))
-            item = one.record.item_id
+            one, head = await store.read(partial(self._undecided, ref=ref))
+            item = head.record.item_id
             named = await store.read(lambda db: [find_record(db, other) for other in request.others])
             if any(held.record.item_id != item or not held.record.is_item for held in named):
                 raise DomainError(ErrorCode.CONFLICT, "a suggestion is merged by itself", "name it alone")
@@ -93,18 +94,16 @@ class Accepting:
             else:
                 check_marks(text, [now.text])
             published = await self._publish(one, now, text, request.title, waits=waits)
-            await self._reply(
-                one, now.versions[0], ACCEPTED, () if published.unchanged else (parse_cid(published.id),)
-            )
+            await self._reply(one, ACCEPTED, () if published.unchanged else (parse_cid(published.id),))
             return Merged(cid_text(item), merged, published=published, accepted=True)
 
     async def decline(self, ref: str) -> CommentShape:
         """Decline a reader's suggested edit."""
         async with self._deciding:
-            one, head = await self._env.store.read(partial(self._undecided, ref=ref))
+            one, _ = await self._env.store.read(partial(self._undecided, ref=ref))
             # All readers see this reply. The owner can still accept the suggestion later.
             if one.state == OPEN:
-                await self._reply(one, head, DECLINED, ())
+                await self._reply(one, DECLINED, ())
         return await self._items.comment(ref)
 
     async def run(self, sync: Sync) -> None:
@@ -156,12 +155,16 @@ class Accepting:
     def _undecided(self, db: sqlite3.Connection, ref: str) -> tuple[Suggested, Held]:
         """Look up a suggested edit that the user may still accept. Also return the item's current version."""
         held = find_record(db, ref)
-        found, head = suggestions_among(db, [held]), current_version(db, held.record.item_id)
+        # After a change of readers the suggestion applies to the new item, by its diff.
+        found, head = suggestions_among(db, [held]), current_version(db, present_id(db, held.record.item_id))
         if not found or head is None:
             step = NextStep(Step.SHOW_ITEM, {"item": cid_text(held.record.item_id)})
             raise DomainError(ErrorCode.CONFLICT, f"{ref!r} is no suggestion", step)
-        if not is_own(state_of(db, head.record.item_id), self._env.keys.author):
-            raise DomainError(ErrorCode.NOT_YOURS, "only the author of the text decides on a suggestion")
+        if not governs(state := state_of(db, head.record.item_id), self._publisher.people):
+            others = " or an admin" if state.circle else ""
+            raise DomainError(
+                ErrorCode.NOT_YOURS, f"only the author of the text{others} decides on a suggestion"
+            )
         if found[0].state == ACCEPTED:
             raise DomainError(ErrorCode.CONFLICT, "this suggestion is accepted already")
         return found[0], head
@@ -189,17 +192,23 @@ class Accepting:
             return await self._items.told(now.versions[0].record, (), unchanged=True)
         whole = await store.read(lambda db: with_earlier_comments(db, store.files, now.versions, text, me))
         change = EditRequest(text=whole, title=title, tags=tags, shown=tuple(map(cid_text, now.ids)))
-        sent = await self._items.attaching.from_friend(one, now.text, change, waits=waits)
-        published = await self._items.edit(cid_text(one.record.item_id), sent.request, is_suggested=True)
+        sent = await self._items.attaching.from_friend(one, now, change, waits=waits)
+        published = await self._items.edit(
+            cid_text(now.versions[0].record.item_id), sent.request, is_suggested=True
+        )
         await sent.publish_files()
         return replace(published, warnings=(*sent.notes, *published.warnings))
 
-    async def _reply(self, one: Suggested, head: Held, mark: str, version: tuple[Cid, ...]) -> None:
+    async def _reply(self, one: Suggested, mark: str, version: tuple[Cid, ...]) -> None:
+        """Tell the decision to the readers of the suggestion, who may be an earlier item's."""
+        state = await self._env.store.read(partial(state_of, item=one.record.item_id))
+        if version and state.circle is not None and state.circle not in self._publisher.people.circles:
+            return  # The text is published, and the user has left the suggestion's circle.
         await self._publisher.write_record(
             "comment",
             Comment(one.record.id, f"{mark.capitalize()} this change.", base=version, mark=mark),
-            audience=head.record.audience or PUBLIC,
-            item=head.record.item_id,
+            audience=state.audience or PUBLIC,
+            item=state.item,
         )
 
 

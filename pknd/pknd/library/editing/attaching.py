@@ -31,9 +31,10 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.uploads import embedded_names, name_on_disk, names_in, with_ids
 from pknd.library.publishing.web_pages import WebPage
 from pknd.library.references import find_item
+from pknd.library.remarks.seen_readers import check_readers
 from pknd.library.remarks.service import audience_of_remark
 from pknd.library.sources.publish import Unchanged, prepare
-from pknd.library.versions.item_text import merged_text, text_of
+from pknd.library.versions.item_text import ItemText, merged_text, text_of
 from pknd.library.versions.shown_text import fetch_current
 from pknd.library.versions.suggestions import Suggested
 from pknd.social.trust.audiences import find_audience
@@ -77,7 +78,7 @@ class Attaching:
         publisher, view = self._publisher, self._publisher.people
         if request.audience is None and item is not None:
             # If another person's item has a secret list of readers, only that person gets the file.
-            audience = await self._store.read(lambda db: audience_of_remark(db, find_item(db, item), view))
+            audience = await self._store.read(partial(self._audience, item=item))
         else:
             audience = find_audience(view, request.audience or PRIVATE)
         request = replace(request, audience=audience, copy=True)
@@ -91,6 +92,11 @@ class Attaching:
             epochs = {draft.audience: await publisher.epoch(draft.audience)}
             [made] = await asyncio.to_thread(publisher.make_all, [draft], epochs)
         return Upload(cid_text(made.record.id), _size(made.record), partial(publisher.write, [made]))
+
+    def _audience(self, db: sqlite3.Connection, item: str) -> str:
+        held, view = find_item(db, item), self._publisher.people
+        check_readers(db, view, held.record.item_id, [item])
+        return audience_of_remark(db, held, view)
 
     async def shows_files(self, request: EditRequest) -> bool:
         """Tell whether an edit may embed a file. Most do not, and need no look at the store."""
@@ -133,7 +139,7 @@ class Attaching:
         return WithFiles(request, tuple(uploads), tuple(notes))
 
     async def from_friend(
-        self, suggested: Suggested, before: str, request: EditRequest, *, waits: bool
+        self, suggested: Suggested, before: ItemText, request: EditRequest, *, waits: bool
     ) -> WithFiles:
         """Copy the files attached to a friend's suggested edit, so that all the item's readers get them.
 
@@ -148,7 +154,7 @@ class Attaching:
         files: dict[str, Record] = {}
         notes: tuple[str, ...] = ()
         for name in named:
-            if name not in suggested.patch.diff or name in before or (cid := named_item(name)) is None:
+            if name not in suggested.patch.diff or name in before.text or (cid := named_item(name)) is None:
                 continue
             if (held := await self._store.read(partial(get, cid=cid))) is not None:
                 file = held.record
@@ -166,7 +172,7 @@ class Attaching:
                 "the files of this change are too large together",
                 "ask for fewer at once",
             )
-        uploads = {cid: await self._copy(cid_text(cid), cid_text(suggestion.item_id)) for cid in sizes}
+        uploads = {cid: await self._copy(cid_text(cid), cid_text(before.ids[0])) for cid in sizes}
         text = await asyncio.to_thread(
             with_ids, text, {name: uploads[one.id].item for name, one in files.items()}
         )

@@ -8,6 +8,7 @@ from os.path import commonprefix
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.limits import MENTIONS, TITLE_BYTES
@@ -29,16 +30,19 @@ from pknd.library.links.mentions import (
     without_petnames,
 )
 from pknd.library.publishing.publisher import Publisher
+from pknd.library.remarks.seen_readers import check_readers
 from pknd.library.remarks.service import audience_of_remark
+from pknd.library.versions.editors import is_own
 from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.shown_text import fetch_current, fetch_versions
 from pknd.library.versions.successors import named_versions
 from pknd.library.versions.suggestions import edits_by, with_edits
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Held
-from pknd.storage.store.records.states import owner_of
+from pknd.storage.store.records.states import state_of
 
 _FETCH_SECONDS = 30.0
 _MESSAGE_BYTES = 1000
@@ -55,15 +59,17 @@ async def suggest(
     Raises DomainError if the item is the user's own or not a text, or the change is empty or too large.
     """
     store, view, item = env.store, publisher.people, held.record.item_id
-    owner = await store.read(lambda db: owner_of(db, item) or held.record.author)
-    if owner == view.me:
+    state = await store.read(lambda db: state_of(db, item))
+    if is_own(state, view.me):
         raise DomainError(ErrorCode.CONFLICT, "this item is your own", "edit it instead")
     _check_request(request)
+    seen = [one for one in request.shown or (request.base,) if one]
+    await store.read(lambda db: check_readers(db, view, item, seen))
     sent = await store.read(
         lambda db: {cid_text(cid): one for cid, one in edits_by(db, item, view.me).items()}
     )
     earlier = [sent[one] for one in request.shown if one in sent]
-    if named := [one for one in request.shown or (request.base,) if one and one not in sent]:
+    if named := [one for one in seen if one not in sent]:
         bases = await store.read(lambda db: named_versions(db, item, named))
         base = await fetch_versions(store, contents, bases, _FETCH_SECONDS)
     else:
@@ -84,7 +90,7 @@ async def suggest(
     body, notes = await asyncio.to_thread(_comment, env, publisher, base, request, audience, people)
     body = replace(body, base=(*body.base, *(one.record.id for one in earlier)))
     record, _ = await publisher.write_record("comment", body, audience=audience, item=item)
-    name, readers = view.name(owner)[0], held.record.audience or PUBLIC
+    name, readers = _deciders(state, view), held.record.audience or PUBLIC
     waits = (
         f"your suggestion waits for {name} to accept it; all readers of the text can see it"
         if request.suggest
@@ -99,6 +105,16 @@ async def suggest(
         audience_label(view, readers),
         cid_text(item),
         warnings=(waits, *notes),
+    )
+
+
+def _deciders(state: ItemState, view: PeopleView) -> str:
+    """Name the people for whom a suggestion waits."""
+    if state.circle is None:
+        return "its author" if state.begun_by is None else view.name(state.begun_by)[0]
+    is_present = state.owner is not None and state.owner in view.readers(state.circle)
+    return (
+        f"{view.name(state.owner)[0]} or an admin" if state.owner and is_present else "an admin of the circle"
     )
 
 

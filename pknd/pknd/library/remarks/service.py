@@ -15,12 +15,12 @@ from pkn_protocol.control.references import split_version
 from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, TagRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.verdicts import MARK_TEXTS, mark_note
+from pkn_protocol.pages.rules import first_state
 from pkn_protocol.records import limits
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.hidden import Insertion
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Retraction, Share, Tagging
-from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.secrets.addresses import private_reason
@@ -37,16 +37,19 @@ from pknd.library.publishing.drafts import note_on_hidden
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.web_pages import entry_as_web_page
 from pknd.library.references import find_item, find_record
+from pknd.library.remarks.seen_readers import check_readers
 from pknd.library.remarks.verdicts import base_of_mark, verdicts_on
 from pknd.library.sources.publish import Unchanged, prepare
+from pknd.library.versions.editors import is_own
 from pknd.library.versions.item_text import merged_text
 from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.audience_changes import present_id
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.remarks import name_of, own_remarks
-from pknd.storage.store.records.states import owner_of
+from pknd.storage.store.records.states import current_version, state_of
 
 RATINGS = range(1, 6)
 PASSES_ON = "gets it, and passes it on with your name to all who can read the item"
@@ -83,6 +86,11 @@ class Remarks:
                 held = find_item(db, cid_text(held.record.item_id))
             elif not isinstance(held.record.body, Item):
                 held = find_item(db, ref)
+            # A reply is written for the readers of the comment that it answers.
+            is_earlier = (
+                reply_to is not None and present_id(db, reply_to.record.item_id) == held.record.item_id
+            )
+            self._check_readers(db, ref, reply_to if reply_to and is_earlier else held, request.base)
             if reply_to is None:
                 return held, held.record.id
             if not isinstance(reply_to.record.body, Comment) or reply_to.record.item != held.record.item_id:
@@ -143,7 +151,12 @@ class Remarks:
             )
         text = request.text if body.mark not in MARK_TEXTS else _with_mark(request.text, body.mark)
         text = _checked_text(without_petnames(self._people.view, text, before=body.text), "comment")
-        item = await self._env.store.read(lambda db: find_item(db, cid_text(record.item_id)))
+        # The comment stays with the old item if that has got other readers.
+        item = await self._env.store.read(
+            lambda db: (
+                current_version(db, record.item_id) or find_record(db, cid_text(record.item_id), follow=False)
+            )
+        )
         if text == await self._env.store.read(lambda db: as_written(db, record, body.text)):
             said = self._told(record, item, unchanged=True)
         else:
@@ -161,7 +174,7 @@ class Remarks:
             unchanged=said.unchanged,
         )
 
-    async def rate(self, ref: str, value: int | None) -> Remark:
+    async def rate(self, ref: str, value: int | None, shown: Sequence[str] = ()) -> Remark:
         """Rate an item from 1 to 5. A value of None retracts the user's rating."""
         if value is not None and value not in RATINGS:
             raise DomainError(
@@ -170,6 +183,7 @@ class Remarks:
         held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "rating"))
         if value is None:
             return await self._take_back(held, own, f"you have not rated {_called(held)}")
+        await self._env.store.read(lambda db: self._check_readers(db, ref, held, shown))
         current = _current(own)
         if current is not None and isinstance(current.body, Rating) and current.body.value == value:
             return self._told(current, held, unchanged=True)
@@ -179,6 +193,8 @@ class Remarks:
         """Change the user's own tags on an item."""
         add, remove = clean_tags(request.add), clean_tags(request.remove)
         held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "tagging"))
+        if add:
+            await self._env.store.read(lambda db: self._check_readers(db, ref, held, request.shown))
         current = _current(own)
         before = current.body.tags if current is not None and isinstance(current.body, Tagging) else ()
         kept = {} if request.clear else {tag.casefold(): tag for tag in before}
@@ -215,8 +231,8 @@ class Remarks:
             lambda db: is_feed_entry(db, held)
         ):
             return await self._share_entry(held, item, request.audience, note)
-        owner = await self._env.store.read(lambda db: owner_of(db, held.record.item_id))
-        if owner == self._env.keys.author and held.record.audience is not None:
+        state = await self._env.store.read(lambda db: state_of(db, held.record.item_id))
+        if is_own(state, self._env.keys.author) and held.record.audience is not None:
             step = NextStep(Step.CHANGE_READERS, {"item": ref})
             raise DomainError(ErrorCode.CONFLICT, f"{_called(held)} is your own", step)
         # A share lets its readers fetch the item from anybody.
@@ -252,6 +268,9 @@ class Remarks:
             return self._told(ready.record, held, unchanged=True)
         [made] = await self._publisher.publish([ready[0].draft])
         return self._told(made.record, held)
+
+    def _check_readers(self, db: sqlite3.Connection, ref: str, held: Held, shown: Sequence[str]) -> None:
+        check_readers(db, self._people.view, held.record.item_id, shown, typed=ref, now=self._env.now())
 
     def _item_and_own(self, db: sqlite3.Connection, ref: str, kind: str) -> tuple[Held, list[Held]]:
         held = find_item(db, ref)
@@ -334,13 +353,15 @@ class Remarks:
 
 def audience_of_remark(db: sqlite3.Connection, held: Held, view: PeopleView) -> str:
     """Choose the recipients of a comment or rating, so that it reaches all readers of the item."""
-    first = get(db, held.record.item_id) or held
-    if first.record.audience is None:
+    state = state_of(db, held.record.item_id)
+    if state.begun_by is None:
+        state = first_state(held.record)
+    if state.audience is None:
         return PUBLIC
-    if first.record.author == view.me or name_in(first.record.audience) is not None:
-        return first.record.audience
+    if state.begun_by is None or state.begun_by == view.me or state.circle is not None:
+        return state.audience
     # Only the author knows who their "trusted people" are, so the author forwards the remark.
-    return circle_of_one(first.record.author)
+    return circle_of_one(state.begun_by)
 
 
 def _with_mark(text: str, mark: str) -> str:

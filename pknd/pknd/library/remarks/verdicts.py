@@ -13,8 +13,10 @@ from itertools import islice
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE, Verdict, mark_note
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key, parse_cid
-from pkn_protocol.records.model import Comment
+from pkn_protocol.records.model import Comment, Item
 from pknd.base.errors import DomainError
+from pknd.library.versions.item_text import held_versions
+from pknd.library.versions.suggestions import MARKED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import (
     COLUMNS,
@@ -26,12 +28,11 @@ from pknd.storage.store.records.lookup import (
     versions,
 )
 from pknd.storage.store.records.places import folder_moves
-from pknd.storage.store.records.remarks import REMARKS, current_remark, name_of
+from pknd.storage.store.records.remarks import current_remark, name_of
 from pknd.storage.store.records.states import state_of
 
 YEAR_MS = 365 * 24 * 3600 * 1000
-_MARKED = f"kind = 'comment' AND {REMARKS} AND shown AND instr(block, CAST('dmark' AS BLOB))"
-"""SQL condition for comments that may carry a verdict. The bytes are the CBOR of the key `mark`."""
+_MARKED = f"{MARKED} AND shown"
 
 
 def verdicts_on(
@@ -43,11 +44,7 @@ def verdicts_on(
     if not rows:
         return ()
     # Only verdicts on the displayed versions count.
-    origins = {
-        one.record.id: line[-1].record.id
-        for line in (folder_moves(db, cid) for cid in shown or _read_as_one(db, held))
-        for one in line
-    }
+    origins = _origins(db, shown or _read_as_one(db, held))
     newest: dict[AuthorId, Verdict] = {}
     for one in sorted(
         map(held_of_row, rows), key=lambda one: (_time(db, one), one.record.time), reverse=True
@@ -64,7 +61,7 @@ def verdicts_on(
                 break
         elif not (
             body.mark in (STILL_TRUE, OUT_OF_DATE)
-            and set(map(origins.get, body.base)) == set(origins.values())
+            and _origins(db, body.base) == origins
             and (author in view.neighbours or record.audience in view.circles)
         ):
             continue
@@ -79,6 +76,23 @@ def verdicts_on(
             answer=answer,
         )
     return tuple(newest.values())
+
+
+def _origins(db: sqlite3.Connection, versions: Collection[Cid]) -> set[Cid]:
+    """Find the versions in which people wrote a text. A join or an old-style move changes no word."""
+    found, passed, waiting = set[Cid](), set[Cid](), list(versions)
+    while waiting:
+        if (cid := waiting.pop()) in passed:
+            continue
+        passed.add(cid)
+        first = next(iter(folder_moves(db, cid)[-1:]), None)
+        if first is not None and isinstance(body := first.record.body, Item) and body.joined:
+            named = first.record.replaces
+            earlier = {old for one in held_versions(db, named) for old in one.record.replaces}
+            waiting += [one for one in named if one not in earlier]
+        else:
+            found.add(cid if first is None else first.record.id)
+    return found
 
 
 def _time(db: sqlite3.Connection, comment: Held) -> int:
@@ -132,15 +146,15 @@ def unconfirmed(
     def is_due(held: Held) -> bool:
         newest = next(iter(verdicts_on(db, held, view)), None)
         if newest is None:
-            return (folder_moves(db, held.record.id) or [held])[-1].record.time < since
+            written = held_versions(db, _origins(db, _read_as_one(db, held))) or [held]
+            return max(one.record.time for one in written) < since
         return newest.mark == OUT_OF_DATE or newest.time < since
 
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE {clause}"  # noqa: S608
         f" AND ((kind IN ('note', 'page') AND (time < ? OR id <> item))"
         f" OR item IN (SELECT item FROM record WHERE {_MARKED}))"
-        " AND kind <> 'question' AND NOT EXISTS (SELECT 1 FROM record AS other WHERE other.item = record.item"
-        " AND +other.head AND other.shown AND (other.time, other.id) > (record.time, record.id))"
+        " AND kind <> 'question' AND record.rowid IN (SELECT record FROM item_state)"
         " ORDER BY record.time DESC, record.rowid DESC",
         (*values, since),
     )

@@ -20,12 +20,17 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pknd.library.contents.hidden_comments import as_written
 from pknd.library.links.mention_names import mentions_in
 from pknd.library.remarks.verdicts import verdicts_on
+from pknd.library.versions.editors import governs
 from pknd.library.versions.history import named, writer_of
+from pknd.library.versions.item_text import held_versions
 from pknd.library.versions.suggestion_views import with_suggestions
+from pknd.library.versions.suggestions import waiting_suggestions
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.remarks import Remarks, name_of, times_of
+from pknd.storage.store.records.states import state_of
 
 
 def comments_of(
@@ -70,7 +75,16 @@ def comments_of(
 def with_marks(
     db: sqlite3.Connection, detail: ItemDetail, shown: Sequence[Held], view: PeopleView
 ) -> ItemDetail:
-    """Add an item's `@Name` mentions and its verdicts, such as "out of date", to the item's description."""
+    """Add an item's `@Name` mentions and its verdicts, such as "out of date", to the item's description.
+
+    A user who decides on suggestions also gets those that wait from before a change of readers.
+    """
+    state = state_of(db, shown[0].record.item_id)
+    if state.was and governs(state, view):
+        latest = max(one.received for one in shown)
+        for one in waiting_suggestions(db, earlier_items(db, state.item), latest):
+            added = comments_of(db, held_versions(db, [one.record.id]), view, versions=one.base)
+            detail = replace(detail, comments=tuple(dict.fromkeys((*added, *detail.comments))))
     keys = {
         key for one in shown if isinstance(one.record.body, model.Item) for key in one.record.body.mentions
     }

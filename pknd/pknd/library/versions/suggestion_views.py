@@ -11,7 +11,7 @@ from pkn_protocol.control.items import THROUGH_AUTHOR, Contributor, ItemDetail, 
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.suggestions import ACCEPTED, HEADING
-from pknd.library.versions.editors import accepting_device, is_admin, is_own, way_to_edit
+from pknd.library.versions.editors import accepting_device, governs, is_admin, way_to_edit
 from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.suggestions import OPEN, edits_by, suggestions_among, with_edits
 from pknd.social.trust.view import PeopleView
@@ -56,7 +56,7 @@ def with_editors(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: P
         contributors=tuple(credited.values()),
         editing=way,
         waiting=_waiting(db, held, detail, view) if way == THROUGH_AUTHOR and held.head else None,
-        decides=is_own(state, view.me),
+        decides=governs(state, view),
         admin=is_admin(state, view),
         friends_edit=accepting_device(db, state) is not None,
     )

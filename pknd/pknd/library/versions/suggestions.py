@@ -1,12 +1,13 @@
-"""Suggested changes of an item, with its owner's decisions."""
+"""Suggested changes of an item, with the decisions of its owner and of its circle's admins."""
 
 from __future__ import annotations
 
 import sqlite3
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, Patch, patch_of
@@ -14,11 +15,14 @@ from pkn_protocol.text.merge import merge_tags
 from pkn_protocol.text.patches import hunks_of, patched
 from pkn_protocol.values import value_class
 from pknd.library.versions.item_text import ItemText
-from pknd.storage.store.records.lookup import Held, get
-from pknd.storage.store.records.remarks import own_remarks
-from pknd.storage.store.records.states import owner_of
+from pknd.storage.store.records.admins import has_admin_right
+from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
+from pknd.storage.store.records.remarks import REMARKS, own_remarks, remarks_on
+from pknd.storage.store.records.states import state_of
 
 OPEN = "open"
+MARKED = f"kind = 'comment' AND {REMARKS} AND instr(block, CAST('dmark' AS BLOB))"
+"""SQL for comments that may carry a decision or a verdict. The bytes are the CBOR of the key `mark`."""
 _DIFF_CHARS = 512 * 1024
 """Limit on the diffs read of one person's suggestions. A patch can unpack to 500 times its size."""
 
@@ -30,7 +34,7 @@ class Suggested:
     record: Record
     base: tuple[Cid, ...]  # The versions that the patch applies to.
     patch: Patch
-    decision: Record | None  # The owner's reply that accepts or declines it.
+    decision: Record | None  # The reply that accepts or declines it.
 
     @property
     def state(self) -> str:
@@ -38,7 +42,7 @@ class Suggested:
 
 
 def suggestions_among(db: sqlite3.Connection, comments: Sequence[Held]) -> list[Suggested]:
-    """Return those comments on an item that suggest a change, each with the owner's decision."""
+    """Return those comments on an item that suggest a change, each with its decision."""
     found, used = [], Counter[AuthorId]()
     for record in (one.record for one in reversed(comments)):
         if (
@@ -70,15 +74,35 @@ def with_edits(base: ItemText, edits: Sequence[Suggested]) -> ItemText | None:
 
 
 def decisions_on(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
-    """Map each suggestion on an item to the owner's decision. An acceptance overrides a refusal."""
-    owner = owner_of(db, item)
-    replies = [] if owner is None else own_remarks(db, item, "comment", owner)
+    """Map each suggestion on an item to its decision. An acceptance overrides a refusal."""
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE item = ? AND {MARKED} AND understood"  # noqa: S608
+        " ORDER BY time DESC, id DESC",
+        (item,),
+    ).fetchall()
+    state = state_of(db, item) if rows else ItemState(item)
+    replies = [
+        one
+        for one in map(held_of_row, rows)
+        if one.record.author == state.owner
+        or (
+            state.circle is not None
+            and one.record.audience == state.circle
+            and has_admin_right(db, one.record)
+        )
+    ]
     return {
         one.record.body.about: one.record
         for mark in (DECLINED, ACCEPTED)
         for one in replies
         if isinstance(one.record.body, Comment) and one.record.body.mark == mark
     }
+
+
+def waiting_suggestions(db: sqlite3.Connection, items: Iterable[Cid], now: int) -> list[Suggested]:
+    """List the suggestions on some items that are neither accepted nor declined."""
+    found = (suggestions_among(db, remarks_on(db, item, now=now).comments) for item in items)
+    return [one for on_item in found for one in on_item if one.state == OPEN]
 
 
 def accepted_by_version(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:

@@ -50,7 +50,7 @@ async def test_a_member_edits_a_page_and_suggests_a_change_of_a_note(tmp_path: P
         assert status == 403 and f"/items/{note}/suggest" in refusal
         changed = TEXT.replace("230", "<b>240")
         _, sent = await bens.send(f"/items/{note}/suggest", title="Rye", text=changed, base=note)
-        assert "waits for the author" in sent and ">Accept<" not in sent
+        assert "waits for a decision" in sent and ">Accept<" not in sent
         await has_states(ann, note, "open")
         _, shown = await anns.get(f"/items/{note}")
         assert "<del>230</del><ins>&lt;b&gt;240</ins>" in shown and ">Accept<" in shown
