@@ -56,7 +56,6 @@ def item_state(item: Cid, records: Iterable[Record], known: Knowledge) -> tuple[
         return state, set(counting)
     positions = _positions(history, order, counting)
     placed, trash = _placements([one for one in ordered if one.kind == places.KIND], rights)
-    past = history.upto(heads)
     over = {cid for drop in valid_drops for cid in drop.over}
     state = state._replace(
         heads=tuple(heads),
@@ -66,11 +65,12 @@ def item_state(item: Cid, records: Iterable[Record], known: Knowledge) -> tuple[
         trash=trash,
         was=inherited(governing, heads, lambda body: body.was, parents=history.parents) or (),
         editors=inherited(governing, heads, lambda body: body.editors, parents=history.parents),
-        names=_names(counting[cid] for cid in reversed(counting) if cid in past),
+        names=_names(reversed(counting.values())),
         is_attached=any(
             one.extra.get(ATTACHED) is True for one in (governing if rights.owner else counting.values())
         ),
         expected=tuple(sorted(over - history.versions.keys() - history.dropped)),
+        has_notice=any(_is_owners_notice(one, rights) for one in governing),
     )
     return state, set(counting)
 
@@ -108,7 +108,7 @@ def after_version(
         and (version.kind, version.audience) == (state.kind, state.audience)
         and (known.first_author is not None or (rights.in_circle and body.owner in (None, state.owner)))
         and version.id not in state.expected
-        and not is_notice(version)
+        and not (state.has_notice or is_notice(version))
         and ATTACHED not in version.extra
         and rights.may_change(version)
         and all(cid in version.replaces and rights.may_replace(version, current[cid]) for cid in state.heads)
@@ -164,7 +164,9 @@ def _wording(
     has_text, readable = rights.known.has_text, heads
     missing = {cid for cid in heads if not has_text(counting[cid])}
     if missing and rights.in_circle:
-        there = {cid: one for cid, one in counting.items() if has_text(one) and not is_notice(one)}
+        there = {
+            cid: one for cid, one in counting.items() if has_text(one) and not _is_owners_notice(one, rights)
+        }
         readable = _heads(history, there, rights) or heads
     by_admins = {one.about for one in valid if rights.in_circle and rights.known.has_admin_right(one.record)}
     kept = {one.about for one in valid}

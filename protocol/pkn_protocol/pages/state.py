@@ -73,6 +73,8 @@ class ItemState(NamedTuple):
     is_attached: bool = False
     expected: tuple[Cid, ...] = ()
     """The missing versions that a drop says were replaced."""
+    has_notice: bool = False
+    """The owner has written a notice of a move. The heads need not follow it, nor all that it follows."""
 
     @property
     def circle(self) -> str | None:

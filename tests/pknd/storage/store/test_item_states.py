@@ -1,0 +1,84 @@
+"""The stored state of an item, whatever the order and batches in which its records and texts arrive."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+from random import Random
+
+from pkn_protocol.pages.rules import item_state
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Record
+from pknd.storage.store.records.batch import Arrival, ingest_many
+from pknd.storage.store.records.departures import apply_admin
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.versions import knowledge, records_of, refresh_stale, set_near
+from tests.protocol.pages.forgeries import PEOPLE, Forger
+from tests.protocol.pages.members import ADMIN, CIRCLE
+from tests.support.people import NOW
+from tests.support.records import EPOCH
+from tests.support.sizes import sizes
+
+_QUERIES = (
+    "SELECT id, head, shown, rowid IN (SELECT doc FROM document) FROM record"
+    " WHERE item NOT NULL AND kind NOT IN ('drop', 'place')",
+    "SELECT (SELECT id FROM record WHERE rowid = record), owner, circle, live, folder, position, title,"
+    " filed, attached, trashed FROM item_state WHERE owner NOT NULL",
+)
+
+
+def arrival_of(record: Record, *, has_text: bool) -> Arrival:
+    [author] = [one for one in PEOPLE if one.author == record.author]
+    if record.audience is None:
+        return Arrival(record, complete=has_text)
+    return Arrival(author.sealed(record, EPOCH), record, complete=has_text)
+
+
+def receive(db: sqlite3.Connection, random: Random, records: Sequence[Record], texts: set[Cid]) -> None:
+    """Store records in random batches. Texts, trust and admin right come at random moments."""
+    item, waiting = records[0].id, list(records)
+    disorder = random.choice([0, 3, 100])
+    waiting.sort(key=lambda one: records.index(one) + random.uniform(0, disorder))
+    facts = [
+        lambda: set_near(db, [one.author for one in PEOPLE[:3]]),
+        lambda: apply_admin(db, CIRCLE, ADMIN, None, set()),
+    ]
+    while waiting or facts:
+        if facts and random.random() < 0.4:
+            facts.pop(random.randrange(len(facts)))()
+        size = random.choice([1, 1, 2, 6])
+        batch, waiting = waiting[:size], waiting[size:]
+        ingest_many(db, [arrival_of(one, has_text=random.random() < 0.5) for one in batch], now=NOW)
+        set_texts(db, random.sample(records, 2), texts)
+        defined, _ = item_state(item, (one.record for one in records_of(db, item)), knowledge(db, item))
+        assert state_of(db, item) == defined
+    set_texts(db, records, texts)
+
+
+def set_texts(db: sqlite3.Connection, records: Sequence[Record], texts: set[Cid]) -> None:
+    db.executemany(
+        "UPDATE payload SET complete = ? WHERE record = (SELECT rowid FROM record WHERE id = ?)",
+        [(one.id in texts, one.id) for one in records],
+    )
+    refresh_stale(db)
+
+
+@sizes("histories", 8, 600)
+def test_any_order_and_batching_gives_one_state(db: sqlite3.Connection, histories: int) -> None:
+    db.execute("BEGIN")
+    for one in PEOPLE:
+        one.join(db)
+    for seed in range(histories):
+        print("seed", seed)
+        random = Random(seed)
+        records = Forger(random, 12).records
+        texts = {one.id for one in records if random.random() < 0.8}
+        results = []
+        for _ in range(3):
+            db.execute("SAVEPOINT empty")
+            receive(db, random, records, texts)
+            results.append([state_of(db, records[0].id), *(set(db.execute(query)) for query in _QUERIES)])
+            assert all(head == is_indexed for _, head, _, is_indexed in db.execute(_QUERIES[0]))
+            db.execute("ROLLBACK TO empty")
+        assert results[0] == results[1] == results[2]
+    db.execute("ROLLBACK")
