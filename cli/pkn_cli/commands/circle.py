@@ -26,6 +26,7 @@ from pkn_protocol.control.circles import (
     LEAVE_CIRCLE,
     NAME_ADMINS,
     NEW_CIRCLE,
+    OLDER_MEMBERS_MISS,
     REMOVE_FROM_CIRCLE,
     Circle,
     CircleMember,
@@ -103,6 +104,8 @@ def show(app: App, name: str) -> None:
     """
     shown = app.answer(CIRCLE.of(name))
     _print(app, shown)
+    if shown.older:
+        app.note(f"with a pkn before 0.4: {', '.join(map(_called, shown.older))}. {OLDER_MEMBERS_MISS}")
     if shown.work is not None:
         for line in work_lines(shown.work):
             app.say(line)
@@ -137,19 +140,31 @@ def add(app: App, name: str, people: tuple[str, ...], past: bool, called: str | 
         app.note(old_versions_note(app))
 
 
-@command("remove", prints="the circle's name and its people.", examples=["pkn circle remove garden bruno"])
+@command(
+    "remove",
+    prints="the circle's name and its people.",
+    examples=["pkn circle remove garden bruno", "pkn circle remove garden bruno --strict"],
+)
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
+@click.option("--strict", is_flag=True, help="Keep only their work that is on this machine now.")
 @_YES
-def remove(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
+def remove(app: App, name: str, people: tuple[str, ...], strict: bool, yes: bool) -> None:
     """Remove people from your circle.
 
-    They get nothing that is published from now on. They keep what they have.
+    They get nothing that is published from now on. They keep what they have. What they wrote until now
+    stays, also if it arrives later.
+
+    Use --strict if they might date new changes back. All that this machine lacks is then hidden until an
+    admin accepts it. You cannot choose that after the removal.
     """
     _changed(
         app,
         confirming(
-            lambda sure: app.answer(REMOVE_FROM_CIRCLE.of(name), CircleRequest(people, yes=sure)), yes=yes
+            lambda sure: app.answer(
+                REMOVE_FROM_CIRCLE.of(name), CircleRequest(people, yes=sure, strict=strict)
+            ),
+            yes=yes,
         ),
     )
 
@@ -204,9 +219,9 @@ def delete(app: App, name: str) -> None:
 def leave(app: App, name: str, yes: bool) -> None:
     """Leave a circle.
 
-    Nothing of it reaches you any more. You leave its list when your daemon next reaches an admin.
-    Undo: pkn circle join, unless you were an admin or are removed. An admin can leave while another one
-    is online.
+    Nothing of it reaches you any more, and what you wrote stays. You leave its list when your daemon next
+    reaches an admin. Undo: pkn circle join, unless you were an admin or are removed. An admin can leave while
+    another one is online.
     """
     if not yes and can_ask():
         shown = app.client.call(CIRCLE.of(name))

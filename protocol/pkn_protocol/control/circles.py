@@ -58,6 +58,8 @@ class Circle:
     links: int = 0
     """Open links, those of other admins too."""
     continuations: tuple[Continuation, ...] = ()
+    older: tuple[CircleMember, ...] = ()
+    """Members with a device that this machine last met on a release before 0.4."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,6 +77,15 @@ class CircleRequest:
     name: str | None = None
     yes: bool = False
     """The answer to the error `unconfirmed`."""
+    strict: bool = False
+    """For a removal: only their records that this machine holds count. Otherwise all earlier ones do."""
+
+
+OLDER_MEMBERS_MISS = (
+    "They still see what is in the trash or was erased by an admin. They see a move only after the page's next"
+    " edit, and no order, folder titles or admins' edits of other people's notes."
+)
+"""Sentences for the faces, on the members in `Circle.older`."""
 
 
 CIRCLES = Route("GET /v1/circles", NOTHING, Circles, "List the user's circles")

@@ -23,21 +23,25 @@ _MOST_PARTS = 65_535
 
 @value_class
 class DeparturePart:
-    """One of `parts` records. Its writer holds nothing of the person up to `floor`, in ms since 1970."""
+    """One of `parts` records. The person's records up to `floor`, in ms since 1970, need not be listed."""
 
     record: Record
     person: AuthorId
     ids: tuple[Cid, ...]
     parts: int
     floor: int | None
+    was_admin: bool = False
+    """The person was an admin before the circle was continued. The new log of changes does not tell that."""
 
 
 def departure_fields(
-    person: AuthorId, ids: Iterable[Cid], *, floor: int | None = None
+    person: AuthorId, ids: Iterable[Cid], *, floor: int | None = None, was_admin: bool = False
 ) -> list[dict[str, Value]]:
     """Make the fields of each record of a departure."""
     lists = packed_ids(ids) or [b""]
-    optional = {} if floor is None else {"floor": floor}
+    optional: dict[str, Value] = {} if floor is None else {"floor": floor}
+    if was_admin:
+        optional["admin"] = True
     return [{"person": person, "ids": one, "parts": len(lists), **optional} for one in lists]
 
 
@@ -51,6 +55,7 @@ def departure_part(record: Record) -> DeparturePart | None:
             read_ids(fields),
             fields.integer("parts", 1, _MOST_PARTS),
             fields.optional_integer("floor", 0, TIME_MOST),
+            fields.take("admin") is True,
         )
     except BadField:
         return None

@@ -9,7 +9,7 @@ from urllib.parse import urlencode
 
 from aiohttp import web
 
-from pkn_protocol.control.circles import Circle, CircleRequest
+from pkn_protocol.control.circles import OLDER_MEMBERS_MISS, Circle, CircleRequest
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Person, Trust
@@ -59,6 +59,7 @@ async def _one(said: _Said, request: web.Request) -> web.StreamResponse:
         said=said.pop(circle.name, ()),
         invitations=invitations,
         is_default=is_default,
+        older_members_miss=OLDER_MEMBERS_MISS,
         circle=circle,
         near=near,
         others=others,
@@ -76,6 +77,7 @@ async def _act(said: _Said, request: web.Request) -> web.StreamResponse:
         field(fields, "past") == "yes",
         field(fields, "called") or None,
         field(fields, "sure") == "yes",
+        field(fields, "strict") == "yes",
     )
     try:
         circle = await _carry_out(face, act, name, wanted)

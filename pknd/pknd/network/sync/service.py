@@ -45,7 +45,7 @@ from pknd.network.sync.store_reads import (
     read_records,
     read_rows,
 )
-from pknd.social.circles.admin_rights import admins_due, apply_admins
+from pknd.social.circles.admin_rights import apply_former_admins, former_admins_due
 from pknd.social.circles.departures import apply_departures, departures_due
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import PRIVATE
@@ -510,13 +510,15 @@ class Sync:
 
     async def _apply_departures(self) -> None:
         store, view = self._env.store, self._people.view
+
+        def apply(db: sqlite3.Connection) -> bool:
+            return apply_departures(db, self._people.view) | apply_former_admins(db, self._people.view)
+
         if bool(view.circles) and await store.read(
-            lambda db: bool(departures_due(db, view) or admins_due(db, view))
+            lambda db: bool(departures_due(db, view) or former_admins_due(db, view))
         ):
             try:
-                if await store.write(
-                    lambda db: apply_departures(db, self._people.view) | apply_admins(db, self._people.view)
-                ):
+                if await store.write(apply):
                     self.reconnect()
             except DiskFull as error:
                 # No record can be stored either; the next change looks at them again.

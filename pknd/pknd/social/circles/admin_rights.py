@@ -5,38 +5,56 @@ from __future__ import annotations
 import sqlite3
 from collections import defaultdict
 
-from pkn_protocol.records.departures import KIND, DeparturePart, departure_part
+from pkn_protocol.records.departures import KIND, DeparturePart, departure_part, listed_from
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.team import AnyCircle
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.admins import noted_admins
-from pknd.storage.store.records.departures import apply_admin, digest_of
+from pknd.storage.store.records.departures import apply_admin, digest_of, with_admin_right
 from pknd.storage.store.records.lookup import decoded
 
+_NO_RIGHT = b"void"
+"""Noted in place of a digest for a person whose promotion turned out to be void."""
 
-def admins_due(
+
+def new_admins(db: sqlite3.Connection, view: PeopleView) -> list[tuple[str, AuthorId]]:
+    """Find the present admins whose right is not stored yet, each with their circle."""
+    noted = noted_admins(db)
+    present = ((audience, one) for audience, circle in view.circles.items() for one in circle.admins)
+    return [one for one in present if noted.get(one, b"") is not None]
+
+
+def grant_admins(db: sqlite3.Connection, view: PeopleView) -> None:
+    """Store the right of present admins, and let their held records act."""
+    for audience, person in new_admins(db, view):
+        apply_admin(db, audience, person, None, set())
+
+
+def former_admins_due(
     db: sqlite3.Connection, view: PeopleView
-) -> list[tuple[str, AuthorId, bytes | None, set[Cid]]]:
-    """Find the present and former admins whose stored right is out of date."""
-    noted, due = noted_admins(db), list[tuple[str, AuthorId, bytes | None, set[Cid]]]()
+) -> list[tuple[str, AuthorId, bytes, set[Cid]]]:
+    """Find the former admins whose stored right is out of date, with the records that keep it."""
+    noted, due = noted_admins(db), []
     for audience, circle in view.circles.items():
         former = {one for name, one in noted if name == audience}.union(circle.removers) - circle.admins
-        lists = _departures(db, circle) if former else {}
-        due += [
-            (audience, one, None, set())
-            for one in circle.admins
-            if noted.get((audience, one), b"") is not None
-        ]
-        for person in former:
-            parts = lists.get(person, []) if person in circle.removers else []
-            if noted.get((audience, person)) != (digest := digest_of(one.record for one in parts)):
-                due.append((audience, person, digest, {cid for one in parts for cid in one.ids}))
+        lists = _departures(db, circle) if former or circle.root else {}
+        stated = {one for one, parts in lists.items() if any(part.was_admin for part in parts)}
+        for person in former | stated - circle.admins:
+            parts = lists.get(person, []) if person in circle.removers or person in stated else None
+            digest = _NO_RIGHT if parts is None else digest_of(one.record for one in parts)
+            if noted.get((audience, person)) == digest:
+                continue
+            ids = {cid for one in parts or () for cid in one.ids}
+            if parts is not None and listed_from(parts) is None:
+                # The removal arrives before its departure. Erased words must not return in between.
+                ids |= with_admin_right(db, audience, person)
+            due.append((audience, person, digest, ids))
     return due
 
 
-def apply_admins(db: sqlite3.Connection, view: PeopleView) -> bool:
-    """Store the admins' rights. Return whether records that were refused must be fetched again."""
-    again = [apply_admin(db, *one) for one in admins_due(db, view)]
+def apply_former_admins(db: sqlite3.Connection, view: PeopleView) -> bool:
+    """Store the rights of former admins. Return whether records that were refused must be fetched again."""
+    again = [apply_admin(db, *one) for one in former_admins_due(db, view)]
     return any(again)
 
 

@@ -18,7 +18,7 @@ from pkn_protocol.teams.changes import Add, Link, sign_change
 from pkn_protocol.teams.continuing import carried_over, may_offer
 from pkn_protocol.teams.log import ORIGINAL
 from pkn_protocol.teams.team import AnyCircle, Team
-from pknd.social.circles.departures import write_departure
+from pknd.social.circles.departures import carry_over_departure
 from pknd.social.circles.team_rosters import outdated
 from pknd.social.circles.team_upkeep import note_compared
 from pknd.social.circles.team_writer import TeamWriter
@@ -47,7 +47,7 @@ def continue_circle(db: sqlite3.Connection, env: Environment, old: AnyCircle) ->
     return [
         record
         for person in sorted(writer.team.former)
-        for record in write_departure(db, env, old.id, key, person, withheld=False)
+        for record in carry_over_departure(db, env, old, key, person)
     ]
 
 

@@ -1,6 +1,6 @@
 """Departure records, in which an admin lists the records of a former member that remain valid.
 
-Members hide ("withhold") the former member's other records in the circle.
+Members hide ("withhold") the former member's other records in the circle that are later than its floor.
 """
 
 from __future__ import annotations
@@ -9,20 +9,29 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Iterable
 
+from pkn_protocol.pages.rights import Rights
+from pkn_protocol.pages.state import PAGE
 from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.circles import EpochKey, seal_record
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.departures import KIND, departure_fields, departure_part
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record, Unknown
+from pkn_protocol.records.places import KIND as PLACE
+from pkn_protocol.records.places import read_placement
+from pkn_protocol.teams.team import AnyCircle
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.departures import apply_departure, apply_return, digest_of
+from pknd.storage.store.records.admins import has_admin_right
+from pknd.storage.store.records.departures import apply_departure, apply_return, digest_of, with_admin_right
 from pknd.storage.store.records.floors import floor_of
-from pknd.storage.store.records.former_members import former_members
+from pknd.storage.store.records.former_members import applied_floor, former_members
 from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.records.lookup import decoded, get
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.versions import knowledge
 
 
 def write_sealed(
@@ -34,6 +43,7 @@ def write_sealed(
     fields: Iterable[dict[str, Value]],
     *,
     expires: int | None = None,
+    time: int | None = None,
 ) -> list[Record]:
     """Write signed and encrypted records to a circle. Each entry of `fields` becomes one record."""
     keys, now, written = env.keys, env.now(), []
@@ -41,7 +51,7 @@ def write_sealed(
         record = sign_record(
             author=keys.author,
             key=keys.device_key,
-            time=now,
+            time=now if time is None else time,
             kind=kind,
             body=Unknown(),
             audience=circle,
@@ -61,18 +71,68 @@ def write_departure(
     epoch: EpochKey,
     person: AuthorId,
     *,
-    withheld: bool = True,
+    strict: bool,
+    is_admin: bool = False,
 ) -> list[Record]:
-    """Sign a list of the records by a former member that stay visible in a circle."""
-    # With `withheld`, the list includes the records that are hidden so far.
-    rows = db.execute(
-        "SELECT outside.id FROM record CROSS JOIN record AS outside ON outside.inner = record.rowid"
-        " WHERE record.author = ? AND record.audience = ? AND outside.wire AND (? OR record.understood)",
-        (person, circle, withheld),
+    """Sign a list of the records by a former member that count, with those that are withheld so far.
+
+    Unless `strict`, all their earlier records count too. `is_admin`: they were an admin until now.
+    """
+    now = env.now()
+    ids = _listable(db, circle, person, is_admin=is_admin, withheld=True)
+    fields = departure_fields(person, ids, floor=_quota_floor(db, person) if strict else now)
+    return write_sealed(db, env, circle, epoch, KIND, fields, time=now)
+
+
+def carry_over_departure(
+    db: sqlite3.Connection, env: Environment, old: AnyCircle, epoch: EpochKey, person: AuthorId
+) -> list[Record]:
+    """Sign a departure by which a person's records count in a continued circle as they did before."""
+    now, is_admin = env.now(), person in old.admins
+    floors = (now if is_admin else applied_floor(db, old.id, person), _quota_floor(db, person))
+    fields = departure_fields(
+        person,
+        _listable(db, old.id, person, is_admin=is_admin, withheld=False),
+        floor=max(filter(None, floors), default=None),
+        was_admin=is_admin or bool(with_admin_right(db, old.id, person)),
     )
+    return write_sealed(db, env, old.id, epoch, KIND, fields, time=now)
+
+
+def lacks_right(db: sqlite3.Connection, record: Record) -> bool:
+    """Tell whether a record needs admin right and lacks it. Listing it would give a former admin that right."""
+    if record.kind == KIND:
+        return not has_admin_right(db, record)
+    if record.kind == DROP:
+        others = (held for cid in record.replaces if (held := get(db, cid)))
+        return any(one.record.author != record.author for one in others) and not has_admin_right(db, record)
+    if record.item is None or not (record.is_item or record.kind == PLACE):
+        return False
+    # Any writer may restore.
+    if record.kind == PLACE and (said := read_placement(record)).path is None and not said.trash:
+        return False
+    state = state_of(db, record.item)
+    rights = Rights(state.owner, state.audience, state.kind in (PAGE, ""), knowledge(db, record.item))
+    return not rights.may_change(record)
+
+
+def _listable(
+    db: sqlite3.Connection, circle: str, person: AuthorId, *, is_admin: bool, withheld: bool
+) -> list[Cid]:
+    """List the ids of the sealed records that a departure may name."""
+    rows = db.execute(
+        "SELECT outside.id, iif(?, NULL, record.block) FROM record"
+        " CROSS JOIN record AS outside ON outside.inner = record.rowid"
+        " WHERE record.author = ? AND record.audience = ? AND outside.wire AND (? OR record.understood)",
+        (is_admin, person, circle, withheld),
+    )
+    return [cid for cid, block in rows if is_admin or not lacks_right(db, decoded(block))]
+
+
+def _quota_floor(db: sqlite3.Connection, person: AuthorId) -> int | None:
+    """Return the time up to which this machine keeps nothing of a person, and so can list nothing."""
     floor = floor_of(db, person)
-    fields = departure_fields(person, [cid for (cid,) in rows], floor=None if floor is None else floor.time)
-    return write_sealed(db, env, circle, epoch, KIND, fields)
+    return None if floor is None else floor.time
 
 
 def departures_due(

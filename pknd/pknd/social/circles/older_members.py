@@ -9,6 +9,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Collection
 
+from pkn_protocol.control.status import Alert
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId
@@ -38,6 +39,19 @@ def refusal_room(db: sqlite3.Connection, view: PeopleView, circle: str) -> int |
     """Count the records of other people that an admin may still drop; None without older members."""
     refused = refused_counts(db, view, older_members(db, view, circle))
     return max(0, MOST_REFUSED - max(refused.values())) if refused else None
+
+
+def refusal_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
+    """Warn before the connections with older members fail, and explain it afterwards."""
+    members = frozenset[AuthorId]().union(*map(view.members, view.circles))
+    counts = refused_counts(db, view, seen_older(db, view, members)) if members else {}
+    if not (people := [one for one, count in counts.items() if count >= WARNING_REFUSED]):
+        return []
+    text = (
+        f"the older pkn of {view.listed(people)} keeps up to {max(counts.values()):,} records"
+        f" that admins erased, and cannot stay connected above {MOST_REFUSED:,}"
+    )
+    return [Alert("older-members", text, "ask them to update pkn")]
 
 
 def refused_counts(

@@ -66,11 +66,12 @@ class RosterMembership:
         return write_roster(db, env, self._name(), {**members, **added}, begin=not how.past, names=names)
 
     def remove(
-        self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], *, yes: bool
+        self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], how: CircleRequest
     ) -> list[Record]:
         known = self.circle.members.union(self.circle.leavers)
         refuse(view, [one for one in people if one not in known][:1], f"not in {self.circle.name}")
-        return write_roster(db, env, self._name(), without(self.circle, people), begin=True, barred=people)
+        staying = without(self.circle, people)
+        return write_roster(db, env, self._name(), staying, begin=True, barred=people, strict=how.strict)
 
     def clear(self, db: Connection, env: Environment, view: PeopleView) -> list[Record]:
         choose_circle(db, self.circle.id, is_in=False)

@@ -54,6 +54,7 @@ def write_roster(
     names: Mapping[AuthorId, str] | None = None,
     quits: bool = False,
     barred: Collection[AuthorId] = (),
+    strict: bool = False,
 ) -> list[Record]:
     """Sign a new member list for a circle that the user owns. Return the records to send."""
     me = env.keys.author
@@ -107,7 +108,7 @@ def write_roster(
         not_before=0 if before is None else (farewell[-1].time if farewell else before.last.time) + 1,
     )
     for person in () if before is None else sorted(before.members - members.keys()):
-        grants += write_departure(db, env, circle, epoch, person)
+        grants += write_departure(db, env, circle, epoch, person, strict=strict)
     return grants
 
 

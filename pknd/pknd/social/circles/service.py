@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Awaitable, Callable, Iterable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Protocol
 from unicodedata import normalize
@@ -30,8 +30,9 @@ from pknd.social.circles import continuations
 from pknd.social.circles.continuations import offer_called, offers
 from pknd.social.circles.departures import write_departure
 from pknd.social.circles.membership import Membership, find_own_circle, membership
+from pknd.social.circles.older_members import seen_older
 from pknd.social.circles.rosters import next_number, write_roster
-from pknd.social.circles.team_membership import check_size, conflict, question, refuse
+from pknd.social.circles.team_membership import check_size, conflict, question, refuse, removal_rule
 from pknd.social.circles.team_rosters import has_rosters, outdated
 from pknd.social.circles.work_report import circle_work
 from pknd.social.trust.audiences import circle_label, circles_called, find_circle, full_circle_name
@@ -51,6 +52,7 @@ _ROSTER_SECONDS = 5.0
 _HANDOVER_SECONDS = 15
 """Time that a leaving admin waits for members to copy the items that only this machine has."""
 _UNCONFIRMED = CircleRequest()
+_NOT_TOLD = "no member is connected; they learn of it when this machine reaches one"
 
 
 class People(CurrentView, Protocol):
@@ -143,7 +145,7 @@ class NamedCircles:
         if not all(map(circle.has_past, people)):
             said.append("an admin also reads what was in the circle before they joined")
         if not told:
-            said.append("no member is connected; they learn of it when this machine reaches one")
+            said.append(_NOT_TOLD)
         if shown.links:
             said.append("earlier links find them only on the local network or through you; make a new link")
         return _with_warnings(shown, *said)
@@ -219,7 +221,11 @@ class NamedCircles:
         env, view = self._env, self._people.view
         circle = find_own_circle(view, ref)
         people = await self._named(request, blocked=not membership(circle).removes_blocked)
-        said = ["they get nothing new, and keep what they have"]
+        said = [
+            "they get nothing new, and keep what they have",
+            *_fate_of_work(view, circle, people, request),
+        ]
+        others = circle.people.difference(people, [view.me])
         said += (
             f"you still trust {name}, who goes on reading what you publish to trusted people"
             for name in sorted(view.name(one)[0] for one in view.trusted.intersection(people))
@@ -228,9 +234,18 @@ class NamedCircles:
             said.append(
                 "the circle's links no longer work, since they may have one; make a new link for newcomers"
             )
-        await self._change_members(
-            circle, lambda db, members: members.remove(db, env, view, people, yes=request.yes)
-        )
+        is_alone = bool(others) and others.isdisjoint(self._people.online())
+        if is_alone and request.strict and not request.yes and circle.people.issuperset(people):
+            # For an admin, the same question has a further reason.
+            guests = "; people whom they added lately may be out too" if circle.admins & set(people) else ""
+            raise question(
+                f"no member of {circle.name} is connected, so this machine may lack work of"
+                f" {view.listed(people)}; {removal_rule(strict=True)}{guests}",
+                "connect to a member first",
+            )
+        await self._change_members(circle, lambda db, members: members.remove(db, env, view, people, request))
+        if is_alone:
+            said.append(_NOT_TOLD)
         old = await env.store.read(lambda db: outdated(db, circle.people.difference(people)))
         if old and not (view.me == circle.owner and has_rosters(circle)):
             said.append(
@@ -252,7 +267,11 @@ class NamedCircles:
             others = [one for one in people if one not in circle.former]
             refuse(view, others[:1], f"no former member of {circle.name}")
             # Records that arrive after their author's removal stay hidden until an admin lists them.
-            return [one for person in people for one in write_departure(db, env, circle.id, key, person)]
+            return [
+                one
+                for person in people
+                for one in write_departure(db, env, circle.id, key, person, strict=True)
+            ]
 
         await self._announce(circle.id, await env.store.write(work))
         return _with_warnings(await self.circle(ref), "their changes up to now count for all members")
@@ -286,7 +305,10 @@ class NamedCircles:
                 f"no other admin takes over {circle.name}: they have not joined it, or are leaving too",
                 "name another admin first",
             )
-        return await self._present(circle)
+        said = ["what you wrote until now stays in the circle"]
+        if state is JoinState.NOT_NOW:
+            said.append("no admin is connected; you leave its list when this machine reaches one")
+        return _with_warnings(await self._present(circle), *said)
 
     async def join(self, ref: str) -> Circle:
         """Join or rejoin a circle, or accept a member's offer to become the circle's new admin."""
@@ -370,6 +392,18 @@ def _stored(db: sqlite3.Connection, circle: AnyCircle) -> AnyCircle:
     return known_circle(db, circle.id) or circle
 
 
+def _fate_of_work(
+    view: PeopleView, circle: AnyCircle, people: Sequence[AuthorId], request: CircleRequest
+) -> Iterator[str]:
+    """Say what a removal means for the work of the removed people."""
+    if not circle.people.isdisjoint(people):
+        yield removal_rule(request.strict)
+    if request.strict and (gone := view.listed(set(people) - circle.people)):
+        yield f"it is too late for a strict removal of {gone}, who left before; their earlier work stays"
+    if not request.strict and (admins := view.listed(circle.admins.intersection(people))):
+        yield f"erasures and changes of other people's notes by {admins} count only if this machine has them"
+
+
 def _checked_name(typed: str) -> str:
     name = normalize("NFC", " ".join(typed.split()))
     if not is_circle_name(name) or name.startswith("-"):
@@ -450,6 +484,7 @@ def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) ->
         owner_left=circle.owner not in circle.people,
         voided=tuple(map(member, sorted(team.voided))) if team else (),
         outdated=tuple(map(member, sorted(outdated(db, team.people)))) if team else (),
+        older=tuple(map(member, sorted(seen_older(db, view, circle.people)))),
     )
 
 

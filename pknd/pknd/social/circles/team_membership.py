@@ -82,20 +82,20 @@ class TeamMembership:
         return self._write(db, env, view, acts, yes=how.yes)
 
     def remove(
-        self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], *, yes: bool
+        self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], how: CircleRequest
     ) -> list[Record]:
         """Remove people from the circle, and replace the circle's key."""
         team = self.team
         refuse(view, set(people).difference(team.people, team.leavers, team.voided), f"not in {team.name}")
         admins, others = team.admins.intersection(people), team.people.difference(people, [view.me])
         is_current = is_recent(db, compared_at(db, team.id), env.now(), _JUST_COMPARED_MS)
-        if admins and others and not (yes or is_current):
+        if admins and others and not (how.yes or is_current):
             raise question(
                 f"no member of {team.name} is connected,"
-                f" so people whom {view.listed(admins)} added lately would be out too",
+                f" so people whom {view.listed(admins)} added lately would be out too; {removal_rule(how.strict)}",
                 "connect to a member first",
             )
-        return self._write(db, env, view, map(Remove, people), yes=yes)
+        return self._write(db, env, view, map(Remove, people), yes=how.yes, strict=how.strict)
 
     def clear(self, db: Connection, env: Environment, view: PeopleView) -> list[Record]:
         """Remove all other members, as part of deleting the circle."""
@@ -230,18 +230,34 @@ class TeamMembership:
         return [Link(key, 0) for key in self.team.open_links(0)]
 
     def _write(
-        self, db: Connection, env: Environment, view: PeopleView, acts: Iterable[Act], *, yes: bool
+        self,
+        db: Connection,
+        env: Environment,
+        view: PeopleView,
+        acts: Iterable[Act],
+        *,
+        yes: bool,
+        strict: bool = False,
     ) -> list[Record]:
         writer = TeamWriter(db, env, self.team.id)
         writer.write(*acts)
         if has_rosters(self.team) and not has_rosters(writer.team) and not yes:
             _ask_for_outdated(db, view, writer.team)
-        return writer.finish()
+        return writer.finish(strict=strict)
 
 
 def invitation_act(saved: SavedInvitation) -> Link:
     """Convert a saved invitation to its entry in the team's log: public key and expiry time."""
     return Link(link_key(saved.content.secret).public, saved.content.expires)
+
+
+def removal_rule(strict: bool) -> str:
+    """Say which work of removed people counts."""
+    if strict:
+        return (
+            "only their work that is on this machine stays, and the rest is hidden until an admin accepts it"
+        )
+    return "what they wrote until now stays, also if it reaches this machine later"
 
 
 def check_size(people: int) -> None:

@@ -92,11 +92,10 @@ def upkeep_due(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
 def keep_up(db: sqlite3.Connection, env: Environment, circle: str) -> list[Record]:
     """Write a team's pending automatic changes, such as a new key. Return the records to send."""
     writer = TeamWriter(db, env, circle)
-    return (
-        writer.finish(*_due(db, env.keys.author, writer.team, env.now()))
-        if upkeep_due(db, env, circle)
-        else []
-    )
+    if not upkeep_due(db, env, circle):
+        return []
+    # These removals are of a thief's guests, or repeat one that has its own departure.
+    return writer.finish(*_due(db, env.keys.author, writer.team, env.now()), strict=True)
 
 
 def _due(db: sqlite3.Connection, me: AuthorId, team: Team, now: int) -> list[Act]:

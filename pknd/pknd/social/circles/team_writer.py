@@ -49,6 +49,8 @@ class TeamWriter:
         self._circle = circle
         self._seen: frozenset[AuthorId] = self.team.people
         """Everyone who was a member at some point in this transaction."""
+        self._admins: frozenset[AuthorId] = self.team.admins
+        """The admins before this transaction."""
 
     @property
     def team(self) -> Team:
@@ -106,8 +108,11 @@ class TeamWriter:
         add_secret(self._db, log, log.changes[-1].id, secret, now=self._env.now())
         return epoch_key(secret, log.changes[-1].id)
 
-    def finish(self, *acts: Act) -> list[Record]:
-        """Write `acts`, replace the key if needed, and return the records to send to peers."""
+    def finish(self, *acts: Act, strict: bool = False) -> list[Record]:
+        """Write `acts`, replace the key if needed, and return the records to send to peers.
+
+        `strict`: of the people who are out now, only the records that this machine holds count.
+        """
         self.write(*acts)
         db, env, key, records = self._db, self._env, self.key(), []
         if rosters_due(db, env.keys.author, self.team):
@@ -115,7 +120,8 @@ class TeamWriter:
                 self.write(Merge())
             records += repeat_in_rosters(db, env, self.team)
         for person in sorted(self._seen - self.team.people):
-            records += write_departure(db, env, self._circle, key, person)
+            is_admin = person in self._admins
+            records += write_departure(db, env, self._circle, key, person, strict=strict, is_admin=is_admin)
         return records
 
 

@@ -10,10 +10,13 @@ from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, Comment, Item, Record
+from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.teams.team import AnyCircle
 from pknd.social.circles.continuations import offers
+from pknd.social.circles.departures import lacks_right
 from pknd.social.circles.holders import kept_files
 from pknd.social.circles.membership import membership
+from pknd.social.circles.older_members import refusal_alerts
 from pknd.social.trust.audiences import circle_label
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.circle_contents import Content, missing_texts, uncopied_texts
@@ -22,7 +25,7 @@ from pknd.storage.store.records.former_members import DELETING_KINDS, withheld_o
 from pknd.storage.store.records.lookup import get, get_row
 
 MOST_NAMED = 20
-_WRITTEN_KINDS = ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS)
+_WRITTEN_KINDS = ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE])
 
 
 def circle_work(db: sqlite3.Connection, view: PeopleView, circle: str, *, now: int) -> CircleWork:
@@ -60,7 +63,7 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
         "the rest comes when there is room",
         NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"}),
     )
-    alerts = []
+    alerts = refusal_alerts(db, view)
     for audience, circle in view.circles.items():
         name, cut = circle_label(view, circle), _cut(db, view, audience)
         # `without_room` names the circles whose texts did not fit on disk.
@@ -106,7 +109,9 @@ def _cut(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId
 def _withheld(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[Record]:
     """List the hidden records of former members. Deletions come first, so that an admin sees them."""
     records = (held.record for one in sorted(view.former_members(circle)) for held in withheld_of(db, one))
-    found = [one for one in records if one.audience == circle and one.kind in _WRITTEN_KINDS]
+    written = (one for one in records if one.audience == circle and one.kind in _WRITTEN_KINDS)
+    # No admin can accept the others.
+    found = [one for one in written if not lacks_right(db, one)]
     return sorted(found, key=lambda one: one.kind not in DELETING_KINDS)
 
 

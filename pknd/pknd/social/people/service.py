@@ -17,6 +17,7 @@ from pkn_protocol.records.model import Record, Vouch
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.base.listeners import Listeners
+from pknd.social.circles.admin_rights import grant_admins, new_admins
 from pknd.social.circles.renewal import renew_circles, renewals_due
 from pknd.social.circles.rosters import admit_devices, forked_circles, merge_circles, remove_from_circles
 from pknd.social.people.earlier_items import readable, tell_newest, trust_ended
@@ -96,6 +97,10 @@ class People:
                 view = await self._env.store.read(
                     lambda db: read_view(db, me, max_disk=ceiling, now=self._env.now())
                 )
+            # First, so that no command finds the user an admin while the store would ignore their drop.
+            if bool(view.circles) and await self._env.store.read(lambda db: new_admins(db, view)):
+                with suppress(DiskFull):
+                    await self._env.store.write(lambda db: grant_admins(db, view))
             self.view = view
         if grants and self._publisher is not None:
             self._publisher.announce_wire(grants)

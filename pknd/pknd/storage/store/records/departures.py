@@ -91,6 +91,18 @@ def apply_admin(
     return not all(has_admin_right(db, drop) for drop in drops)
 
 
+def with_admin_right(db: sqlite3.Connection, circle: str, person: AuthorId) -> set[Cid]:
+    """Find the ids of a person's sealed records that have admin right now."""
+    rows = db.execute(
+        "SELECT id FROM admin_record WHERE circle = ?1 AND author = ?2 UNION ALL SELECT outside.id FROM admin"
+        " CROSS JOIN record ON record.author = admin.author AND record.audience = circle"
+        " CROSS JOIN record AS outside ON outside.inner = record.rowid"
+        " WHERE circle = ?1 AND admin.author = ?2 AND lists IS NULL",
+        (circle, person),
+    )
+    return {Cid(cid) for (cid,) in rows}
+
+
 def _forget(db: sqlite3.Connection, circle: str, person: AuthorId) -> None:
     db.execute("DELETE FROM former_member WHERE author = ? AND circle = ?", (person, circle))
     db.execute("DELETE FROM listed_record WHERE author = ? AND circle = ?", (person, circle))

@@ -21,6 +21,13 @@ def former_members(db: sqlite3.Connection) -> dict[tuple[AuthorId, str], bytes]:
     return {(author, circle): parts for author, circle, parts in rows}
 
 
+def applied_floor(db: sqlite3.Connection, circle: str, person: AuthorId) -> int | None:
+    """Return the time up to which a former member's records count without being listed."""
+    query = "SELECT listed_from - 1 FROM former_member WHERE author = ? AND circle = ? AND listed_from > 0"
+    row = db.execute(query, (person, circle)).fetchone()
+    return None if row is None else int(row[0])
+
+
 def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Cid | None = None) -> bool:
     """Tell whether a record must have no effect. `sealed_in` is a record around it that is not stored yet."""
     deletes = record.kind in DELETING_KINDS
