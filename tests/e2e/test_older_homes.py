@@ -157,7 +157,8 @@ def assert_whole_wiki(node: Node) -> None:
 
     # Both were edited twice at once. The edits of the tunnel fit together, and those of the rota conflict.
     assert "opens at ten" in tunnel["text"] and "Vacuum the floor" in tunnel["text"]
-    assert "2 current versions" in node.run("show", "Rota").stdout
+    rota = show("Rota")
+    assert rota["conflicts"] == 1 and "on Tuesday" in rota["text"] and "on Friday" in rota["text"]
     days = sorted((who, text.split()[-1]) for who, text in history("Rota"))
     assert days == [("Anna", "Monday."), ("Anna", "Tuesday."), ("Bruno", "Friday.")]
 

@@ -33,6 +33,7 @@ from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
 from pknd.network.peers.network_watch import NetworkWatch
+from pknd.network.peers.redating import Redating
 from pknd.network.peers.service import PeerDirectory
 from pknd.network.port_mapping.mapper import PortMapper, expects_others
 from pknd.network.reach.holders import reach_holder
@@ -121,6 +122,7 @@ class NetworkWing:
             reach_holder=partial(reach_holder, reach.meetings),
         )
         self.mirror = ContentMirror(env, config, people, channel, fetcher, self.retention, sync.announce)
+        self.redating = Redating(env, people, channel, self.clocks, sync.announce)
         self.recovery_writer = RecoveryWriter(env, sync.announce)
         self.invitations = desk = InvitationDesk(
             env,
@@ -165,6 +167,7 @@ class NetworkWing:
             "changes": changes.run,
             "seats": self.seats.run,
             "own state": self.exchange.run,
+            "redate": self.redating.run,
             "watch": self._watch,
             "maintain": self._keep_maintaining,
         }

@@ -82,8 +82,8 @@ class CircleRequest:
 
 
 OLDER_MEMBERS_MISS = (
-    "They still see what is in the trash or was erased by an admin. They see a move only after the page's next"
-    " edit, and no order, folder titles or admins' edits of other people's notes."
+    "They still see what is in the trash or was erased by an admin. They see a move only after the page's"
+    " next edit, and no order, folder titles or admins' edits of other people's notes."
 )
 """Sentences for the faces, on the members in `Circle.older`."""
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 
 from pkn_protocol.reconciliation.sums import HOUR_MS, MOST_AHEAD_MS, comparison_instant
 from pkn_protocol.records.ids import DeviceId
@@ -18,6 +18,8 @@ class Clocks:
         self._now = now
         self._monotonic = monotonic
         self._began: dict[DeviceId, int] = {}
+        self._agreed: dict[DeviceId, int] = {}
+        """This clock's own start when a device last named about the same hour."""
 
     def told(self, device: DeviceId, time_ms: int) -> None:
         """Note the time that a device has told."""
@@ -26,12 +28,22 @@ class Clocks:
     def compared(self, device: DeviceId, instant: int) -> None:
         """Note the hour that a device has named for a comparison; it shows only clocks that are hours off."""
         ahead = comparison_instant(self._now()) - instant
-        if abs(ahead) > HOUR_MS and device not in self._began:
+        if abs(ahead) <= HOUR_MS:
+            self._agreed[device] = self._now() - self._elapsed_ms()
+        elif device not in self._began:
             self.told(device, self._now() - ahead)
 
     def gone(self, device: DeviceId) -> None:
         """Forget a device that has disconnected."""
         self._began.pop(device, None)
+        self._agreed.pop(device, None)
+
+    def is_confirmed(self, witnesses: Iterable[DeviceId]) -> bool:
+        """Tell whether one of these devices shows that this clock is right now, to within a few hours."""
+        here = self._now() - self._elapsed_ms()
+        shown = (self._began.get(one, self._agreed.get(one)) for one in witnesses)
+        is_shown = any(began is not None and abs(here - began) <= HOUR_MS for began in shown)
+        return is_shown and abs(self.off_ms() or 0) <= HOUR_MS
 
     def off_ms(self) -> int | None:
         """Measure how far this clock is ahead (negative: behind); None while at least half of the devices

@@ -23,6 +23,7 @@ from pkn_protocol.records.codec import (
     signatures_of,
 )
 from pkn_protocol.records.departures import KIND as DEPARTURE
+from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid
 from pkn_protocol.records.model import DeviceRetraction, Record, Sealed
 from pkn_protocol.records.recovery import BLOCKED
@@ -48,7 +49,6 @@ from pknd.storage.store.rows import select_in
 _PEOPLE_KINDS = frozenset({"profile", "vouch", "device", "grant", DEPARTURE})
 
 SEALED_FOR_OTHERS = "sealed for others"
-TAKEN_BACK = "taken back"
 NO_ROOM = "beyond their author's share of the disk"
 NOT_WANTED = "not wanted"
 """Reason for refusing a record by somebody beyond the horizon."""
@@ -175,9 +175,12 @@ class Intake:
                 elif outcome.status is Status.KNOWN:
                     taken.known.append(one.record.id)
                 elif outcome.status is Status.RETRACTED and outcome.by is not None:
-                    # A peer that lacks a key or the past, or is an earlier program, would offer these again.
-                    if one.inner is not None or one.cited.kind in SAID_KINDS or outcome.reason == DROPPED:
-                        taken.refuse(one.record.id, TAKEN_BACK)
+                    if one.cited.kind in (*SAID_KINDS, HIDDEN) or outcome.reason == DROPPED:
+                        # Released programs keep these, and would offer them again.
+                        taken.refuse(one.record.id, "taken back")
+                    elif one.inner is not None:
+                        # So would a peer that cannot read the retraction, or does not know the owner.
+                        taken.refuse(one.record.id, "retracted")
                     else:
                         taken.retracted += 1
                     retraction = get(db, outcome.by)

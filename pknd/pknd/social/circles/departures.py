@@ -100,7 +100,7 @@ def carry_over_departure(
 
 
 def lacks_right(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a record needs admin right and lacks it. Listing it would give a former admin that right."""
+    """Tell whether a record needs admin right and lacks it. A listing would give a former admin that."""
     if record.kind == KIND:
         return not has_admin_right(db, record)
     if record.kind == DROP:

@@ -92,7 +92,8 @@ class TeamMembership:
         if admins and others and not (how.yes or is_current):
             raise question(
                 f"no member of {team.name} is connected,"
-                f" so people whom {view.listed(admins)} added lately would be out too; {removal_rule(how.strict)}",
+                f" so people whom {view.listed(admins)} added lately would be out too;"
+                f" {removal_rule(how.strict)}",
                 "connect to a member first",
             )
         return self._write(db, env, view, map(Remove, people), yes=how.yes, strict=how.strict)

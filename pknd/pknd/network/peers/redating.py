@@ -1,0 +1,90 @@
+"""Watch for the user's records from the future, which are repaired once a peer confirms the clock."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable, Sequence
+from functools import partial
+
+from pkn_protocol.control.status import Alert
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Record
+from pknd.base import log
+from pknd.network.channel.network import Network
+from pknd.network.peers.clocks import Clocks
+from pknd.social.people.future_records import future_items, redate
+from pknd.social.people.service import People
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.rows import parts
+from pknd.storage.store.social.people import devices_of
+
+_CHECK_SECONDS = 60.0
+"""Time between checks, since the user can correct the clock while peers stay connected."""
+_GATHER_SECONDS = 1.0
+"""Time for a new peer to show its clock."""
+_AT_ONCE = 50
+"""Items in one transaction."""
+_MOST_NAMED = 5
+
+
+class Redating:
+    def __init__(
+        self,
+        env: Environment,
+        people: People,
+        network: Network,
+        clocks: Clocks,
+        announce: Callable[[Sequence[Record]], None],
+    ) -> None:
+        self._env, self._people, self._network, self._clocks = env, people, network, clocks
+        self._announce = announce
+        self._connected = env.store.changes.wakeup(Topic.CONNECTIONS)
+
+    async def run(self) -> None:
+        env = self._env
+        while True:
+            await self._connected.wait(_CHECK_SECONDS, gather=_GATHER_SECONDS)
+            if not self._may_repair():
+                continue
+            items = await env.store.read(lambda db: future_items(db, env, env.now()))
+            for some in parts(items, _AT_ONCE):
+                if self._may_repair():
+                    self._announce(await env.store.write(partial(self._redate, items=some)))
+                    log.event("clock.redated", items=len(some))
+
+    async def alerts(self) -> list[Alert]:
+        """Name the items with changes that peers refuse. Their clocks count if this one disagrees."""
+        env, view = self._env, self._people.view
+        now = env.now() - (self._clocks.off_ms() or 0)
+
+        def work(db: sqlite3.Connection) -> list[Alert]:
+            items = future_items(db, env, now)
+            if not items or (view.neighbours == {view.me} and len(devices_of(db, view.me)) < 2):
+                return []
+            names = list(dict.fromkeys(_called(db, one) for one in items[:_MOST_NAMED]))
+            more = f" and {len(items) - _MOST_NAMED} more" if len(items) > _MOST_NAMED else ""
+            text = f"others do not see your changes that are dated over a day ahead: {', '.join(names)}{more}"
+            advice = (
+                "set this machine's clock right and connect to a peer; pkn then dates and sends them again"
+            )
+            return [Alert("dated-ahead", text, advice)]
+
+        return await env.store.read(work)
+
+    def _may_repair(self) -> bool:
+        """A clock that is behind makes all records look like ones from the future, so it needs a witness."""
+        known = self._people.view.neighbours
+        witnesses = [device for device, one in self._network.connections.items() if one.peer.author in known]
+        return self._clocks.is_confirmed(witnesses) and not self._env.store.pause.is_on
+
+    def _redate(self, db: sqlite3.Connection, items: Sequence[Cid | None]) -> list[Record]:
+        return [record for item in items for record in redate(db, self._env, item)]
+
+
+def _called(db: sqlite3.Connection, item: Cid | None) -> str:
+    if item is None:
+        return "folders"
+    title = state_of(db, item).wording.title
+    return f"“{title[:80]}”" if title else "a deletion"

@@ -1,0 +1,157 @@
+"""Repair of the user's records that a wrong clock dated over a day ahead, which peers refuse.
+
+A new edit alone would not do. Peers would lack its base, and a move from the future would outrank all later
+ones. So this device signs each record again with the present time, and deletes the original.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
+from pkn_protocol.records.bodies import NONCE_BYTES
+from pkn_protocol.records.cbor import CidLink, Value
+from pkn_protocol.records.circles import EpochKey, seal_record
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.hidden import KIND as HIDDEN
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.limits import REPLACES
+from pkn_protocol.records.model import (
+    ABOUT_KINDS,
+    ITEM_KINDS,
+    Comment,
+    Item,
+    Rating,
+    Record,
+    Retraction,
+    Share,
+    Tagging,
+    Unknown,
+)
+from pkn_protocol.records.places import KIND as PLACE
+from pkn_protocol.records.rosters import name_in
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.former_members import DELETING_KINDS
+from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
+from pknd.storage.store.records.removal import remove_records
+from pknd.storage.store.records.retract import undo_retraction
+from pknd.storage.store.social.circles import epoch_of
+
+_KINDS = ", ".join(
+    f"'{one}'" for one in sorted(ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE, HIDDEN]))
+)
+_OWN = f"author = :me AND +kind IN ({_KINDS}) AND understood AND instr(block, :device)"
+
+
+def future_items(db: sqlite3.Connection, env: Environment, now: int) -> list[Cid | None]:
+    """List the items with a record by this device that peers refuse at `now`. None stands for folders."""
+    rows = db.execute(
+        f"SELECT item FROM record INDEXED BY record_author WHERE {_OWN} AND time > :latest"  # noqa: S608
+        " GROUP BY item ORDER BY min(rowid)",
+        {"me": env.keys.author, "device": env.keys.device, "latest": now + REFUSED_AHEAD_MS},
+    )
+    return [item for (item,) in rows]
+
+
+def redate(db: sqlite3.Connection, env: Environment, item: Cid | None) -> list[Record]:
+    """Replace an item's records from the future, in the order of their writing. Return those to send."""
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE item IS :item AND {_OWN} ORDER BY rowid",  # noqa: S608
+        {"me": env.keys.author, "device": env.keys.device, "item": item},
+    )
+    writer, latest = _Writer(db, env), env.now() + REFUSED_AHEAD_MS
+    copies: dict[Cid, Cid] = {}
+    originals: list[Held] = []
+    for held in map(held_of_row, rows.fetchall()):
+        old = held.record
+        # Later versions and moves are repeated too, so that they stay the latest.
+        follows = (
+            not copies.keys().isdisjoint(old.replaces) if old.is_item else bool(copies) and old.kind == PLACE
+        )
+        if old.by != env.keys.device or not (old.time > latest or follows):
+            continue
+        if (new := writer.write(_repeated(old, copies), held)) is not None:
+            copies[old.id] = new.id
+            if old.time > latest:
+                originals.append(held)
+    for held in originals:
+        old = held.record
+        if old.is_item:
+            # A drop also keeps the item's id valid, and reaches a peer whose clock was wrong too.
+            about: dict[str, Value] = {"about": CidLink(copies[old.id])}
+            drop = replace(old, kind=DROP, body=Unknown(), item=old.item_id, replaces=(old.id,), dated=None)
+            writer.write(replace(drop, extra=about), held)
+        elif get(db, old.id) is not None:
+            remove_records(db, [held.rowid])
+            if isinstance(old.body, Retraction):
+                undo_retraction(db, old)
+    return writer.written
+
+
+class _Writer:
+    """Signer of records with rising times, for the readers of their originals."""
+
+    def __init__(self, db: sqlite3.Connection, env: Environment) -> None:
+        self._db, self._env, self._time = db, env, env.now()
+        self.written: list[Record] = []
+
+    def write(self, fields: Record, original: Held) -> Record | None:
+        """Sign and store a record with the given fields. Return None if the store does not take it."""
+        env, keys = self._env, self._env.keys
+        self._time += 1
+        record = sign_record(
+            author=keys.author,
+            key=keys.device_key,
+            time=self._time,
+            kind=fields.kind,
+            body=fields.body,
+            audience=fields.audience,
+            expires=fields.expires,
+            dated=fields.dated,
+            item=fields.item,
+            replaces=fields.replaces,
+            extra=dict(fields.extra),
+        )
+        sealed = [
+            seal_record(record, epoch=epoch, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
+            for epoch in self._epochs(original)
+        ]
+        wires, inner = ([record], None) if record.audience is None else (sealed, record)
+        added = [
+            one for one in wires if ingest(self._db, one, now=env.now(), inner=inner).status is Status.ADDED
+        ]
+        self.written += added
+        return record if added else None
+
+    def _epochs(self, original: Held) -> list[EpochKey]:
+        tags = self._db.execute(
+            "SELECT scope FROM record WHERE inner = ? AND kind = 'sealed'", (original.rowid,)
+        )
+        return [epoch.key for (tag,) in tags.fetchall() if (epoch := epoch_of(self._db, tag))]
+
+
+def _repeated(old: Record, copies: Mapping[Cid, Cid]) -> Record:
+    """Give a record's fields, in which the ids of copies stand for those of their originals."""
+
+    def mapped(ids: Sequence[Cid]) -> tuple[Cid, ...]:
+        return tuple(copies.get(one, one) for one in ids)
+
+    def linked(value: Value) -> Value:
+        if isinstance(value, list):
+            return list(map(linked, value))
+        return CidLink(copies.get(value.cid, value.cid)) if isinstance(value, CidLink) else value
+
+    body, new = old.body, replace(old, extra={name: linked(one) for name, one in old.extra.items()})
+    if isinstance(body, Item):
+        if old.item is None and name_in(old.audience or "") is not None:
+            body = replace(body, owner=old.author)
+        return replace(new, body=body, item=old.item_id, replaces=(*mapped(old.replaces), old.id)[:REPLACES])
+    if isinstance(body, Comment):
+        body = replace(body, base=mapped(body.base))
+    if isinstance(body, Comment | Rating | Tagging | Share):
+        body = replace(body, about=copies.get(body.about, body.about))
+    return replace(new, body=body, replaces=mapped(old.replaces))
