@@ -30,10 +30,10 @@ def ask_about_names(path: str) -> bool:
 def folder_lines(summary: ImportSummary) -> Iterator[str]:
     """Say which names readers get, and which files the circle has already."""
     if summary.folders:
-        names = _some([one[1:] for one in summary.folders])
+        names = some_names([one[1:] for one in summary.folders])
         yield f"readers will see the names of the folders below the imported one: {names}"
     if doubled := summary.doubled:
-        people = _some(sorted({one.note for one in doubled}))
+        people = some_names(sorted({one.note for one in doubled}))
         yield (
             f"the circle already has {count(len(doubled), 'file')} at the same paths, from {people}; "
             + (
@@ -44,6 +44,6 @@ def folder_lines(summary: ImportSummary) -> Iterator[str]:
         )
 
 
-def _some(names: list[str]) -> str:
+def some_names(names: list[str]) -> str:
     more = f" and {len(names) - _NAMED} more" if names[_NAMED:] else ""
     return harmless(", ".join(names[:_NAMED])) + more

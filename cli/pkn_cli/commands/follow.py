@@ -22,6 +22,7 @@ from pkn_cli.commands.import_ import (
     show_plan,
 )
 from pkn_cli.context import App
+from pkn_cli.continuing import ask_to_continue, continue_option
 from pkn_cli.folder_names import ask_about_names, into_option, names_option
 from pkn_cli.output.amounts import count, span
 from pkn_cli.output.foreign import harmless
@@ -60,6 +61,7 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary
 )
 @into_option
 @names_option
+@continue_option
 @click.option("--dry-run", is_flag=True, help="Show what would be imported, and change nothing.")
 @options.yes("Follow without asking, also if files get more readers than they had.")
 def follow(
@@ -70,6 +72,7 @@ def follow(
     kind: str | None,
     into: str | None,
     folder_names: bool | None,
+    continues: bool,
     dry_run: bool,
     yes: bool,
 ) -> None:
@@ -82,12 +85,13 @@ def follow(
     A renamed file stays the same item. If you delete a file, its item stays, and pkn follow names it with the
     command that retracts it. While the whole folder is missing or empty, nothing changes.
 
-    Edits of a page are merged with each change of its file. pkn never writes to the file.
+    Edits of a page are merged with each change of its file. pkn never writes to the file. A page in
+    the trash stays there until its file changes.
 
     Name a followed folder to see its state, or to change --to and --rest. A file gets more readers
     only after your yes, never by a change of its front matter. Undo: pkn unfollow.
     """
-    is_placed = into is not None or folder_names is not None
+    is_placed = into is not None or folder_names is not None or continues
     if folder is None:
         if is_placed or kind or audience is not None or rest is not None or dry_run:
             raise click.UsageError("name the folder to follow")
@@ -105,7 +109,14 @@ def follow(
     pages = None if kind is None else kind == "page"
     as_pages = pages if pages is not None else (known := _followed(app, path)) is not None and known.pages
     planning = ImportRequest(
-        (path,), audience, dry_run=True, widen=True, pages=as_pages, folder=into, folder_names=folder_names
+        (path,),
+        audience,
+        dry_run=True,
+        widen=True,
+        pages=as_pages,
+        folder=into,
+        folder_names=folder_names,
+        continues=continues,
     )
     asking = not yes and can_ask()
     if dry_run or asking:
@@ -113,20 +124,30 @@ def follow(
         planned = read(ImportSummary, reply)
         if planned.unasked and not dry_run:
             folder_names = ask_about_names(path)
-            planned = read(
-                ImportSummary, run_import(app, replace(planning, folder_names=folder_names), "counting")
-            )
+            planning = replace(planning, folder_names=folder_names)
+            planned = read(ImportSummary, run_import(app, planning, "counting"))
+        if planned.unconfirmed and not dry_run and (continues := ask_to_continue(planned)):
+            planned = read(ImportSummary, run_import(app, replace(planning, continues=True), "counting"))
         show_plan(app, planned, (path,), pages=as_pages)
         if dry_run:
             finish(app, reply, "to import", named=True)
             return
-        if planned.imported or planned.moved:
+        if planned.imported or planned.moved or planned.continued:
             ask(planned, "Import, and publish later changes?")
             yes = any(one.widened for one in planned.left)
     reply = run_widening(
         app,
         FOLLOW,
-        FollowRequest(path, audience, rest, widen=yes, pages=pages, folder=into, folder_names=folder_names),
+        FollowRequest(
+            path,
+            audience,
+            rest,
+            widen=yes,
+            pages=pages,
+            folder=into,
+            folder_names=folder_names,
+            continues=continues,
+        ),
         "importing",
     )
     known = _followed(app, path)

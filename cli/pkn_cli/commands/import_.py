@@ -15,6 +15,7 @@ from pkn_cli.asking import confirm
 from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
+from pkn_cli.continuing import ask_to_continue, continue_option, continued_lines
 from pkn_cli.failures import AlreadyTold, Exit, Failure, no_file
 from pkn_cli.folder_names import ask_about_names, folder_lines, into_option, names_option
 from pkn_cli.output.amounts import count
@@ -47,7 +48,12 @@ _PLAN_COLUMNS = 100
     "import",
     prints="how many files were imported, for whom, and how many are unchanged, failed or missing; then "
     "a table of failed files. On stderr, the plan and notes about single files.",
-    examples=["pkn import ~/notes --to trusted", "pkn import ~/notes --dry-run", "pkn import bookmarks.html"],
+    examples=[
+        "pkn import ~/notes --to trusted",
+        "pkn import ~/notes --dry-run",
+        "pkn import bookmarks.html",
+        "pkn import ~/handbook --to garden --kind page --continue",
+    ],
 )
 @click.argument("paths", nargs=-1, required=True, type=click.Path())
 @options.audience("Who may read the files; front matter can narrow it.")
@@ -56,9 +62,12 @@ _PLAN_COLUMNS = 100
 )
 @into_option
 @names_option
+@continue_option
 @click.option("--dry-run", is_flag=True, help="Show what would happen, and change nothing.")
 @click.option(
-    "--again", is_flag=True, help="Include files that you retracted, or may have before a recovery."
+    "--again",
+    is_flag=True,
+    help="Include files that you retracted or may have, or that may hold erased text.",
 )
 @click.option(
     "--all", "everything", is_flag=True, help="Include secrets, caches and ignored files, after asking."
@@ -72,6 +81,7 @@ def import_paths(
     kind: str | None,
     into: str | None,
     folder_names: bool | None,
+    continues: bool,
     dry_run: bool,
     again: bool,
     everything: bool,
@@ -85,6 +95,9 @@ def import_paths(
 
     Without --to a file goes to the same people as last time, else to the setting default_audience. Front
     matter can narrow the audience, never widen it. A file gets more readers than it had only after your yes.
+
+    A file continues the item that a circle already has of it, if you may edit that item. Colleagues' edits
+    are merged. If the item is from another present member, pkn asks first; a script needs --continue.
 
     A file can be an export of another program: browsers' bookmarks, linkding, Pinboard, Pocket, Shaarli,
     Instapaper, Raindrop, Readwise, Evernote, Joplin, Notion, Google Keep, Simplenote, Bear, or a zip of an
@@ -107,6 +120,7 @@ def import_paths(
         everything=everything,
         keep_metadata=keep_metadata,
         pages=kind == "page",
+        continues=continues,
     )
     asking = not yes and can_ask()
     if everything and not yes and not dry_run:
@@ -123,11 +137,16 @@ def import_paths(
             planned = read(
                 ImportSummary, run_import(app, replace(request, dry_run=True, widen=True), "counting")
             )
-        is_placed = planned.moved or request.folder_names is not None
+        if planned.unconfirmed and ask_to_continue(planned):
+            request = replace(request, continues=True)
+            planned = read(
+                ImportSummary, run_import(app, replace(request, dry_run=True, widen=True), "counting")
+            )
+        is_placed = planned.moved or planned.continued or request.folder_names is not None
         if not (planned.imported or planned.feeds or planned.bundles or is_placed):
             finish(app, reply, "imported", asking=True)
             return
-        if planned.imported or planned.feeds or planned.moved:
+        if planned.imported or planned.feeds or planned.moved or planned.continued:
             show_plan(app, planned, absolute, pages=request.pages)
             ask(planned)
             yes = any(one.widened for one in planned.left)
@@ -193,11 +212,11 @@ def show_plan(app: App, planned: ImportSummary, roots: Sequence[str], *, pages: 
         click.echo(line, err=True)
     _say_place(app, planned)
     _say_moves(app, planned)
-    _few(app, list(folder_lines(planned)))
+    _few(app, [*folder_lines(planned), *continued_lines(planned)])
     if pages:
         app.note("the texts become pages, which their readers can edit")
     elif any(name not in ("private", "trusted", "public") for name in planned.by_audience):
-        app.note("only you can edit new notes; to let a circle's members edit them, add --kind page")
+        app.note("only you and admins can edit new notes; to let all members edit them, add --kind page")
     _few(
         app,
         [
@@ -217,6 +236,8 @@ def ask(planned: ImportSummary, question: str = "Import?") -> None:
     parts = [count(planned.feeds, "new feed")] if planned.feeds else []
     if planned.moved:
         parts.append(f"{count(planned.moved, 'item')} to move")
+    if planned.continued:
+        parts.append(f"{count(len(planned.continued), 'item')} to continue")
     if planned.imported:
         parts.insert(0, f"{count(planned.imported, 'file')}: {_to_whom(planned)}")
     click.echo(f"{'; '.join(parts)}{known}{failed}{left}", err=True)
@@ -299,7 +320,7 @@ def finish(
                 _note(app, line)
             say_left_out(app, summary.ignored)
             _say_place(app, summary)
-            _few(app, list(folder_lines(summary)))
+            _few(app, [*folder_lines(summary), *continued_lines(summary)])
         say_more(app, summary, asking=asking)
         if asking:
             _offer_retraction(app, summary.left)
@@ -402,7 +423,11 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
         app,
         [
             f"{short_path(one.path)} is gone, but its item stays; "
-            f"to retract it: {app.typed(f'retract {item_ref(one.id)}')}"
+            + (
+                f"to put it into the trash: {app.typed(f'retract {item_ref(one.id)} --trash')}"
+                if one.in_circle
+                else f"to retract it: {app.typed(f'retract {item_ref(one.id)}')}"
+            )
             for one in summary.gone
         ],
     )

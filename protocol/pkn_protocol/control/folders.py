@@ -43,6 +43,8 @@ class FollowRequest:
     """Whether readers see the names of subfolders. If it is null they do, unless it came without before."""
     pages: bool | None = None
     """Its notes become pages. False: new files are notes again."""
+    continues: bool = False
+    """The user's yes to continuing the items that other present members made of the same files."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -15,7 +15,7 @@ RETRACTED = "retracted"
 @dataclass(frozen=True, slots=True)
 class ImportRequest:
     """`paths` are absolute files and folders; `dry_run` counts and writes nothing. `again`: also what was
-    retracted since it was imported. `everything`: also files that an import leaves out (secrets, caches, what
+    retracted or erased since. `everything`: also files that an import leaves out (secrets, caches, what
     ignore files name); `also` names those of them to take where it is not everything. Without `audience` a
     file that was imported keeps its item's. `keep_metadata`: as in PublishRequest. `widen`: the user's yes to
     more readers than files had. If it is null, as from earlier clients, an `audience` counts as that yes."""
@@ -34,6 +34,8 @@ class ImportRequest:
     """The folder of the tree that the files lie below."""
     folder_names: bool | None = None
     """Whether readers see the names of subfolders. If it is null they do, unless it came without before."""
+    continues: bool = False
+    """The user's yes to continuing the items that other present members made of the same files."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,6 +99,8 @@ class GoneFile:
 
     path: str
     id: str
+    in_circle: bool = False
+    """The item can go into the trash, which keeps colleagues' edits and comments."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,6 +178,12 @@ class ImportSummary:
     """Folders that were imported before without the names of their subfolders, and need `folder_names`."""
     doubled: tuple[FileNote, ...] = ()
     """New files whose path the circle has already; `note` names the person who brought it."""
+    continued: tuple[FileNote, ...] = ()
+    """Files that are new to this machine and continue a circle's items; `note` names the item's owner."""
+    unconfirmed: tuple[FileNote, ...] = ()
+    """Files that would do so with `continues`, and are new items without it; `note` names the owner."""
+    cautions: tuple[FileNote, ...] = ()
+    """Files whose items are in the trash, had text erased, or cannot be edited; `note` says what happens."""
 
 
 @dataclass(frozen=True, slots=True)

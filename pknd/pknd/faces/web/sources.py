@@ -15,7 +15,7 @@ from aiohttp import web
 from pkn_protocol.control.bookmarks import BookmarkFilter
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.feeds import AddFeedRequest, DownloadRequest, RefreshFeedsRequest
-from pkn_protocol.control.folders import FollowRequest
+from pkn_protocol.control.folders import FollowedFolder, FollowRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.work import ImportRequest, Progress
 from pknd.base.errors import DomainError
@@ -144,6 +144,8 @@ async def _download(request: web.Request) -> web.Response:
 async def _folders(request: web.Request, **told: Any) -> web.Response:
     face = request.app[FACE]
     told |= await _audiences(face)
+    if len(circles := await _circles(face)) == 1:
+        told.setdefault("typed", {"to": circles[0]})
     return face.render(
         request, "folders.html", folders=(await face.services.folders.listed()).folders, **told
     )
@@ -152,26 +154,33 @@ async def _folders(request: web.Request, **told: Any) -> web.Response:
 async def _plan(face: Face, fields: _Fields) -> dict[str, object]:
     """Show who would get which file, before anything is shared."""
     path = await asyncio.to_thread(_folder, fields)
-    if not field(fields, "to") and any(
-        one.path == path for one in (await face.services.folders.listed()).folders
-    ):
+    known = await _followed(face, path)
+    if not field(fields, "to") and known is not None:
         raise DomainError(
             ErrorCode.CONFLICT, "this folder is followed already", "choose its readers to change them"
         )
     wanted = ImportRequest(
-        (path,), field(fields, "to") or None, dry_run=True, widen=True, folder=field(fields, "into") or None
+        (path,),
+        field(fields, "to") or None,
+        dry_run=True,
+        widen=True,
+        pages=await _is_for_circle(face, fields) if known is None else known.pages,
+        folder=field(fields, "into") or None,
     )
     return {"plan": await _summary(face.services.work.import_paths(wanted)), "planned": wanted}
 
 
 async def _follow(face: Face, fields: _Fields) -> dict[str, object]:
+    path = await asyncio.to_thread(_folder, fields)
+    is_new_wiki = await _followed(face, path) is None and await _is_for_circle(face, fields)
     wanted = FollowRequest(
-        await asyncio.to_thread(_folder, fields),
+        path,
         field(fields, "to") or None,
-        pages={"page": True, "note": False}.get(field(fields, "kind")),
+        pages={"page": True, "note": False}.get(field(fields, "kind"), is_new_wiki or None),
         widen=bool(field(fields, "widen")),
         folder=field(fields, "into") or None,
         folder_names={"yes": True, "no": False}.get(field(fields, "names")),
+        continues=field(fields, "continue") == "yes",
     )
     return {"followed": await _summary(face.services.folders.follow(wanted))}
 
@@ -192,10 +201,22 @@ def _folder(fields: _Fields) -> str:
     return os.path.realpath(path)
 
 
+async def _followed(face: Face, path: str) -> FollowedFolder | None:
+    return next((one for one in (await face.services.folders.listed()).folders if one.path == path), None)
+
+
+async def _is_for_circle(face: Face, fields: _Fields) -> bool:
+    to = field(fields, "to") or (await face.services.config.setting("default_audience")).value
+    return to not in _AUDIENCES
+
+
+async def _circles(face: Face) -> list[str]:
+    return [one.name for one in (await face.services.circles.circles()).circles if one.joined]
+
+
 async def _audiences(face: Face) -> dict[str, object]:
-    circles = (await face.services.circles.circles()).circles
     return {
-        "audiences": _AUDIENCES | {one.name: f"The circle {one.name}" for one in circles if one.joined},
+        "audiences": _AUDIENCES | {name: f"The circle {name}" for name in await _circles(face)},
         "usual": (await face.services.config.setting("default_audience")).value,
     }
 

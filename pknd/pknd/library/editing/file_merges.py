@@ -13,13 +13,15 @@ from pknd.base.errors import DomainError
 from pknd.library.editing.merge import merged_draft, plan_merge
 from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.references import exact_ref
-from pknd.library.versions.item_text import ItemText, held_versions, text_of
+from pknd.library.versions.item_text import ItemText, current_text, held_versions, text_of
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held, get, notices_before
 from pknd.storage.store.records.states import state_of
 
 _MERGED = "merged with edits that are not in the file"
+_CONFLICT = "its change conflicts with an edit, so readers see both wordings"
+_BESIDE = "its change could not be merged with an edit, so both versions are current"
 
 
 async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid) -> str | None:
@@ -28,14 +30,16 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
 
     def plan(db: sqlite3.Connection) -> Draft | Notice | None:
         held = get(db, version)
-        heads = [] if held is None else held_versions(db, state_of(db, held.record.item_id).readable)
-        if held is None or len(heads) < 2:
+        if held is None or len((state := state_of(db, held.record.item_id)).readable) < 2:
             return None
-        item = cid_text(held.record.item_id)
-        joined = text_of(db, files, heads) or _across_audience_change(db, files, held, heads)
+        item, joined = cid_text(state.item), current_text(db, files, state.item)
+        if joined is None or version not in joined.ids or len(joined.ids) < 2:
+            joined = _across_audience_change(db, files, held, held_versions(db, state.readable))
         if joined is None or joined.conflicts:
-            step = NextStep(Step.MERGE_VERSIONS, {"item": item})
-            return Notice("its change could not be merged with an edit, so both versions are current", step)
+            # Both versions stay current, so the file's next change meets the edit without marks.
+            return Notice(
+                _BESIDE if joined is None else _CONFLICT, NextStep(Step.MERGE_VERSIONS, {"item": item})
+            )
         # The file's unmerged text stays a version too, to serve as the base of the next merge.
         merging = plan_merge(db, item, [exact_ref(one.record) for one in joined.versions], publisher.people)
         return merged_draft(db, merging, joined.own_text(db, files, me), joined.title, lambda _: None)[0]

@@ -103,9 +103,15 @@ def note_on_edit(
     # An edit that was read from the item's own file (`given`) needs no message.
     if path is None or (given is not None and canonical(Path(given)) == path):
         return ()
-    if is_suggested or keeps_edits(db, item):
+    if is_suggested or merges_edits(db, item):
         return (f"{shown(path)} stays as it is; its later changes are merged with this edit",)
     return (f"importing {shown(path)} again replaces this edit if the file has changed",)
+
+
+def merges_edits(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether a change of an item's file is merged with edits, instead of replacing them."""
+    writers = "SELECT count(DISTINCT author) > 1 FROM record WHERE item = ? AND kind = 'note' AND +shown"
+    return keeps_edits(db, item) or bool(db.execute(writers, (item,)).fetchone()[0])
 
 
 def is_here(db: sqlite3.Connection, held: Held) -> bool:

@@ -8,7 +8,8 @@ from pathlib import Path
 
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.work import LeftItem
-from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -18,23 +19,26 @@ from pknd.library.contents.payloads import is_content_of
 from pknd.library.links.tables import Targets, lacks_targets
 from pknd.library.publishing.bookmarks import note_of
 from pknd.library.publishing.publisher import Draft
-from pknd.library.sources.carry_over import carried, stored_text
-from pknd.library.sources.files import ADDED_TO, SHARED_WITH_PLACE, digest_of_content, is_here
+from pknd.library.sources.carry_over import carried
+from pknd.library.sources.erased_words import may_have_erased_words
+from pknd.library.sources.file_versions import lasting_source_hash, own_heads, replaced_by_file
+from pknd.library.sources.files import ADDED_TO, SHARED_WITH_PLACE, is_here, merges_edits
 from pknd.library.sources.returned_items import has_content
-from pknd.library.versions.successors import replaced_by, replaced_by_next
-from pknd.library.versions.suggestions import keeps_edits
+from pknd.library.versions.editors import governs, is_own, may_edit
+from pknd.library.versions.successors import replaced_with
 from pknd.social.trust.audiences import at_most, audience_label, audience_of, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.drops import dropped_versions
-from pknd.storage.store.records.lookup import get, notices_before, versions
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_file
 
 AS_BEFORE = "as before"
 """Reason shown to the user when a file keeps the audience of its earlier version."""
 SAVED = "pkn wrote it from items with fewer readers"
+_STAYS_TRASHED = "its item is in the trash and stays there, since the file has not changed"
+LEAVES_TRASH = "its item was in the trash, and the change brings it back"
 
 
 @value_class
@@ -88,10 +92,13 @@ class Plan:
     audience: str
     why: str  # why the audience is not the requested one
     source: Source | None = None  # the last publication, perhaps under another path
-    before: Cid | None = None  # the version that the next one follows; None for a new item
+    before: Cid | None = None  # the current version of its item; None for a new item
     left: str | None = None  # the old audience, if the audience changes
     is_same: bool = False  # there is nothing to write
     as_page: bool = False  # publish a note as a wiki page
+    is_fixed: bool = False  # only a change of the file may make a version, not its links or its kind
+    is_erased: bool = False  # the file may have words that an admin erased
+    caution: str | None = None  # tells the user of an item in the trash, or one that they cannot edit
 
     @property
     def moved_from(self) -> Path | None:
@@ -107,9 +114,11 @@ class Plan:
 
 def plan_file(
     db: sqlite3.Connection,
+    files: BlockFiles,
     file: SourceFile,
     readers: Readers,
     source: Source | None,
+    people: PeopleView,
     *,
     traces: bool = False,
 ) -> Plan:
@@ -118,27 +127,58 @@ def plan_file(
     Raises:
         DomainError: the requested audience does not exist.
     """
-    held = None if source is None else get(db, source.record)
-    if source is None or held is None or not isinstance(held.record.body, Item):
-        audience, why = readers.audience(None)
-        return Plan(file, audience, why, source)
-    was = held.record.audience or PUBLIC
+    current = None if source is None else current_version(db, source.item)
+    if source is None or current is None:
+        return Plan(file, *readers.audience(None), source)
+    state, was = state_of(db, source.item), current.record.audience or PUBLIC
     audience, why = readers.audience(was)
+    is_erased = audience != PRIVATE and may_have_erased_words(db, files, state, source)
     if audience != was:
-        return Plan(file, audience, why, source, left=was)
-    # A page's other authors go on beside the file.
-    own = [one for one in versions(db, source.item) if one.record.author == held.record.author]
-    newest = next((one for one in own if one.head), own[0]).record
-    # A file gives back a missing content, but not one that a later version has replaced.
-    is_replaced = isinstance(newest.body, Item) and newest.body.payload != held.record.body.payload
-    same = (
-        source.digest == file.digest
-        and source.path.name == file.path.name
-        and (is_replaced or is_here(db, held))
+        return Plan(file, audience, why, source, left=was, is_erased=is_erased)
+    is_locked = state.circle in people.circles and not may_edit(state, people)
+    is_fixed = is_locked or is_erased or state.is_trashed
+    came = current if current.record.id == source.record else get(db, source.record)
+    same = source.digest == file.digest and (
+        is_fixed or not _needs_version(db, file, source, came, current, people.me, traces=traces)
     )
+    if is_locked and not same:
+        owner = people.name(state.begun_by or people.me)[0]
+        caution = f"only {owner} and admins can edit its {state.kind}, so the file becomes a second item"
+        return Plan(file, audience, why, is_erased=is_erased, caution=caution)
+    return Plan(
+        file,
+        audience,
+        why,
+        source,
+        current.record.id,
+        is_same=same,
+        is_fixed=is_fixed,
+        is_erased=is_erased,
+        caution=(_STAYS_TRASHED if same else LEAVES_TRASH) if state.is_trashed else None,
+    )
+
+
+def _needs_version(
+    db: sqlite3.Connection,
+    file: SourceFile,
+    source: Source,
+    came: Held | None,
+    current: Held,
+    me: AuthorId,
+    *,
+    traces: bool,
+) -> bool:
+    """Tell whether an unchanged file has something that its item lacks."""
+    if source.path.name != file.path.name:
+        return True
+    if came is None or came.record.author != me:
+        return False
+    item = body_of(came.record)
+    # A file gives back a missing content, but not one that a later version has replaced.
+    if item.payload == body_of(current.record).payload and not is_here(db, came):
+        return True
     # `traces` asks to keep camera metadata.
-    same = same and not (traces and _lacks_traces(held.record.body, file.path))
-    return Plan(file, audience, why, source, newest.id, is_same=same)
+    return traces and _lacks_traces(item, file.path)
 
 
 def _lacks_traces(item: Item, path: Path) -> bool:
@@ -150,84 +190,70 @@ def _lacks_traces(item: Item, path: Path) -> bool:
 
 
 def next_version(
-    db: sqlite3.Connection, files: BlockFiles, plan: Plan, captured: Captured, *, default_lang: str
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    plan: Plan,
+    captured: Captured,
+    people: PeopleView,
+    *,
+    default_lang: str,
 ) -> tuple[Draft, str | None]:
     """Draft the next version of a file's item. Also return any warning for the user."""
     # The draft's links are resolved later.
     draft = Draft(captured, plan.audience, source=plan.file, moved_from=plan.moved_from)
-    if plan.left is not None and plan.source is not None:
-        left = get(db, plan.source.record)
-        if left is not None and left.record.kind == ItemKind.PAGE and captured.kind is ItemKind.NOTE:
-            captured = replace(captured, kind=ItemKind.PAGE)
-        return replace(draft, captured=captured, was=state_of(db, plan.source.item).lineage), None
-    newest = None if plan.before is None else get(db, plan.before)
-    if plan.source is None or newest is None:
+    if (source := plan.source) is None or (current := current_version(db, source.item)) is None:
         return draft, None
-    came, item = get(db, plan.source.record) or newest, plan.source.item
-    title = captured.title
+    item, state = source.item, state_of(db, source.item)
+    if plan.left is not None:
+        if state.kind == ItemKind.PAGE and captured.kind is ItemKind.NOTE:
+            captured = replace(captured, kind=ItemKind.PAGE)
+        # A colleague's item goes on, whatever becomes of the user's copy of its file.
+        return replace(draft, captured=captured, was=state.lineage if is_own(state, people.me) else ()), None
+    came, own, title = (
+        (get(db, source.record) or current).record,
+        own_heads(db, state, people.me),
+        captured.title,
+    )
+    newest = own[0] if own else came
     captured = carried(
         db,
         files,
         captured,
-        plan.source.path,
-        came=came.record,
-        newest=newest.record,
-        digest=plan.source.digest,
+        source.path,
+        came=came,
+        newest=newest,
+        digest=source.digest,
         default_lang=default_lang,
     )
+    if state.kind and (captured.kind == newest.kind or not governs(state, people)):
+        captured = replace(captured, kind=ItemKind(state.kind))
+    draft = replace(draft, item=item, source_hash=lasting_source_hash(db, state, came, captured.name))
     note: str | None = None
-    if plan.source.digest == ADDED_TO:
-        captured, note = _added_to(db, files, newest.record, captured, title=title)
-    elif plan.source.digest == SHARED_WITH_PLACE:
+    if source.digest == ADDED_TO:
+        captured, note = _added_to(db, files, newest, captured, title=title)
+    elif source.digest == SHARED_WITH_PLACE:
         step = NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)})
         note = Notice("its earlier version still names the place", step)
-    elif captured.text is not None and (plan.as_page or keeps_edits(db, item)):
-        return replace(
-            draft, captured=captured, item=item, replaces=_file_versions(db, files, plan.source)
-        ), None
-    elif not came_of_file(db, item, newest.record.id):
+    elif captured.text is not None and (
+        plan.as_page or not is_own(state, people.me) or merges_edits(db, item)
+    ):
+        replaces = replaced_by_file(db, files, state, source, people.me)
+        return replace(draft, captured=captured, replaces=replaces), None
+    elif own and not came_of_file(db, item, newest.id):
         step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})
         note = Notice("it replaces a version that you edited here", step)
-    return (
-        replace(draft, captured=captured, item=item, replaces=replaced_by_next(db, item, came.record.author)),
-        note,
-    )
+    # An item without heads ends in a notice.
+    bases = [came.id, *(one.id for one in own), *(() if state.heads else (current.record.id,))]
+    return replace(draft, captured=captured, replaces=replaced_with(db, bases)), note
 
 
 def as_page(db: sqlite3.Connection, plan: Plan) -> Plan:
     """Change a plan so that a note becomes a wiki page, even if its file is unchanged."""
-    if plan.before is None:
+    if plan.before is None or plan.source is None:
         return replace(plan, as_page=True)
-    held = get(db, plan.before)
-    is_note = held is not None and held.record.kind == ItemKind.NOTE
-    return replace(plan, as_page=True, is_same=False) if is_note else plan
-
-
-def _file_versions(db: sqlite3.Connection, files: BlockFiles, source: Source) -> tuple[Cid, ...]:
-    """List the versions of an item that its changed file replaces."""
-    # Versions whose text was edited in pkn stay current, to be merged with the file.
-    found, came = versions(db, source.item), get(db, source.record)
-    if came is None or (stored := stored_text(db, files, came.record)) is None:
-        return replaced_by(found, [source.record])
-    # After a drop or an audience change, the source's version may have edits that the file lacks.
-    dropped = dropped_versions(db, source.item) or state_of(db, source.item).was
-    if dropped and digest_of_content(stored.data or b"") != source.file.content:
-        return (_base_before_audience_change(db, files, source) or min(dropped),)
-    # Own changes of fields alone are carried over, and need no merge.
-    own = (one.record for one in found if one.head and one.record.author == came.record.author)
-    same = [one.id for one in own if stored_text(db, files, one) == stored]
-    return replaced_by(found, [source.record, *same])
-
-
-def _base_before_audience_change(db: sqlite3.Connection, files: BlockFiles, source: Source) -> Cid | None:
-    """Find the version to use as merge base for a file whose item was republished for other readers."""
-    notices = notices_before(db, source.item)
-    for one in (one for notice in notices for one in versions(db, notice.record.item_id)):
-        stored = stored_text(db, files, one.record)
-        if stored is not None and digest_of_content(stored.data or b"") == source.file.content:
-            return one.record.id
-    # No old item has the text last published from the file, so use its "This has moved" notice.
-    return notices[0].record.id if notices else None
+    if state_of(db, plan.source.item).kind != ItemKind.NOTE or (plan.is_same and plan.is_fixed):
+        return plan
+    return replace(plan, as_page=True, is_same=False)
 
 
 def _added_to(
@@ -252,30 +278,43 @@ def _added_to(
     return replace(captured, text=text, excerpt=f"{text}\n{captured.url}", data=data, size=len(data)), note
 
 
-def lacks_links(db: sqlite3.Connection, plan: Plan, links: Targets) -> bool:
+def lacks_links(db: sqlite3.Connection, plan: Plan, links: Targets, me: AuthorId) -> bool:
     """Tell whether an unchanged file links to items that its published version does not link to yet."""
-    if not plan.is_same or plan.source is None or plan.before != plan.source.record:
+    if not plan.is_same or plan.is_fixed or plan.source is None:
         return False
-    held = get(db, plan.before)
-    return held is not None and lacks_targets(db, held.record, links)
+    held = get(db, plan.source.record)
+    if held is None or not lacks_targets(db, held.record, links):
+        return False
+    # A later version by the user has the links that the user wants.
+    return all(one.id == held.record.id for one in own_heads(db, state_of(db, plan.source.item), me))
 
 
-def with_links(db: sqlite3.Connection, plan: Plan, captured: Captured, links: Targets) -> Draft | None:
+def with_links(
+    db: sqlite3.Connection, plan: Plan, captured: Captured, links: Targets, me: AuthorId
+) -> Draft | None:
     """Draft a new version of an unchanged file, to add links whose target items now exist."""
-    held = None if plan.before is None else get(db, plan.before)
-    if held is None or plan.source is None or not lacks_links(db, plan, links):
+    held = None if plan.source is None else get(db, plan.source.record)
+    if held is None or not lacks_links(db, plan, links, me):
         return None
     record, item = held.record, held.record.body
     # After old versions were dropped, the file's version may be an edited one.
     if not isinstance(item, Item) or not has_content(record, captured):
         return None
+    state = state_of(db, record.item_id)
     same = replace(
         captured,
-        kind=ItemKind(record.kind),
+        kind=ItemKind(state.kind or record.kind),
         title=item.title,
         tags=item.tags,
         lang=item.lang,
         dated=record.dated,
     )
-    replaced = replaced_by(versions(db, plan.source.item), [record.id])
-    return Draft(same, plan.audience, plan.source.item, replaced, source=plan.file, targets=links)
+    return Draft(
+        same,
+        plan.audience,
+        record.item_id,
+        replaced_with(db, [record.id]),
+        source=plan.file,
+        targets=links,
+        source_hash=lasting_source_hash(db, state, record, captured.name),
+    )

@@ -33,16 +33,20 @@ from pknd.library.publishing.publisher import Draft, Made, Publisher
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.publishing.typed_folders import given_folder
 from pknd.library.publishing.web_pages import WebPage
+from pknd.library.sources.erased_words import CHECK_FILE, ERASED
+from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.files import file_now, source_of
 from pknd.library.sources.places import canonical
-from pknd.library.sources.planning import Readers, next_version, plan_file
+from pknd.library.sources.planning import LEAVES_TRASH, Readers, next_version, plan_file
 from pknd.library.sources.returned_items import ReturnedItems
-from pknd.library.versions.successors import replaced_by_next
+from pknd.library.versions.editors import check_may_edit
+from pknd.library.versions.successors import replaced_with
 from pknd.social.trust.audiences import audience_label, audience_of, check_widening, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile
 from pknd.storage.store.sources.web_pages import web_page_text
 from pknd.storage.store.store import Store
@@ -139,6 +143,7 @@ def prepare(
         planned = replace(planned, draft=replace(planned.draft, path=folder))
     if is_attached:
         planned = replace(planned, draft=replace(planned.draft, is_attached=True))
+    planned = replace(planned, draft=with_source_hash(planned.draft))
     audience, epochs = planned.draft.audience, {}
     if not request.secret:
         check_secret(request.path, request.text, audience)
@@ -186,15 +191,21 @@ def plan(
     source, returned = source_of(db, file), ReturnedItems(db, me)
     source = returned.take(db, file, alone) if source is None else returned.caught_up(db, source, file, alone)
     readers = Readers(default, request.audience, captured.audience, widen=True)
-    planned = plan_file(db, file, readers, source, traces=request.keep_metadata)
+    planned = plan_file(db, files, file, readers, source, people, traces=request.keep_metadata)
     if planned.before is None:
         check(planned.left or SavedFiles(db).limit(db, alone, source) or PUBLIC, planned.audience)
     newest = None if planned.before is None else get(db, planned.before)
-    if newest is not None and planned.is_same and _says_all(newest.record, request):
-        moved = planned.moved_from
-        return Unchanged(newest.record, None if moved is None else (moved, file.path), tuple(returned.found))
-    draft, note = next_version(db, files, planned, alone, default_lang=default_lang)
-    notes = [] if note is None else [note]
+    cautions = () if planned.caution is None else (planned.caution,)
+    if newest is not None and planned.is_same:
+        if _says_all(db, newest.record, request):
+            moved = None if planned.moved_from is None else (planned.moved_from, file.path)
+            return Unchanged(newest.record, moved, tuple(returned.found), cautions)
+        check_may_edit(state_of(db, newest.record.item_id), people)
+        cautions = (LEAVES_TRASH,) if cautions else ()
+    if planned.is_erased:
+        raise DomainError(ErrorCode.CONFLICT, f"{shown(file.path)}: {ERASED}", CHECK_FILE)
+    draft, note = next_version(db, files, planned, alone, people, default_lang=default_lang)
+    notes = [*cautions] if note is None else [*cautions, note]
     if planned.left is not None and source is not None:
         attached = attachments_of(db, [source.item], people)
         shown_too = sum(one.now != one.audience for one in attached)
@@ -247,14 +258,14 @@ def _bookmark_again(
         notes.append(Notice(f"the page's words are left out: {reason}", NextStep(Step.CHOOSE_READERS)))
     note = as_written(db, record, note_of(db, files, item))
     is_new = request.text is not None and request.text != note
-    if not is_new and _says_all(record, request) and web_page.text in ("", web_page_text(db, record)):
+    if not is_new and _says_all(db, record, request) and web_page.text in ("", web_page_text(db, record)):
         return Unchanged(record, notes=tuple(notes))
     said = carried_bookmark(before, item, request.text or "" if is_new else note, is_new=is_new)
     draft = Draft(
         _with_fields(said if has_page(record) else _named_by(web_page, said, default_lang), request),
         was,
         record.item_id,
-        replaced_by_next(db, record.item_id, record.author),
+        replaced_with(db, [record.id, *state_of(db, record.item_id).wording.merged]),
         () if is_new else item.links,
         web_page_text=web_page.text,
     )
@@ -298,7 +309,7 @@ def _note_on_other(audience: str, item: Cid, attachments: int = 0) -> str:
     )
 
 
-def _says_all(record: Record, request: PublishRequest) -> bool:
+def _says_all(db: sqlite3.Connection, record: Record, request: PublishRequest) -> bool:
     """Tell whether a version already has the title, tags and other fields that a request gives."""
     item = record.body
     return (
@@ -307,7 +318,7 @@ def _says_all(record: Record, request: PublishRequest) -> bool:
         and set(clean_tags(request.tags)) <= set(item.tags)
         and request.kind in (None, record.kind)
         and given_language(request.lang) in (None, item.lang)
-        and given_folder(request.folder) in (None, item.path)
+        and given_folder(request.folder) in (None, state_of(db, record.item_id).path)
         and request.dated in (None, record.dated)
     )
 

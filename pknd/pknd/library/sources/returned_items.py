@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import sqlite3
 from dataclasses import replace
-from functools import cache, partial
+from functools import cache
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.text.ancestry import Ancestry
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.library.contents.payloads import content_sizes, is_content_of
-from pknd.library.versions.suggestions import keeps_edits
+from pknd.library.sources.files import merges_edits
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.lookup import get_row, versions
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.social.own_settings import shares_state
 from pknd.storage.store.social.recovery import recovery_progress
 from pknd.storage.store.sources.source_files import Source, SourceFile
@@ -34,9 +36,10 @@ class ReturnedItems:
         self._me = me
         self._taken: set[Cid] = set()
         self._is_shared = shares_state(db)
-        if recovery_progress(db) is None and last_rollback(db) is None and not self._is_shared:
+        self._may_forget = may_forget_files(db)
+        if not self._may_forget:
             return
-        is_joint = cache(partial(keeps_edits, db))
+        is_joint = cache(lambda item: merges_edits(db, item) or state_of(db, item).is_trashed)
         # A file here may be older than the item that another machine or a colleague has gone on with.
         for length, row, item, is_head in db.execute(
             "SELECT payload.size, record.rowid, record.item, record.head"
@@ -59,7 +62,7 @@ class ReturnedItems:
                 self._taken.add(record.item_id)
                 self._named[_place_of(record)].remove(record)
                 # With no digest it counts as changed, and its next version says what the file says.
-                digest = file.digest if _says_the_same(record, captured) else b""
+                digest = file.digest if _came_of(record, captured) else b""
                 source = Source(replace(file, digest=digest), record.item_id, record.id)
                 self.found.append(source)
                 return source
@@ -68,19 +71,38 @@ class ReturnedItems:
     def caught_up(
         self, db: sqlite3.Connection, source: Source, file: SourceFile, captured: Captured
     ) -> Source:
-        """Match a changed file to a version that another of the user's machines already published."""
-        if self._is_shared and source.digest != file.digest and source.path == file.path:
-            found = versions(db, source.item)
-            # Where edits are kept, a merge has replaced the file's version at once.
-            earlier = Ancestry({one.record.id: one.record.replaces for one in found}).upto([source.record])
-            is_joint = keeps_edits(db, source.item)
-            for record in (
-                one.record for one in found if one.head or (is_joint and one.record.id not in earlier)
+        """Match a changed file to a later version that has its content already.
+
+        That version came from another machine, from a colleague's copy of the file, or before a restore.
+        """
+        if source.digest == file.digest or source.path != file.path:
+            return source
+        state = state_of(db, source.item)
+        if (not self._may_forget and state.circle is None) or state.heads == (source.record,):
+            return source
+        found = [one.record for one in versions(db, source.item) if one.shown]
+        ancestry = Ancestry({one.id: one.replaces for one in found})
+        earlier, sizes = ancestry.upto([source.record]), content_sizes(captured)
+        # Where edits are kept, a merge has replaced the file's version at once.
+        is_joint = merges_edits(db, source.item)
+        is_alike = _says_the_same if source.file.content == file.content else _came_of
+        for one in found:
+            payload, is_head = body_of(one).payload, one.id in state.heads
+            if (
+                one.id in earlier
+                or payload is None
+                or payload.size not in sizes
+                or not is_alike(one, captured)
             ):
-                is_other = record.author == self._me and record.id != source.record
-                if is_other and _says_the_same(record, captured) and has_content(record, captured):
-                    self.found.append(Source(file, source.item, record.id))
-                    return self.found[-1]
+                continue
+            is_own = self._may_forget and one.author == self._me
+            is_known = (is_own and self._is_shared and (is_head or is_joint)) or (
+                (is_own or is_head or body_of(one).source is not None)
+                and source.record in ancestry.upto([one.id])
+            )
+            if is_known and has_content(one, captured):
+                self.found.append(Source(file, source.item, one.id))
+                return self.found[-1]
         return source
 
     def _with(self, db: sqlite3.Connection, size: int, name: str | None) -> list[Record]:
@@ -90,6 +112,19 @@ class ReturnedItems:
             if held is not None and isinstance(held.record.body, Item):
                 self._named.setdefault(_place_of(held.record), []).append(held.record)
         return self._named.get((size, name), [])
+
+
+def may_forget_files(db: sqlite3.Connection) -> bool:
+    """Tell whether the user may have published a file without this database noting it."""
+    return recovery_progress(db) is not None or last_rollback(db) is not None or shares_state(db)
+
+
+def _came_of(record: Record, captured: Captured) -> bool:
+    """Tell whether a version with a file's content lacks none of the file's fields. It may carry others."""
+    item = body_of(record)
+    return _says_the_same(record, captured) or (
+        item.source is not None and set(captured.tags) <= set(item.tags)
+    )
 
 
 def _place_of(record: Record) -> tuple[int, str | None]:

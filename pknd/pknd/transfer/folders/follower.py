@@ -10,7 +10,8 @@ from pathlib import Path
 
 from pkn_protocol.control.folders import AWAY, PAUSED, SCANNED, STARTING, WATCHED
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.control.work import FailedFile, ImportRequest, ImportSummary, PlannedFile
+from pkn_protocol.control.steps import joined
+from pkn_protocol.control.work import FailedFile, FileNote, ImportRequest, ImportSummary, PlannedFile
 from pkn_system import system
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -18,6 +19,7 @@ from pknd.base.threads import from_any_thread
 from pknd.base.wakeup import Wakeup
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import shown
+from pknd.library.sources.erased_words import CHECK_FILE, ERASED
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.folders import FollowedFolder, forget_stamps, known_stamps, note_stamps
 from pknd.storage.store.sources.source_files import source_at
@@ -196,6 +198,8 @@ class Follower:
         await self._note_empty([path for path in paths if not rested[path].size])
         failed: dict[str, str] = {}
         if chosen.found:
+            for one in chosen.found:
+                self.notes.pop(shown(one.path), None)
             request = ImportRequest((str(self.folder.path),), self.folder.audience, pages=self.folder.pages)
             try:
                 summary = await self._import(request, chosen)
@@ -242,7 +246,12 @@ class Follower:
 
     def _note(self, summary: ImportSummary) -> None:
         """Keep what there is to say about single files."""
-        for one in (*summary.notes, *summary.skipped):
+        for one in summary.unconfirmed:
+            self.notes[one.path] = f"the circle already has it from {one.note}, so it is there twice now"
+        held = [
+            FileNote(one.path, joined(ERASED, CHECK_FILE)) for one in summary.skipped if one.note == ERASED
+        ]
+        for one in (*summary.notes, *summary.cautions, *summary.skipped, *held):
             self.notes.pop(one.path, None)
             self.notes[one.path] = one.note
         while len(self.notes) > _MOST_NOTES:

@@ -24,6 +24,7 @@ from pkn_protocol.control.review import ReviewEntry
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, Progress
+from pkn_protocol.records.ids import parse_cid
 from pknd.base.errors import DomainError
 from pknd.base.tasks import kept_up
 from pknd.formats.capture.files.reading import shown
@@ -31,6 +32,7 @@ from pknd.library.sources.places import canonical
 from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.folders import (
     FollowedFolder,
     follow_folder,
@@ -90,6 +92,7 @@ class Folders:
             pages=folder.pages,
             folder=request.folder,
             folder_names=request.folder_names,
+            continues=request.continues,
         )
         async with aclosing(self._importer.run(asked, chosen)) as steps:
             async for step in steps:
@@ -198,10 +201,13 @@ class Folders:
 
     async def _described(self, one: Follower) -> shapes.FollowedFolder:
         folder, ignored, people = one.folder, ignored_files(one.others), self._importer.people
-        nothing = ImportSummary(0, 0, (), {}, ignored=ignored)
+        nothing, gone = ImportSummary(0, 0, (), {}, ignored=ignored), one.missing.gone
 
         def read(db: sqlite3.Connection) -> tuple[int, ImportSummary]:
-            return len(places_below(db, folder.path)), with_too_wide(db, nothing, [str(folder.path)], people)
+            # The trash changes no file, so the follower does not notice it.
+            live = tuple(file for file in gone if not state_of(db, parse_cid(file.id)).is_trashed)
+            summary = with_too_wide(db, replace(nothing, gone=live), [str(folder.path)], people)
+            return len(places_below(db, folder.path)), summary
 
         files, summary = await self._env.store.read(read)
         return shapes.FollowedFolder(
@@ -212,7 +218,7 @@ class Folders:
             one.note,
             files,
             one.waiting,
-            one.missing.gone,
+            summary.gone,
             summary.left,
             tuple(one.failed),
             tuple(FileNote(path, note) for path, note in one.notes.items()),

@@ -24,6 +24,7 @@ from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.publishing.analysis import Analysed
 from pknd.library.publishing.drafts import wording_of
 from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.planning import Plan, next_version
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.environment import Environment
@@ -150,7 +151,9 @@ class BatchWriter:
                 self.done.failed[number] = failure(path, error)
         drafts = store.read_now(
             lambda db: {
-                number: next_version(db, store.files, self._plans[number], one, default_lang=lang)
+                number: next_version(
+                    db, store.files, self._plans[number], one, self._publisher.people, default_lang=lang
+                )
                 for number, one in captured.items()
             }
         )
@@ -172,7 +175,7 @@ class BatchWriter:
             path = self._plans[number].file.path
             handle = self._handles.pop(number, None)
             targets = targets_of(survey, number, self._handle)
-            draft = replace(draft, path=self._placing.paths.get(number))
+            draft = with_source_hash(replace(draft, path=self._placing.paths.get(number)))
             if targets or handle or self._traces:
                 draft = replace(draft, targets=targets, handle=handle, traces=self._traces)
             if self._plans[number].as_page and draft.captured.kind is ItemKind.NOTE:

@@ -28,6 +28,7 @@ from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import shown
 from pknd.library.editing.filing import file_items
 from pknd.library.publishing.publisher import Publisher
+from pknd.library.sources.erased_words import ERASED
 from pknd.library.sources.places import canonical
 from pknd.library.sources.planning import Plan, as_page, plan_file
 from pknd.social.trust.audiences import audience_label, find_audience
@@ -45,6 +46,7 @@ from pknd.storage.store.sources.source_files import (
 from pknd.storage.store.sources.standalone import note_standalone
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.batches import BatchWriter
+from pknd.transfer.importing.continuing import continue_items, leave_in_place
 from pknd.transfer.importing.doubted_files import DOUBTED, find_doubted
 from pknd.transfer.importing.exports import Exports
 from pknd.transfer.importing.file_selection import Chosen, ignored_files, walk_of
@@ -53,7 +55,7 @@ from pknd.transfer.importing.missing_files import gone_from
 from pknd.transfer.importing.older_sources import renew_sources
 from pknd.transfer.importing.placing import Placer, Placing
 from pknd.transfer.importing.relinking import dead_links, may_lack_links, relink
-from pknd.transfer.importing.survey import Survey, begin_survey, failure
+from pknd.transfer.importing.survey import Survey, Surveyed, begin_survey, failure
 from pknd.transfer.importing.unfolded import Unfolded
 from pknd.transfer.importing.withheld import kept_narrow, withheld_files
 
@@ -74,6 +76,30 @@ class _Planned:
     left: dict[int, LeftItem] = field(default_factory=dict)
     elsewhere: set[Path] = field(default_factory=set)
     placing: Placing = field(default_factory=Placing)
+    continued: dict[int, FileNote] = field(default_factory=dict)
+    unconfirmed: list[FileNote] = field(default_factory=list)
+
+    def add(self, number: int, plan: Plan, *, again: bool) -> None:
+        """Sort a file by its plan, which replaces any earlier one."""
+        self.new.pop(number, None)
+        if plan.moved_from is not None:
+            self.elsewhere.add(plan.moved_from)
+        if plan.is_same:
+            self.same[number] = plan
+        elif plan.is_erased and not again:
+            self.skipped.append(FileNote(shown(plan.file.path), ERASED))
+        else:
+            self.new[number] = plan
+            if (left := plan.left_item()) is not None:
+                self.left[number] = left
+
+    @property
+    def cautions(self) -> tuple[FileNote, ...]:
+        plans = (*self.new.values(), *self.same.values())
+        return (
+            *(FileNote(shown(one.file.path), ERASED) for one in self.new.values() if one.is_erased),
+            *(FileNote(shown(one.file.path), one.caution) for one in plans if one.caution),
+        )
 
 
 class Importer:
@@ -244,44 +270,55 @@ class Importer:
             ignored=ignored_files(left_out),
             withheld=tuple(one.path for one in withheld),
             with_place=0 if traces else _with_place(survey, new),
+            continued=tuple(planned.continued.values()),
+            unconfirmed=tuple(planned.unconfirmed),
+            cautions=planned.cautions,
         )
 
     def _plan(self, survey: Survey, request: ImportRequest) -> _Planned:
         """Plan all files that were read; blocking."""
-        planned = _Planned()
+        planned, people = _Planned(), self.people
         self._env.store.read_now(partial(survey.add_published, files=self._env.store.files))
         if not request.again:
             self._env.store.read_now(partial(find_doubted, survey=survey, me=self.people.me))
         survey.resolve()
 
+        def add(db: sqlite3.Connection, one: Surveyed) -> Plan:
+            traces = request.keep_metadata and survey.path(one.number) == one.file.path
+            plan = plan_file(
+                db, self._env.store.files, one.file, one.readers, one.source, people, traces=traces
+            )
+            # A follower does not open again what the user has closed.
+            if request.pages and not (survey.keeps and plan.before is not None):
+                plan = as_page(db, plan)
+            planned.add(one.number, plan, again=request.again)
+            if plan.before is None and one.number in planned.new:
+                # Links to the file mean the item that it becomes now.
+                survey.items.pop(one.number, None)
+            return plan
+
         def work(db: sqlite3.Connection) -> None:
-            for number, one in survey.files.items():
-                plan = plan_file(
-                    db,
-                    one.file,
-                    one.readers,
-                    one.source,
-                    traces=request.keep_metadata and survey.path(number) == one.file.path,
-                )
-                # A follower does not open again what the user has closed.
-                if request.pages and not (survey.keeps and plan.before is not None):
-                    plan = as_page(db, plan)
+            for one in survey.files.values():
                 if one.is_retracted or one.is_doubted:
                     reason = "it was retracted" if one.is_retracted else DOUBTED
                     planned.skipped.append(FileNote(shown(one.file.path), reason))
-                    continue
-                if plan.moved_from is not None:
-                    planned.elsewhere.add(plan.moved_from)
-                if (left := plan.left_item()) is not None:
-                    planned.left[number] = left
-                if not plan.is_same:
-                    planned.new[number] = plan
-                    continue
-                planned.same[number] = plan
-                if may_lack_links(db, survey, number, plan):
-                    planned.late.append(number)
-            placer = Placer(db, survey, request, self.people, self._env.now())
+                else:
+                    add(db, one)
+            # A file finds its item by the folder that it would get as a new one.
+            placer = Placer(db, survey, request, people, self._env.now())
             planned.placing = placer.plan(planned.new | planned.same)
+            found = continue_items(
+                db, survey, planned.new, planned.placing, people, confirmed=request.continues
+            )
+            kept = {at: said for at, said in found.matched.items() if add(db, survey.files[at]).before}
+            leave_in_place(planned.placing, kept)
+            planned.continued = {
+                at: said for at, said in kept.items() if at in planned.new or at in planned.same
+            }
+            planned.unconfirmed = found.unconfirmed
+            planned.late = [
+                at for at, plan in planned.same.items() if may_lack_links(db, survey, at, plan, people.me)
+            ]
 
         self._env.store.read_now(work)
         return planned
@@ -323,12 +360,15 @@ class Importer:
             and (one.source.file.content, one.source.file.names) != (one.file.content, one.file.names)
         ]
 
+        matched = [one.source for at, one in planned.same.items() if at in planned.continued and one.source]
+
         def work(db: sqlite3.Connection) -> None:
+            put_sources(db, matched)
             for old, new in moved:
                 move_source(db, old, new)
             describe_sources(db, described)
 
-        if moved or described:
+        if moved or described or matched:
             await self._env.store.write(work)
 
 

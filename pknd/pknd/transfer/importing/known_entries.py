@@ -20,7 +20,8 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.exports.unfolding import NoteFacts, key_of
 from pknd.library.sources.files import ADDED_TO
-from pknd.storage.store.records.lookup import NO_FEED_ENTRY, get, get_row, versions
+from pknd.storage.store.records.lookup import NO_FEED_ENTRY, get, get_row
+from pknd.storage.store.records.states import current_version
 from pknd.storage.store.sources.source_files import Source, SourceFile, sources_below
 from pknd.transfer.importing.unfolded import Export
 from pknd.transfer.importing.vault_folders import nested_tag
@@ -102,7 +103,7 @@ def _read(
     found: dict[int | None, dict[str, list[_Earlier]]] = defaultdict(dict)
     keys = set()
     for source in sources_below(db, place):
-        held = get(db, source.record) or next(iter(versions(db, source.item)), None)
+        held = get(db, source.record) or current_version(db, source.item)
         if source.path.suffix == ".md" and held is not None and isinstance(item := held.record.body, Item):
             one = _Earlier(source.path.stem, _plain(item.title), item.tags, item.excerpt)
             found[_second(held.record.dated)].setdefault(one.title, []).append(one)

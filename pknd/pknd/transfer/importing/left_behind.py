@@ -20,11 +20,14 @@ from pknd.library.audience_changes.drafts import body_of, loses_readers, notice_
 from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.sources.places import canonical
 from pknd.library.sources.planning import Plan
+from pknd.library.versions.editors import is_own
+from pknd.library.versions.item_text import held_versions
 from pknd.social.trust.audiences import audience_label, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import has_head
-from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.left_items import left_below
 from pknd.storage.store.sources.source_files import source_at, sources_below
 from pknd.storage.store.store import Store
@@ -44,7 +47,9 @@ def replaced_versions(
             continue
         if name_in(plan.left) is not None and plan.left not in people.circles:
             continue
-        came, heads = get(db, plan.source.record), [one for one in versions(db, plan.source.item) if one.head]
+        state, came = state_of(db, plan.source.item), get(db, plan.source.record)
+        # Only the owner's notice ends an item.
+        heads = held_versions(db, state.heads) if is_own(state, people.me) else []
         if came is not None and [body_of(one).payload for one in heads] == [body_of(came).payload]:
             found[number] = heads[0]
     return found
@@ -118,5 +123,5 @@ def _secrets(db: sqlite3.Connection, ignored: Iterable[IgnoredFile]) -> Iterator
 
 def _audience(db: sqlite3.Connection, item: Cid) -> str | None:
     """Return the audience of an item; None if it is not held."""
-    held = next(iter(versions(db, item)), None)
+    held = current_version(db, item)
     return None if held is None else held.record.audience or PUBLIC

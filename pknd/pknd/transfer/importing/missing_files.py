@@ -14,6 +14,7 @@ from pkn_protocol.records.ids import cid_text
 from pknd.formats.capture.files.reading import shown
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import time_of
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, paths_of, places_below, sources_below
 
 
@@ -63,7 +64,7 @@ def _is_gone(path: Path) -> bool:
 
 
 def _without_a_file(db: sqlite3.Connection, lost: Sequence[Source]) -> list[GoneFile]:
-    """Select the held items of `lost` that have no other file, each once, by the last file."""
+    """Select the items of `lost` that have no other file and are not trashed, each once, by the last file."""
     others = paths_of(db, {one.item for one in lost})
     last: dict[bytes, tuple[int, Source]] = {}
     for one in lost:
@@ -73,4 +74,9 @@ def _without_a_file(db: sqlite3.Connection, lost: Sequence[Source]) -> list[Gone
         if one.item not in last or last[one.item][0] < written:
             last[one.item] = written, one
     ordered = sorted((one for _, one in last.values()), key=lambda one: os.fsencode(one.path))
-    return [GoneFile(shown(one.path), cid_text(one.item)) for one in ordered]
+    states = ((one, state_of(db, one.item)) for one in ordered)
+    return [
+        GoneFile(shown(one.path), cid_text(one.item), in_circle=state.circle is not None)
+        for one, state in states
+        if not state.is_trashed
+    ]

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from pkn_protocol import amounts
 from pkn_protocol.control.work import FileNote
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.targets import ITSELF, NOWHERE
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -25,6 +25,7 @@ from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.sources.planning import Plan, lacks_links, plan_file, with_links
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
+from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.sources.source_files import source_at
 from pknd.transfer.importing.survey import Survey, Surveyed
 
@@ -57,11 +58,11 @@ def targets_of(survey: Survey, number: int, handle: Callable[[int], bytes] = lam
     return {href: named(target) for href, target in survey.files[number].targets}
 
 
-def may_lack_links(db: sqlite3.Connection, survey: Survey, number: int, plan: Plan) -> bool:
+def may_lack_links(db: sqlite3.Connection, survey: Survey, number: int, plan: Plan, me: AuthorId) -> bool:
     """Tell whether an unchanged file lacks a link now, or may once the other files are items."""
     links = survey.files[number].links
     is_waiting = any(isinstance(link, int) and link not in survey.items for link in links)
-    return is_waiting or (bool(links) and lacks_links(db, plan, targets_of(survey, number)))
+    return is_waiting or (bool(links) and lacks_links(db, plan, targets_of(survey, number), me))
 
 
 def dead_links(
@@ -92,7 +93,7 @@ async def relink(
     files themselves are items already."""
     seen = 0
     for part in parts(survey, late):
-        found = await asyncio.to_thread(_drafts, env, survey, part)
+        found = await asyncio.to_thread(_drafts, env, publisher.people, survey, part)
         failed = await _write(publisher, found)
         seen += len(part)
         yield Relinked(
@@ -134,13 +135,15 @@ async def _write(publisher: Publisher, found: Sequence[tuple[int, Draft]]) -> li
     return []
 
 
-def _drafts(env: Environment, survey: Survey, part: Sequence[int]) -> list[tuple[int, Draft]]:
+def _drafts(
+    env: Environment, people: PeopleView, survey: Survey, part: Sequence[int]
+) -> list[tuple[int, Draft]]:
     def due(db: sqlite3.Connection) -> list[tuple[int, Plan]]:
-        found = ((one, _plan(db, survey.files[one])) for one in part)
+        found = ((one, _plan(db, env.store.files, survey.files[one], people)) for one in part)
         return [
             (one, plan)
             for one, plan in found
-            if plan is not None and lacks_links(db, plan, targets_of(survey, one))
+            if plan is not None and lacks_links(db, plan, targets_of(survey, one), people.me)
         ]
 
     # Files are read while no snapshot of the database is held.
@@ -150,15 +153,16 @@ def _drafts(env: Environment, survey: Survey, part: Sequence[int]) -> list[tuple
         return [
             (one, draft)
             for one, plan, file in captured
-            if file is not None and (draft := with_links(db, plan, file, targets_of(survey, one))) is not None
+            if file is not None
+            and (draft := with_links(db, plan, file, targets_of(survey, one), people.me)) is not None
         ]
 
     return env.store.read_now(work)
 
 
-def _plan(db: sqlite3.Connection, one: Surveyed) -> Plan | None:
+def _plan(db: sqlite3.Connection, files: BlockFiles, one: Surveyed, people: PeopleView) -> Plan | None:
     source = source_at(db, one.file.path)
-    return None if source is None else plan_file(db, one.file, one.readers, source)
+    return None if source is None else plan_file(db, files, one.file, one.readers, source, people)
 
 
 def _captured(survey: Survey, number: int) -> Captured | None:

@@ -1,0 +1,46 @@
+"""Files that continue a circle's items: the option, the question, and the lines of the plan."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+import click
+
+from pkn_cli.folder_names import some_names
+from pkn_cli.output.amounts import count
+from pkn_cli.output.foreign import harmless
+from pkn_cli.output.paths import short_path
+from pkn_protocol.control.work import FileNote, ImportSummary
+
+continue_option = click.option(
+    "--continue",
+    "continues",
+    is_flag=True,
+    help="Continue the items that other members made of the same files, without asking.",
+)
+
+
+def ask_to_continue(planned: ImportSummary) -> bool:
+    files = planned.unconfirmed
+    names = some_names([short_path(one.path) for one in files])
+    click.echo(f"The circle already has {_items(files)} for these files: {names}", err=True)
+    return click.confirm("Continue these items with your files? If not, each gets a second copy.", err=True)
+
+
+def continued_lines(summary: ImportSummary) -> Iterator[str]:
+    """Say which items the files continue, and which they would continue after a yes."""
+    if summary.continued:
+        yield f"your files continue {_items(summary.continued)}; colleagues' edits stay"
+    if summary.unconfirmed and summary.dry_run:
+        yield f"to continue {_items(summary.unconfirmed)} instead of adding copies, add --continue"
+    elif summary.unconfirmed:
+        yield (
+            f"{_items(summary.unconfirmed)} got a second copy; to continue the first instead, "
+            "run pkn retract --import, then import with --again --continue"
+        )
+    for one in summary.cautions:
+        yield f"{short_path(one.path)}: {harmless(one.note)}"
+
+
+def _items(files: Sequence[FileNote]) -> str:
+    return f"{count(len(files), 'item')} from {some_names(sorted({one.note for one in files}))}"

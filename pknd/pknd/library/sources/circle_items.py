@@ -1,0 +1,92 @@
+"""Finds the items that a circle already has of files that this machine has never published."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
+
+from pkn_protocol.pages.history import History, body_of
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.sources import source_hash
+from pknd.formats.capture.captured import Captured
+from pknd.library.contents.payloads import content_sizes
+from pknd.library.sources.file_versions import last_from_file
+from pknd.library.sources.returned_items import has_content
+from pknd.storage.store.records.lookup import versions
+from pknd.storage.store.records.places import key_path
+from pknd.storage.store.sources.source_files import Source, SourceFile
+
+_FEW = 64
+"""For so few files, searching the bytes of all records is quicker than decoding them."""
+
+
+def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[str, str]]) -> dict[int, Cid]:
+    """Match files, each given as folder and name, to the circle's only item with that `source`, else with
+    that folder and name. An item in the trash yields to others, and no item matches twice."""
+    rows = db.execute(
+        "SELECT item, folder, name, live FROM item_state WHERE circle = ? AND folder NOT NULL", (circle,)
+    ).fetchall()
+    if not rows:
+        return {}
+    is_live = {item: live for item, _, _, live in rows}
+    hashes = {number: source_hash(*path) for number, path in files.items()}
+    by_source, by_name = defaultdict[bytes, list[Cid]](list), defaultdict[bytes, list[Cid]](list)
+    for item, source in _sources_in(db, circle, set(hashes.values())):
+        by_source[source].append(item)
+    for item, folder, name, _ in rows:
+        if name:
+            by_name[source_hash(key_path(folder), name)].append(Cid(item))
+    found: dict[int, Cid] = {}
+    taken = set[Cid]()
+    for index in (by_source, by_name):
+        for number, wanted in hashes.items():
+            free = [item for item in index.get(wanted, ()) if item not in taken]
+            best = [item for item in free if is_live[item]] or free
+            if number not in found and len(best) == 1:
+                found[number] = best[0]
+                taken.add(best[0])
+    return found
+
+
+def continued_source(
+    db: sqlite3.Connection, state: ItemState, file: SourceFile, captured: Captured
+) -> Source:
+    """Choose the version that a matched file goes on from. It counts as unchanged if one has its content."""
+    held, sizes = [one.record for one in versions(db, state.item) if one.shown], content_sizes(captured)
+    # The version that came of the file is best: later ones with its text only have other fields.
+    for one in (
+        *(one for one in held if body_of(one).source),
+        *(one for one in held[::-1] if not body_of(one).source),
+    ):
+        if (payload := body_of(one).payload) and payload.size in sizes and has_content(one, captured):
+            return Source(file, state.item, one.id)
+    base = last_from_file(db, state.item) or _last_by_owner(state, held)
+    # A newcomer may hold only colleagues' edits. They must stay current.
+    return Source(replace(file, digest=b"", content=b""), state.item, state.item if base is None else base.id)
+
+
+def _last_by_owner(state: ItemState, held: list[Record]) -> Record | None:
+    """Find the owner's newest version. One that took in colleagues' edits would lose them to the file."""
+    history = History(held)
+    own = [one for one in held if one.author == state.owner]
+    others = {one.id for one in held if one.author != state.owner}
+    return next((one for one in own if others.isdisjoint(history.upto([one.id]))), own[0] if own else None)
+
+
+def _sources_in(
+    db: sqlite3.Connection, circle: str, wanted: Collection[bytes]
+) -> Iterator[tuple[Cid, bytes]]:
+    """Yield the items whose last version from a file has one of these sources."""
+    rows = db.execute(
+        "SELECT record.item, block FROM item_state CROSS JOIN record ON record.item = item_state.item"
+        " WHERE circle = ? AND folder NOT NULL AND +shown AND instr(block, CAST('source' AS BLOB))",
+        (circle,),
+    )
+    items = {Cid(item) for item, block in rows if len(wanted) > _FEW or any(one in block for one in wanted)}
+    for item in items:
+        if (last := last_from_file(db, item)) and (source := body_of(last).source) and source in wanted:
+            yield item, source

@@ -1,0 +1,45 @@
+"""Files that may still have words that an admin has erased from their items.
+
+No record states the words, so only the user can check the file.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.drops import read_drop
+from pknd.library.sources.carry_over import stored_text
+from pknd.library.sources.files import digest_of_content
+from pknd.library.sources.returned_items import may_forget_files
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.admins import has_admin_right
+from pknd.storage.store.records.lookup import decoded, get
+from pknd.storage.store.sources.source_files import Source
+
+ERASED = "an admin erased text from its item, and the file may still have that text"
+CHECK_FILE = "check the file, then import it with --again"
+
+
+def may_have_erased_words(
+    db: sqlite3.Connection, files: BlockFiles, state: ItemState, source: Source
+) -> bool:
+    """Tell whether an admin has erased a version that the file may have been written from."""
+    if state.circle is None:
+        return False
+    rows = db.execute(
+        "SELECT block FROM record WHERE item = ? AND kind = ? AND understood", (state.item, DROP)
+    )
+    drops = [read_drop(one) for (block,) in rows.fetchall() if has_admin_right(db, one := decoded(block))]
+    # Other drops name only remarks.
+    times = [one.record.time for one in drops if one.over or state.item in one.record.replaces]
+    if not times:
+        return False
+    if (came := get(db, source.record)) is None or not source.file.content:
+        return True
+    if came.record.time < max(times) and may_forget_files(db):
+        return True
+    # A drop of the file's version points the source at the version that stays.
+    stored = stored_text(db, files, came.record) if any(one.about == source.record for one in drops) else None
+    return stored is not None and digest_of_content(stored.data or b"") != source.file.content

@@ -1,0 +1,85 @@
+"""The line of versions that a file makes in its item, beside the edits that people make in pkn."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import replace
+
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.rosters import name_in
+from pkn_protocol.records.sources import source_hash
+from pknd.library.publishing.publisher import Draft
+from pknd.library.sources.carry_over import stored_text
+from pknd.library.sources.files import digest_of_content
+from pknd.library.versions.item_text import held_versions
+from pknd.library.versions.successors import replaced_with
+from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.drops import dropped_versions
+from pknd.storage.store.records.lookup import get, notices_before, versions
+from pknd.storage.store.sources.source_files import Source
+
+
+def own_heads(db: sqlite3.Connection, state: ItemState, me: AuthorId) -> list[Record]:
+    """List the user's current versions of an item, newest first."""
+    return [one.record for one in held_versions(db, state.heads) if one.record.author == me]
+
+
+def replaced_by_file(
+    db: sqlite3.Connection, files: BlockFiles, state: ItemState, source: Source, me: AuthorId
+) -> tuple[Cid, ...]:
+    """List the versions that a changed file replaces. Edited texts stay current, to be merged with it."""
+    if (came := get(db, source.record)) is None:
+        return (source.record,)
+    if (stored := stored_text(db, files, came.record)) is None:
+        return replaced_with(db, [source.record])
+    # After a drop or an audience change, the source's version may have edits that the file lacks.
+    dropped = dropped_versions(db, source.item)
+    if (dropped or state.was) and digest_of_content(stored.data or b"") != source.file.content:
+        if (earlier := last_from_file(db, source.item)) is not None:
+            return replaced_with(db, [earlier.id])
+        return (_base_before_audience_change(db, files, source) or min(dropped or state.was),)
+    # Own changes of fields alone are carried over, and need no merge.
+    same = [one.id for one in own_heads(db, state, me) if stored_text(db, files, one) == stored]
+    return replaced_with(db, [source.record, *same])
+
+
+def last_from_file(db: sqlite3.Connection, item: Cid) -> Record | None:
+    """Find the newest held version that was made from anybody's file. Only those of circles say so."""
+    return next((one.record for one in versions(db, item) if one.shown and body_of(one.record).source), None)
+
+
+def with_source_hash(draft: Draft) -> Draft:
+    """Name the file of a circle's version, once the draft has the folder that its import gives it."""
+    name = draft.captured.name
+    if draft.source is None or not name or name_in(draft.audience) is None:
+        return replace(draft, source_hash=None) if draft.source_hash else draft
+    if draft.path is None and draft.source_hash is not None:
+        return draft
+    return replace(draft, source_hash=source_hash(draft.path or TOP, name))
+
+
+def lasting_source_hash(
+    db: sqlite3.Connection, state: ItemState, came: Record, name: str | None
+) -> bytes | None:
+    """Return the `source` of a file that stays in its folder, wherever people have moved its item."""
+    if state.circle is None or not name:
+        return None
+    before = body_of(came if body_of(came).source else last_from_file(db, state.item) or came)
+    if before.source is not None and before.name == name:
+        return before.source
+    return source_hash(state.path or TOP, name)
+
+
+def _base_before_audience_change(db: sqlite3.Connection, files: BlockFiles, source: Source) -> Cid | None:
+    """Find the version to use as merge base for a file whose item was republished for other readers."""
+    notices = notices_before(db, source.item)
+    for one in (one for notice in notices for one in versions(db, notice.record.item_id)):
+        stored = stored_text(db, files, one.record)
+        if stored is not None and digest_of_content(stored.data or b"") == source.file.content:
+            return one.record.id
+    # No old item has the text last published from the file, so use its "This has moved" notice.
+    return notices[0].record.id if notices else None

@@ -1,0 +1,85 @@
+"""Unknown files of an import that continue a circle's items, such as those of a colleague who has left."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+
+from pkn_protocol.control.work import FileNote
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.rosters import name_in
+from pknd.base.errors import DomainError
+from pknd.formats.capture.files.reading import file_name, shown
+from pknd.library.sources.circle_items import continued_source, match_files
+from pknd.library.sources.files import file_of
+from pknd.library.sources.planning import Plan
+from pknd.library.versions.editors import may_edit
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.states import state_of
+from pknd.transfer.importing.placing import Placing
+from pknd.transfer.importing.survey import Survey
+
+_YOU = "you"
+
+
+@dataclass(slots=True)
+class Continuing:
+    """Matched files by their numbers, each with the name of its item's owner."""
+
+    matched: dict[int, FileNote] = field(default_factory=dict)
+    unconfirmed: list[FileNote] = field(default_factory=list)
+    """Files that become new items, because the user has not said yes."""
+
+
+def continue_items(
+    db: sqlite3.Connection,
+    survey: Survey,
+    plans: Mapping[int, Plan],
+    placing: Placing,
+    people: PeopleView,
+    *,
+    confirmed: bool,
+) -> Continuing:
+    """Give unknown files the sources of the items that they continue; blocking. They need new plans."""
+    found, fed = Continuing(), set(survey.items.values())
+    for number, item in _matches(db, survey, plans, placing):
+        if item in fed:
+            continue
+        one, state = survey.files[number], state_of(db, item)
+        try:
+            source = continued_source(db, state, one.file, survey.captured(number))
+        except (DomainError, OSError):
+            continue  # The writer reads it again, and reports it.
+        owner = state.begun_by or people.me
+        said = FileNote(shown(one.file.path), _YOU if owner == people.me else people.name(owner)[0])
+        is_present = owner != people.me and owner in people.members(state.circle or "")
+        # Two of the user's folders may each have a README.md.
+        is_asked = is_present or file_of(db, item) is not None
+        if is_asked and not confirmed and (may_edit(state, people) or source.digest == one.file.digest):
+            found.unconfirmed.append(said)
+            continue
+        one.source, one.before, survey.items[number] = source, state.audience, item
+        found.matched[number] = said
+    return found
+
+
+def leave_in_place(placing: Placing, continued: Mapping[int, FileNote]) -> None:
+    """Keep continued items where people have put them."""
+    for number in continued:
+        placing.paths.pop(number, None)
+    paths = {one.path for one in continued.values()}
+    placing.doubled = [one for one in placing.doubled if one.path not in paths]
+
+
+def _matches(
+    db: sqlite3.Connection, survey: Survey, plans: Mapping[int, Plan], placing: Placing
+) -> Iterator[tuple[int, Cid]]:
+    unknown = defaultdict[str, dict[int, tuple[str, str]]](dict)
+    for number, plan in plans.items():
+        if survey.files[number].source is None and name_in(plan.audience) is not None:
+            unknown[plan.audience][number] = placing.paths.get(number, TOP), file_name(survey.path(number))
+    for circle, files in unknown.items():
+        yield from match_files(db, circle, files).items()

@@ -1,0 +1,15 @@
+"""The field `source`, by which a colleague's import of the same file finds its item (SPEC, Pages)."""
+
+from __future__ import annotations
+
+import unicodedata
+from hashlib import blake2b
+
+SOURCE_BYTES = 8
+
+
+def source_hash(folder: str, name: str) -> bytes:
+    """Hash the path that an import gives a file in the tree, such as "/hr/leave.md" or "/README.md"."""
+    # macOS spells accents in file names apart from their letters.
+    path = unicodedata.normalize("NFC", f"{folder.rstrip('/')}/{name}")
+    return blake2b(path.encode(), digest_size=SOURCE_BYTES).digest()
