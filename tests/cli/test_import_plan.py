@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pkn_cli.output.import_plan import plan_lines
 from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.work import HIDDEN, FailedFile, IgnoredFile, ImportSummary, PlannedFile
+from pkn_protocol.control.work import HIDDEN, FailedFile, FileNote, IgnoredFile, ImportSummary, PlannedFile
 from tests.cli.conftest import Run, Terminal
 from tests.cli.daemon import FakeDaemon
 
@@ -124,3 +124,15 @@ def test_many_failed_files_are_counted_by_problem(run: Run, daemon: FakeDaemon, 
     assert rows == [[f"/n/{n}.md", full] for n in range(3)] + [["3,997 more", full], ["/n/odd.md", odd]]
     assert "--json" in told.stderr
     assert len(json.loads(run("import", str(tmp_path), "--json").stdout)["failed"]) == 4001
+
+
+def test_a_colleagues_items_are_continued_only_after_a_yes(
+    run: Run, on_terminal: Terminal, daemon: FakeDaemon, tmp_path: Path
+) -> None:
+    summary = ImportSummary(1, 0, (), {"team": 1}, unconfirmed=(FileNote("/n/leave.md", "Ann"),))
+    daemon.stream("POST", "/v1/import", {"event": "summary", "summary": to_json(summary)})
+    told = run("import", str(tmp_path), "--yes")
+    assert "continues" not in daemon.body() and "--continue" in told.stderr
+    status, shown = on_terminal("import", str(tmp_path), typed="y\ny\n")
+    assert status == 0 and "1 item from Ann" in shown and "--kind page" in shown, shown
+    assert daemon.body()["continues"] is True

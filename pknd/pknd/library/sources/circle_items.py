@@ -11,13 +11,16 @@ from pkn_protocol.pages.history import History, body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
+from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.sources import source_hash
+from pkn_protocol.records.targets import former_name, name_key
 from pknd.formats.capture.captured import Captured
 from pknd.library.contents.payloads import content_sizes
 from pknd.library.sources.file_versions import last_from_file
 from pknd.library.sources.returned_items import has_content
 from pknd.storage.store.records.lookup import versions
 from pknd.storage.store.records.places import key_path
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
 _FEW = 64
@@ -40,6 +43,12 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
     for item, folder, name, _ in rows:
         if name:
             by_name[source_hash(key_path(folder), name)].append(Cid(item))
+    # An erased item has lost its name, and its file must not bring it back as a new one.
+    nameless = [state_of(db, item) for item, _, name, live in rows if not (name or live)]
+    erased = {(one.path or TOP, former): one.item for one in nameless for former in one.names}
+    for number, (folder, name) in files.items() if erased else ():
+        if (item := erased.get((folder, former_name(name_key(name))))) is not None:
+            by_name[hashes[number]].append(item)
     found: dict[int, Cid] = {}
     taken = set[Cid]()
     for index in (by_source, by_name):

@@ -33,7 +33,8 @@ def replaced_by_file(
 ) -> tuple[Cid, ...]:
     """List the versions that a changed file replaces. Edited texts stay current, to be merged with it."""
     if (came := get(db, source.record)) is None:
-        return (source.record,)
+        earlier = last_from_file(db, source.item)
+        return (source.record,) if earlier is None else replaced_with(db, [earlier.id])
     if (stored := stored_text(db, files, came.record)) is None:
         return replaced_with(db, [source.record])
     # After a drop or an audience change, the source's version may have edits that the file lacks.

@@ -214,6 +214,15 @@ def next_version(
         own_heads(db, state, people.me),
         captured.title,
     )
+    if plan.is_erased and body_of(came).name is None:
+        # Nothing is left of an item that was erased whole, so there is nothing to carry over or to merge.
+        replaces, named = replaced_with(db, [came.id]), lasting_source_hash(db, state, came, captured.name)
+        kind = (
+            captured.kind if governs(state, people) and state.kind != ItemKind.PAGE else ItemKind(state.kind)
+        )
+        return replace(
+            draft, captured=replace(captured, kind=kind), item=item, replaces=replaces, source_hash=named
+        ), None
     newest = own[0] if own else came
     captured = carried(
         db,

@@ -12,6 +12,7 @@ from pathlib import Path
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.links import LINKING
+from pknd.storage.store.records.states import OF_ITEM
 from pknd.storage.store.rows import insert_rows
 from pknd.storage.store.settings import get_setting, put_setting, settings_below
 from pknd.storage.store.sources.imports import forget_imported
@@ -81,10 +82,8 @@ def unknown_sources(db: sqlite3.Connection, *, most: int) -> list[Source]:
 
 
 def audience_of_source(db: sqlite3.Connection, source: Source) -> str | None:
-    """Return a file's audience, or None if its version is not held."""
-    row = db.execute(
-        "SELECT coalesce(audience, 'public') FROM record WHERE id = ?", (source.record,)
-    ).fetchone()
+    """Return a file's audience, or None if its item is not held."""
+    row = db.execute(f"SELECT coalesce(audience, 'public') FROM {OF_ITEM}", (source.item,)).fetchone()  # noqa: S608
     return None if row is None else str(row[0])
 
 

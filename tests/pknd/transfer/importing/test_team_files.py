@@ -1,0 +1,231 @@
+"""Files of a circle's pages meet colleagues: their edits, their imports, the trash and erasures."""
+
+from __future__ import annotations
+
+import shutil
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.collections import MoveRequest, TreeRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.work import RetractRequest
+from pkn_protocol.records.sources import source_hash
+from tests.support.audience_changes import PICTURE
+from tests.support.authoring import refused, seen
+from tests.support.folders import imported, write
+from tests.support.homes import back_up, go_back
+from tests.support.inside import Inside
+from tests.support.machines import befriend, meet
+from tests.support.page import browser_of
+from tests.support.settling import settle
+
+LEAVE = "# Leave\n\nThirty days.\n\nAsk first.\n\nSick days are extra.\n\nThe end.\n"
+BOOK = {
+    "README.md": "# Welcome\n\n[Leave](hr/leave.md) ![](logo.svg)\n",
+    "logo.svg": PICTURE,
+    "hr/leave.md": LEAVE,
+    "hr/pay.csv": "a,b\n1,2\n",
+}
+
+
+@pytest.fixture
+async def ben(tmp_path):
+    ben = Inside("Ben", tmp_path)
+    async with ben.running():
+        yield ben
+
+
+async def found_team(admin, member):
+    await befriend(admin, member)
+    await admin.daemon.social.circles.new("team", CircleRequest((member.name,)))
+    await settle()
+
+
+@pytest.fixture
+async def ann(tmp_path, ben):
+    """The admin of a circle with Ben."""
+    ann = Inside("Ann", tmp_path)
+    async with ann.running():
+        await found_team(ann, ben)
+        yield ann
+
+
+async def done(steps):
+    last = [step async for step in steps][-1]
+    await settle()
+    return last
+
+
+async def bring(person, folder, changed=None, **request):
+    summary = await imported(person, write(folder, changed or {}), audience="team", **request)
+    await settle()
+    assert not summary["failed"]
+    return summary
+
+
+async def edit(person, ref, old, new):
+    shown = await seen(person.daemon, ref)
+    assert old in shown.text
+    request = EditRequest(text=shown.text.replace(old, new), shown=shown.shown)
+    await person.daemon.library.items.edit(ref, request)
+    await settle()
+
+
+async def tree(person):
+    entries = (await person.daemon.library.collections.tree(TreeRequest("team"))).entries
+    return sorted(f"{one.folder} {one.title}" for one in entries)
+
+
+async def text(person, ref="Leave"):
+    return (await seen(person.daemon, ref)).text
+
+
+def named(notes):
+    return {Path(one["path"]).name: one["note"] for one in notes}
+
+
+def test_a_source_is_the_hash_of_a_path():
+    assert source_hash("/", "README.md").hex() == "829fbd4f6ec2198f"
+    assert (
+        source_hash("/hr", "e\u0301.md") == source_hash("/hr", "\xe9.md") == bytes.fromhex("5216c6f6a665939d")
+    )
+
+
+async def test_an_admin_continues_a_leavers_notes_and_files(ann, ben, tmp_path):
+    await bring(ben, tmp_path / "his", BOOK)
+    await edit(ann, "Leave", "Ask first.", "Ask Ann first.")
+    await done(ann.daemon.library.collections.move(MoveRequest("people", folder="hr", circle="team")))
+    before = await tree(ann)
+    await ann.daemon.social.circles.remove("team", CircleRequest(("Ben",), yes=True))
+    await settle()
+
+    changed = {"hr/leave.md": LEAVE.replace("The end", "Bye"), "hr/pay.csv": "a,b\n3,4\n"}
+    hers = write(tmp_path / "hers", BOOK | changed)
+    summary = await bring(ann, hers)
+    assert (summary["imported"], summary["unchanged"], summary["doubled"]) == (2, 2, [])
+    assert set(named(summary["continued"]).items()) == {(Path(name).name, "Ben") for name in BOOK}
+    assert await tree(ann) == before
+    assert await text(ann) == LEAVE.replace("The end", "Bye").replace("Ask", "Ask Ann")
+    assert await text(ann, "pay.csv") == "a,b\n3,4\n"
+
+    summary = await bring(ann, hers, {"README.md": BOOK["README.md"] + "\nHello.\n"})
+    assert (summary["imported"], summary["continued"], await tree(ann)) == (1, [], before)
+    assert len((await seen(ann.daemon, "Welcome")).targets) == 2
+
+    # Another folder's README.md is not the same file.
+    other = await bring(ann, tmp_path / "other", {"README.md": "# Other"}, dry_run=True)
+    assert (other["continued"], list(named(other["unconfirmed"]))) == ([], ["README.md"])
+
+
+async def test_a_member_continues_a_colleagues_pages_after_a_yes(ann, ben, tmp_path):
+    await bring(ann, tmp_path / "hers", BOOK, pages=True)
+    before, logo = await tree(ann), (await seen(ben.daemon, "Welcome")).targets["logo.svg"]
+    his = write(
+        tmp_path / "his", BOOK | {"hr/leave.md": LEAVE.replace("Thirty", "Forty"), "hr/pay.csv": "c\n"}
+    )
+    plan = await bring(ben, his, dry_run=True)
+    assert (plan["imported"], plan["continued"]) == (4, [])
+    assert named(plan["unconfirmed"]) == dict.fromkeys(("README.md", "logo.svg", "leave.md"), "Ann")
+    assert "only Ann and admins can edit" in named(plan["cautions"])["pay.csv"]
+
+    async with browser_of(ben.daemon) as browser:
+        assert '<option value="team" selected>' in (await browser.get("/folders"))[1]
+        _, page = await browser.send("/folders", do="plan", path=str(his), to="team")
+        assert 'name="continue"' in page and '<option value="page" selected>' in page
+        _, page = await browser.send("/folders", do="follow", path=str(his), to="team", **{"continue": "yes"})
+        assert "continue 3 items" in page
+    assert (await ben.daemon.transfer.folders.unfollow(str(his))).pages
+    await settle()
+    assert await tree(ann) == sorted([*before, "/hr pay.csv"])
+    assert "Forty" in await text(ann)
+    await bring(ben, his, {"README.md": BOOK["README.md"] + "\nHello.\n"})
+    assert (await seen(ann.daemon, "Welcome")).targets["logo.svg"] == logo
+
+    # Ann's copy of the folder gets Ben's change, as from git, after a colleague has built on it.
+    await edit(ben, "Leave", "Forty", "Fifty")
+    shutil.copy(his / "hr/leave.md", tmp_path / "hers/hr")
+    assert (await bring(ann, tmp_path / "hers"))["imported"] == 0
+    assert await text(ann) == LEAVE.replace("Thirty", "Fifty")
+
+    # Ben cannot replace Ann's picture, so the page shows his own.
+    await bring(ben, his, {"logo.svg": PICTURE.replace("4", "5")})
+    assert (await seen(ann.daemon, "Welcome")).targets["logo.svg"] != logo
+
+
+async def test_a_file_and_a_colleague_change_one_line(ann, ben, tmp_path):
+    book = tmp_path / "book"
+    await bring(ann, book, {"leave.md": LEAVE}, pages=True)
+    await edit(ben, "Leave", "Thirty days", "Ten weeks")
+    for days in ("Forty", "Fifty"):
+        summary = await bring(ann, book, {"leave.md": LEAVE.replace("Thirty", days)})
+        assert "both wordings" in named(summary["notes"])["leave.md"]
+        both = f"<<<<<<<\nTen weeks.\n=======\n{days} days.\n>>>>>>>"
+        assert await text(ben) == LEAVE.replace("Thirty days.", both)
+
+    # Ben saves the page with its marks.
+    await edit(ben, "Leave", "The end", "Bye")
+    await bring(ann, book, {"leave.md": LEAVE.replace("Thirty", "Sixty")})
+    assert await text(ben) == LEAVE.replace("Thirty days.", both.replace("Fifty", "Sixty")).replace(
+        "The end", "Bye"
+    )
+
+
+async def test_only_a_changed_file_brings_its_item_back_from_the_trash(ann, ben, tmp_path):
+    book = tmp_path / "book"
+    await bring(ann, book, {"leave.md": LEAVE + "[Pay](pay.md)\n", "old.md": "# Old"})
+    await ann.daemon.library.items.retract("Leave", trash=True)
+    (book / "old.md").unlink()
+    summary = await bring(ann, book, {"pay.md": "# Pay"}, pages=True)
+    assert "stays there" in named(summary["cautions"])["leave.md"]
+    assert [one["in_circle"] for one in summary["gone"]] == [True]
+    await ann.daemon.library.items.retract("Old", trash=True)
+    assert await tree(ben) == ["/ Pay"]
+
+    summary = await bring(ann, book, {"leave.md": LEAVE})
+    assert "brings it back" in named(summary["cautions"])["leave.md"]
+    assert (summary["gone"], await tree(ben)) == ([], ["/ Leave", "/ Pay"])
+
+
+async def test_a_file_does_not_publish_erased_words_again_unasked(ann, ben, tmp_path):
+    book, secret = tmp_path / "book", LEAVE.replace("Ask first", "Type hunter22")
+    await bring(ben, book, {"leave.md": LEAVE, "keys.md": "# Keys\n\nUnder the mat.\n"}, pages=True)
+    await bring(ben, book, {"leave.md": secret})
+    await done(
+        ann.daemon.library.items.retract_all(RetractRequest(words="hunter22", circle="team", others=True))
+    )
+    await ann.daemon.library.items.retract("Keys", others=True)
+    await settle()
+    assert (await bring(ben, book))["imported"] == 0
+
+    changed = {"leave.md": secret.replace("The end", "Bye"), "keys.md": "# Keys\n\nUnder the pot.\n"}
+    for person, folder in ((ben, book), (ann, tmp_path / "copy")):
+        summary = await bring(person, folder, changed, continues=True)
+        assert summary["imported"] == 0
+        assert ["erased" in note for note in named(summary["skipped"]).values()] == [True, True]
+    await refused(ben.daemon.library.items.publish(PublishRequest(path=str(book / "leave.md"))), "conflict")
+    assert await text(ann) == secret.replace("hunter22", "[erased]")
+
+    clean = changed["leave.md"].replace("hunter22", "[erased]")
+    await bring(ben, book, {"leave.md": clean}, again=True)
+    assert (await text(ann), await text(ann, "Keys")) == (clean, changed["keys.md"])
+    await bring(ben, book, {"leave.md": clean + "\nMore.\n"})
+    assert await text(ann) == clean + "\nMore.\n"
+
+
+async def test_after_a_restore_a_published_file_is_only_noted(ben, tmp_path):
+    ann, book = Inside("Ann", tmp_path), tmp_path / "book"
+    async with ann.running():
+        await found_team(ann, ben)
+        await bring(ann, book, {"leave.md": LEAVE}, pages=True)
+        await back_up(ann)
+        await bring(ann, book, {"leave.md": LEAVE.replace("Thirty", "Fourty")})
+        await edit(ben, "Leave", "Fourty", "Forty")
+    go_back(ann)
+    async with ann.running():
+        await meet(ann, ben)
+        await settle()
+        assert (await bring(ann, book))["imported"] == 0
+        await bring(ann, book, {"leave.md": LEAVE.replace("Thirty", "Fourty").replace("The end", "Bye")})
+        assert await text(ben) == LEAVE.replace("Thirty", "Forty").replace("The end", "Bye")
