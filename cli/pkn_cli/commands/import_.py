@@ -216,7 +216,7 @@ def show_plan(app: App, planned: ImportSummary, roots: Sequence[str], *, pages: 
     if pages:
         app.note("the texts become pages, which their readers can edit")
     elif any(name not in ("private", "trusted", "public") for name in planned.by_audience):
-        app.note("only you and admins can edit new notes; to let all members edit them, add --kind page")
+        app.note("only you and admins can edit new notes; --kind page lets all members edit them")
     _few(
         app,
         [

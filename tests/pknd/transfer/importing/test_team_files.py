@@ -181,6 +181,7 @@ async def test_only_a_changed_file_brings_its_item_back_from_the_trash(ann, ben,
     assert "stays there" in named(summary["cautions"])["leave.md"]
     assert [one["in_circle"] for one in summary["gone"]] == [True]
     await ann.daemon.library.items.retract("Old", trash=True)
+    await settle()
     assert await tree(ben) == ["/ Pay"]
 
     summary = await bring(ann, book, {"leave.md": LEAVE})
