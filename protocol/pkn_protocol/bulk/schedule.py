@@ -65,6 +65,8 @@ class Rules:
     most_backoff: float = 8.0
     most_failures: int = 5
     """In a row, after which a source counts as gone until it joins again."""
+    most_lead: int = 128
+    """Of the next blocks, so many at most are left to others by a source that had to give some up."""
 
 
 @value_class
@@ -124,14 +126,24 @@ class _State:
     asked: bool = False
     ask_again: float = 0.0
     flights: dict[Cid, _Flight] = field(default_factory=dict)
-    rate: float | None = None
-    """Bytes a second, all of its flights together."""
+    lead: int = 0
+    """How far ahead of the reader it works. Doubled with each block that it gives up, one less with each that
+    it brings: a source that answers late would else lose every block before its first byte."""
+    brought: float = 0.0
+    took: float = 0.0
+    """Bytes and seconds, the older the less. Summed apart: blocks that are noticed together take no time, and
+    a mean of their speeds would be a hundred times too high."""
     counted_at: float = 0.0
     failures: int = 0
     refusals: int = 0
     fruitless: int = 0
     """Refusals since a byte came, also one of what was asked for before the last refusal."""
     not_before: float = 0.0
+
+    @property
+    def rate(self) -> float | None:
+        """Bytes a second, all of its flights together."""
+        return self.brought / self.took if self.took else None
 
 
 class Schedule(Generic[Source]):
@@ -232,10 +244,11 @@ class Schedule(Generic[Source]):
             return
         took = now - max(flight.began, state.counted_at)
         state.counted_at = now
-        if took > 0 and fetched > 0:
-            rate = fetched / took
-            state.rate = rate if state.rate is None else 0.7 * state.rate + 0.3 * rate
-            most = math.ceil(state.rate * self._rules.in_flight_seconds / BLOCK_BYTES)
+        state.lead = max(0, state.lead - 1)
+        if fetched > 0:
+            state.brought, state.took = 0.8 * state.brought + fetched, 0.8 * state.took + took
+        if fetched > 0 and (rate := state.rate) is not None:
+            most = math.ceil(rate * self._rules.in_flight_seconds / BLOCK_BYTES)
             state.window = max(1, min(self._rules.per_source, most))
 
     def lost(self, source: Source, cid: Cid, loss: Loss, now: float) -> None:
@@ -256,6 +269,7 @@ class Schedule(Generic[Source]):
         rules = self._rules
         if loss is Loss.GIVEN_UP:
             state.passed.add(cid)
+            state.lead = min(rules.most_lead, 2 * state.lead + rules.per_source)
             state.window = max(1, state.window - 1)
             return
         if loss is Loss.BUSY:
@@ -318,7 +332,7 @@ class Schedule(Generic[Source]):
         while ready and free and room > 0:
             left = []
             for source, state in ready:
-                cid = self._choice(state, free)
+                cid = self._choice(state, free, now)
                 if cid is None or room <= 0:
                     continue
                 free.remove(cid)
@@ -329,28 +343,33 @@ class Schedule(Generic[Source]):
                     left.append((source, state))
             ready = left
 
-    def _choice(self, state: _State, free: Sequence[Cid]) -> Cid | None:
-        """The rarest of the next blocks that a source has; of equally rare ones the first."""
+    def _choice(self, state: _State, free: Sequence[Cid], now: float) -> Cid | None:
+        """The rarest of the next blocks that a source has beyond its lead; of equally rare ones the first."""
         best: Cid | None = None
-        least = 0
-        seen = 0
+        furthest: Cid | None = None
+        least = seen = skipped = 0
         for cid in free:
             if not self._may_have(state, cid):
                 continue
-            holders = sum(
-                bool(self._may_have(other, cid)) and cid not in other.passed
+            holding = [
+                other
                 for other in self._sources.values()
-            )
+                if self._may_have(other, cid) and cid not in other.passed
+            ]
+            holders = len(holding)
             if cid in state.passed:
                 if holders:
                     continue
                 holders = len(self._sources) + 1
+            elif any(other.not_before <= now and other.lead + skipped < state.lead for other in holding):
+                furthest, skipped = cid, skipped + 1
+                continue
             if best is None or holders < least:
                 best, least = cid, holders
             seen += 1
             if seen >= self._rules.look_ahead or least <= 1:
                 break
-        return best
+        return best or furthest
 
     def _give_up(self, now: float) -> Iterator[GiveUp[Source]]:
         if len(self._sources) < 2:

@@ -37,6 +37,8 @@ class Peer:
     """The share of fetches that end with nothing."""
     piece: int = 1
     """Bytes that come together: less of them is neither noticed nor kept."""
+    delay: float = 0.0
+    """Seconds from a request to its first byte."""
     gave: Counter[Cid] = field(default_factory=Counter)
 
 
@@ -66,6 +68,7 @@ def play(
     left = dict.fromkeys(wanted)
     offsets: Counter[Cid] = Counter()
     flights: dict[tuple[str, Cid], float] = {}
+    begins: dict[Cid, float] = {}
     answers: list[tuple[float, int, str, tuple[Cid, ...]]] = []
     here: set[str] = set()
     came: list[Cid] = []
@@ -98,6 +101,7 @@ def play(
                     assert effect.source in here
                     assert not any(cid == effect.cid for _, cid in flights), "a block in flight twice"
                     flights[effect.source, effect.cid] = 0.0
+                    begins[effect.cid] = now + peers[effect.source].delay
                     assert sum(name == effect.source for name, _ in flights) <= rules.per_source
                     assert len(flights) <= rules.in_flight
                 case GiveUp():
@@ -112,6 +116,8 @@ def play(
             if cid not in peer.has:
                 del flights[name, cid]
                 schedule.lost(name, cid, Loss.ABSENT, now)
+                continue
+            if now < begins[cid]:
                 continue
             more = peer.rate * step / shares[name]
             flights[name, cid] = received + more
@@ -160,6 +166,31 @@ def test_a_slow_source_does_what_it_can_and_does_not_hold_up_the_end() -> None:
     assert result.complete
     assert result.took < 8
     assert result.by["fast"] > 90
+
+
+@pytest.mark.parametrize("delay", [0.4, 1.0])
+def test_a_source_that_is_late_with_each_answer_brings_its_share_and_keeps_no_reader_waiting(
+    delay: float,
+) -> None:
+    blocks = cids(400)
+    prompt, late = Peer(10 * MB, set(blocks)), Peer(10 * MB, set(blocks), delay=delay)
+    result = play({"prompt": prompt, "late": late}, blocks)
+    assert result.by["late"] > 0.6 * result.took / (delay + 0.1)
+    assert result.given_up < 25, "each costs a connection"
+    assert max(place - blocks.index(cid) for place, cid in enumerate(result.came)) <= 12
+
+
+def test_blocks_that_are_noticed_together_do_not_make_a_source_seem_faster_than_its_equal() -> None:
+    blocks = cids(8)
+    schedule: Schedule[str] = Schedule()
+    schedule.want([(cid, BLOCK_BYTES) for cid in blocks])
+    for name in "ab":
+        schedule.join(name, assumed=True)
+    assert schedule.next(0.0) == [FetchFrom(name, cid) for name, cid in zip("abab", blocks, strict=False)]
+    schedule.moved("b", blocks[1], BLOCK_BYTES * 3 // 4, 1.0)
+    schedule.came("a", blocks[0], BLOCK_BYTES, 1.0)
+    schedule.came("a", blocks[2], BLOCK_BYTES, 1.0001)
+    assert not any(isinstance(effect, GiveUp) for effect in schedule.next(1.01))
 
 
 def test_a_source_that_falls_silent_gives_up_its_blocks() -> None:
