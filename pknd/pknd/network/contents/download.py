@@ -32,6 +32,9 @@ PATIENCE_ASKED_S = 4.0
 more, as one may be fetching it itself."""
 _TICK_S = 0.25
 _HAVE_S = 10.0
+_REJOIN_S = 10.0
+"""So often a connected source that the schedule has dropped gets another try. Only while others bring blocks,
+so that a download from failing sources still ends."""
 _AUTHOR_FIRST, _OTHERS = 0.0, 1.0
 
 
@@ -100,6 +103,7 @@ class ContentDownload:
         self._fetched = 0
         self._has_chunks = False
         self._look_round_at = 0.0
+        self._rejoin_at = 0.0
         self._stuck_since: float | None = None
         self._failure: BaseException | None = None
 
@@ -293,7 +297,11 @@ class ContentDownload:
         return None
 
     def _came(self, connection: PeerConnection, arrival: ReceivedBlock, fetched: int) -> None:
-        self._schedule.came(connection, arrival.cid, fetched, self._env.monotonic())
+        now = self._env.monotonic()
+        self._schedule.came(connection, arrival.cid, fetched, now)
+        if now >= self._rejoin_at:
+            self._rejoin_at = now + _REJOIN_S
+            self._met.intersection_update(self._schedule.sources)
         self._fetched += fetched
         wanted = self._missing.window.pop(arrival.cid, None)
         self._has_chunks = self._has_chunks or (wanted is not None and wanted.level == 0)

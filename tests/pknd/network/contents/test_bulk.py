@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import hashlib
+import itertools
 import os
 import sqlite3
 import threading
@@ -16,7 +17,7 @@ from typing import Any
 
 import pytest
 
-from pkn_protocol.bulk.schedule import AskHolder, FetchFrom, GiveUp, Schedule
+from pkn_protocol.bulk.schedule import AskHolder, FetchFrom, GiveUp, Rules, Schedule
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.items import FetchSummary, PublishRequest, TextState
 from pkn_protocol.control.work import Progress
@@ -24,7 +25,7 @@ from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid, raw_cid
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.network.channel.connection import Connection
-from pknd.network.channel.peer_connection import PeerConnection
+from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
 from pknd.network.contents import block_provider, download, missing_blocks
 from pknd.network.contents.block_writer import BlockWriter, ReceivedBlock
 from pknd.network.contents.missing_blocks import MissingBlocks
@@ -161,6 +162,43 @@ async def test_a_content_comes_from_two_holders_at_once_and_is_the_same(
         assert await whole(cat, item) == data
         assert bytes_from(cat, ann) > MB and bytes_from(cat, ben) > MB
         assert bytes_from(cat, ann) + bytes_from(cat, ben) < SIZE + MB
+
+
+async def test_a_holder_that_failed_for_a_while_is_asked_again(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(Schedule, "_give_up", lambda self, now: ())
+    rules = Rules(per_source=1, first_window=1, most_failures=1)
+    monkeypatch.setattr(download, "Schedule", partial(Schedule, rules))
+    monkeypatch.setattr(download, "_REJOIN_S", 0.0)
+    has_failed, is_asked_again = asyncio.Event(), asyncio.Event()
+    given = itertools.count()
+
+    async def until_ben_is_back() -> None:
+        await (is_asked_again if next(given) else has_failed).wait()
+
+    async with three(tmp_path) as (ann, ben, cat):
+        item = await published(ann, written(tmp_path, content("a bad moment", 4 * MB)))
+        await arrived(ben, item)
+        assert (await fetched(ben, item)).complete
+        await meet(cat.daemon, ann.daemon)
+        await meet(cat.daemon, ben.daemon)
+        await arrived(cat, item)
+        link = cat.daemon.network.channel.connections[ben.env.keys.device]
+        receive = link.receive_block
+
+        async def fails_at_first(cid: Cid, into: PartialFile) -> bool:
+            if not has_failed.is_set():
+                has_failed.set()
+                raise ConnectionClosed("the transfer broke off")
+            is_asked_again.set()
+            return await receive(cid, into)
+
+        monkeypatch.setattr(link, "receive_block", fails_at_first)
+        delay_chunks(ann, until_ben_is_back)
+        async with asyncio.timeout(20):
+            assert (await fetched(cat, item)).complete
+        assert bytes_from(cat, ben) > MB
 
 
 async def test_who_has_fetched_passes_on_what_the_author_cannot_give_any_more(tmp_path: Path) -> None:
