@@ -260,6 +260,8 @@ def _event(line: NewsLine) -> JsonObject:
     """Say what made a note news, and who did it."""
     said = line.comment or line.shared
     event: JsonObject = {"happened": line.remark or ("edited" if line.changed else line.reason.value)}
+    if line.by is not None:
+        event |= {"happened": line.event, "caused_by": line.by.author_name}
     if line.mention:
         event["mentions_user"] = True
     if said is not None:

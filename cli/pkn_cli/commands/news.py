@@ -69,6 +69,9 @@ def news(
     News counts as seen once it is printed, even into a pipe; --peek changes that. More than five items by one
     person share a line, and so do the ratings of an item. Retracted items and replaced versions are left out.
 
+    In a circle, it is news too when somebody trashes, restores or erases an item. If they erase your words,
+    the news names the private copy that your machine has kept.
+
     Your daemon asks no peer for this, so nobody learns what you have seen.
     """
     if history and follow:

@@ -46,10 +46,12 @@ def print_news(line: NewsLine, number: str = "") -> None:
         line.item,
         title,
         _told(line),
-        "" if line.count == 1 or _is_rated(line) else "newest: ",
+        "" if line.count == 1 or _is_rated(line) or line.event else "newest: ",
         _about(line),
         number,
     )
+    if line.event and (more := line.event_words[1]):
+        click.echo(dim(f"{' ' * len(number)}  {more}"))
 
 
 def print_match(item: ItemSummary, *, confirmed: bool) -> None:
@@ -64,6 +66,8 @@ def _told(line: NewsLine) -> str:
         feed = harmless(clip(line.feed, _FEED_TITLE))
         return f"{feed}:" if line.count == 1 else f"{feed}: {line.count:,} entries,"
     who, count = _who(line), line.count
+    if line.event:
+        return f"{who} {line.event_words[0]}"
     for_what = harmless(", ".join(line.watches))
     if line.reason is NewsReason.MATCH:
         if count > 1:
@@ -85,7 +89,7 @@ def _is_rated(line: NewsLine) -> bool:
 
 
 def _who(line: NewsLine) -> str:
-    said = line.comment or line.shared
+    said = line.by or line.comment or line.shared
     if said is None:
         return author_of(line.item)
     return author_name(said.author, said.author_name, claimed=said.author_claimed, own=said.own)
@@ -93,7 +97,9 @@ def _who(line: NewsLine) -> str:
 
 def _about(line: NewsLine) -> list[str]:
     said = line.comment or line.shared
-    facts = [line.item.kind, age(line.item.time if said is None else said.time)]
+    facts = [line.item.kind, age(line.event_time or (line.item.time if said is None else said.time))]
+    if line.event and line.count > 1:
+        facts.insert(0, f"and {line.count - 1:,} more")
     if line.shared is not None or (line.reason is NewsReason.MATCH and line.count > 1):
         facts.append(f"by {writers_of(line.item)}")
     if line.watches and line.reason is not NewsReason.MATCH:

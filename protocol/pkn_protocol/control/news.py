@@ -9,7 +9,7 @@ from pkn_protocol.control.items import Comment, ShareBy
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.routes import NOTHING, Route, Stream, between
 from pkn_protocol.control.stream import StreamEvent
-from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.control.summaries import Contributor, ItemSummary
 from pkn_protocol.control.verdicts import mark_note
 
 DEFAULT_LINES = 100
@@ -31,6 +31,23 @@ REMARK_ACTS = {
     "solved": "accepted an answer to",
 }
 """The words between a name and a title, by `NewsLine.remark`."""
+TRASHED, RESTORED, REVIVED, OWN_REVIVED = "trashed", "restored", "revived", "revived-by-you"
+ERASED, PARTLY_ERASED, LATE, KEPT, MOVED = "erased", "partly-erased", "late", "kept", "moved"
+EVENT_WORDS = {
+    TRASHED: ("trashed", ""),
+    RESTORED: ("restored", ""),
+    REVIVED: ("edited", "That brought it back from the trash."),
+    OWN_REVIVED: ("had trashed", "Your edit brought it back."),
+    ERASED: ("erased an item for good, with its history and comments:", ""),
+    MOVED: ("gave other readers to", "Its history and comments stayed behind."),
+    PARTLY_ERASED: ("erased versions or comments of", ""),
+    LATE: (
+        "wrote a version of",
+        "It was written on a version that you erased, and may have the erased words.",
+    ),
+    KEPT: ("erased words of yours, now in", "This copy is private."),
+}
+"""The words between a name and a title, and a sentence after the title, by `NewsLine.event`."""
 
 
 class NewsReason(StrEnum):
@@ -62,6 +79,11 @@ class NewsLine:
     and solved. `mention`: the comment, or else this version, names the user. `personal`: the inbox counts
     the line. In the history, `seen` is when it was read. `plain_quote` has the remark's own words without
     the marks of Markdown.
+
+    `event` says that the person `by` did something else than write: trashed, restored, revived (their edit
+    brought back what the user had trashed), revived-by-you (the reverse), erased, partly-erased, late (their
+    version may have words that the user erased), moved (into another circle) or kept (they erased the user's
+    words, and `item` is the private copy). Later releases may add others. `event_time` is when, in ms.
     """
 
     reason: NewsReason
@@ -79,6 +101,16 @@ class NewsLine:
     personal: bool = False
     seen: int | None = None
     plain_quote: str = ""
+    event: str = ""
+    by: Contributor | None = None
+    event_time: int | None = None
+
+    @property
+    def event_words(self) -> tuple[str, str]:
+        """The words between the name and the title, and a sentence after the title."""
+        if self.event == KEPT and self.by is not None and self.by.own:
+            return "deleted an item on another machine without your last edit, now in", EVENT_WORDS[KEPT][1]
+        return EVENT_WORDS.get(self.event, ("changed", ""))
 
     @property
     def quote(self) -> str:

@@ -94,7 +94,8 @@ class NewsPiece:
 
     `seq` is the order of arrival, and `time` the record's time in ms. `watches` are the matching saved
     questions. `remark` is the kind of a remark on `item`. `feed` is the number of an entry's feed.
-    `changed` marks an edit of an item that is not news itself.
+    `changed` marks an edit of an item that is not news itself. With an `event`, such as the trash,
+    `author` is the person who caused it.
     """
 
     seq: int
@@ -106,6 +107,7 @@ class NewsPiece:
     item: Cid | None = None
     feed: int = 0
     changed: bool = False
+    event: str = ""
 
 
 @value_class
@@ -163,7 +165,7 @@ def _bundled(pieces: Iterable[NewsPiece], above: int | None) -> list[Line]:
             about = piece.feed
         elif piece.reason is Reason.PUBLISHED:
             about = piece.author, piece.changed
-        groups[piece.reason, piece.remark, about].append(piece)
+        groups[piece.reason, piece.remark, piece.event, about].append(piece)
     lines: list[Line] = []
     for group in groups.values():
         most = 1 if group[0].remark == "rating" or group[0].reason is Reason.FEED else above

@@ -26,7 +26,7 @@ from pknd.storage.repair import Repair, check, repair
 from pknd.storage.store.contents.blocks import put_block, set_complete
 from pknd.storage.store.engine.backups import backups
 from pknd.storage.store.engine.database import open_database
-from pknd.storage.store.engine.salvage import KEPT, SET_UP
+from pknd.storage.store.engine.salvage import KEPT, KEPT_WORDS, SET_UP
 from pknd.storage.store.errors import StoreDamaged
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts
@@ -221,7 +221,10 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         "author_total",
         "copied_text",  # the members are asked again
         "item_name",
-        *("record", "replaced", "link", "handle", "moved", "place", "tag", "device", "payload", "period_sum"),
+        *("item_state", "stale_item", "folder_setting"),
+        *("admin", "admin_record"),  # the daemon reads them from the circles again
+        "borrowed_lines",  # without it, a later erasure keeps more lines
+        *("record", "replaced", "link", "handle", "moved", "tag", "device", "payload", "period_sum"),
         *("device_retraction", "remaining_record", "document_text", "circle_member"),
         *("block", "own_file", "block_use", "erasure", "arrival", "news", "seen_news", "watch_match"),
         *("posting", "posting_run", "recent_posting", "forgotten_document", "document_total", "document"),
@@ -234,7 +237,7 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
     db = open_database(home / "pkn.db")
     tables = {name for (name,) in db.execute("SELECT name FROM sqlite_schema WHERE type = 'table'")}
     db.close()
-    assert {name for name in tables if "sqlite_" not in name} == made | {*SET_UP, *KEPT}
+    assert {name for name in tables if "sqlite_" not in name} == made | {*SET_UP, *KEPT, *KEPT_WORDS}
 
 
 KILLED = """

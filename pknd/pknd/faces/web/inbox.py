@@ -83,11 +83,12 @@ async def _unread(request: web.Request) -> web.StreamResponse:
 
 def _notice(line: NewsLine) -> dict[str, str]:
     told, by = entry(line), line.comment or line.item
-    name = f"“{by.author_name}”" if by.author_claimed else by.author_name
+    who = line.by or by
+    name = f"“{who.author_name}”" if who.author_claimed else who.author_name
     return {
         # A line that grows, as during an import, stays one notification.
-        "tag": digest(by.id if line.count == 1 else (by.author, line.reason, line.mention)),
+        "tag": digest((by.id if line.count == 1 else (who.author, line.reason, line.mention), line.event)),
         "title": f"{name} {told.act} {line.item.title}",
-        "body": told.quote[:_NOTICE_CHARS],
+        "body": line.event_words[1] if line.event else told.quote[:_NOTICE_CHARS],
         "address": told.address if line.count == 1 else "/inbox",
     }

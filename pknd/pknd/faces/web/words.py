@@ -58,6 +58,8 @@ def entry(line: NewsLine) -> Entry:
 
 
 def _act(line: NewsLine) -> str:
+    if line.event:
+        return line.event_words[0]
     if line.mention:
         return "mentioned you in"
     if line.remark:

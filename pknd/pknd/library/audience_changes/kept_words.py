@@ -3,10 +3,54 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
+from collections.abc import Sequence
+from functools import partial
 
-from pknd.library.publishing.publisher import Publisher
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.drops import read_drop
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Retraction
+from pkn_protocol.values import value_class
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.library.audience_changes.erased_words import ErasedWords
+from pknd.library.audience_changes.kept_drafts import kept_drafts
+from pknd.library.publishing.publisher import Draft, Made, Publisher
 from pknd.network.sync.service import Sync
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.kept import (
+    Saved,
+    forget_saved,
+    hand_over_content,
+    has_losses,
+    saved_items,
+    saved_records,
+)
+from pknd.storage.store.records.kept_copies import copy_of, first_copy, note_copy, surplus_copies
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.seen import seen_fields
+from pknd.storage.store.records.states import state_of
+
+_GATHER_SECONDS = 0.5
+"""One erasure may have several records."""
+_PATIENCE_SECONDS = 10.0
+"""Longest wait for the text that remains. Without it, more of the user's lines are kept than were erased."""
+_RETRY_SECONDS = 60.0
+
+
+@value_class
+class _Plan:
+    """The work for one item. `written` pairs drafts with the equal copies that exist already."""
+
+    saved: Sequence[Saved]
+    eraser: AuthorId
+    drafts: Sequence[Draft]
+    written: Sequence[tuple[Draft, Cid]]
+    borrowed: dict[Cid, list[int]]
 
 
 class KeptWords:
@@ -15,4 +59,91 @@ class KeptWords:
         self._publisher = publisher
 
     async def run(self, sync: Sync) -> None:
-        await asyncio.Event().wait()
+        """Turn the saved records into private items, and delete those that another machine wrote too."""
+        store = self._env.store
+        changed = store.changes.wakeup(Topic.KEPT)
+        while True:
+            if await store.read(has_losses):
+                await sync.caught_up(_PATIENCE_SECONDS)
+                await store.changes.until(
+                    lambda: store.read(_has_remaining_texts),
+                    Topic.COMMITS,
+                    seconds=_PATIENCE_SECONDS,
+                    gather=_GATHER_SECONDS,
+                )
+            is_done = all([await self._try_to_keep(item) for item in await store.read(saved_items)])
+            for surplus, first in await store.read(surplus_copies):
+                await self._delete(surplus, first)
+            await changed.wait(None if is_done else _RETRY_SECONDS, gather=_GATHER_SECONDS)
+
+    async def _try_to_keep(self, item: Cid) -> bool:
+        try:
+            await self._keep(item)
+        except DomainError as error:
+            # The records stay saved, and the other items go on.
+            log.failure("items.words_not_kept", error)
+            return False
+        return True
+
+    async def _keep(self, item: Cid) -> None:
+        plan = await self._env.store.read(partial(self._plan, item=item))
+        made: list[Made] = []
+        if plan.drafts:
+            epochs = {PRIVATE: await self._publisher.epoch(PRIVATE)}
+            made = await asyncio.to_thread(self._publisher.make_all, plan.drafts, epochs)
+
+        def finish(db: sqlite3.Connection) -> None:
+            if saved_records(db, item) != plan.saved:
+                raise DomainError(ErrorCode.CONFLICT, "more of the item was erased meanwhile")
+            for one in made:
+                if one.draft.same_as is not None:
+                    hand_over_content(db, one.draft.same_as, one.record)
+            for draft, copy in (*plan.written, *((one.draft, one.record.id) for one in made)):
+                note_copy(db, copy, draft.handle or b"", draft.captured.title, plan.eraser)
+            forget_saved(db, item, plan.borrowed)
+
+        await (self._publisher.write(made, along=finish) if made else self._env.store.write(finish))
+
+    def _plan(self, db: sqlite3.Connection, item: Cid) -> _Plan:
+        keys, saved = self._env.keys, saved_records(db, item)
+        words = ErasedWords(db, self._env.store.files, saved, keys.author, keys.device)
+        drafts = kept_drafts(words, self._publisher.people)
+        found = [(one, first_copy(db, one.handle or b"", one.captured.title)) for one in drafts]
+        return _Plan(
+            saved,
+            words.cause_of(words.lost[-1]).author if words.lost else keys.author,
+            [draft for draft, copy in found if copy is None],
+            [(draft, copy) for draft, copy in found if copy is not None],
+            words.borrowed(),
+        )
+
+    async def _delete(self, surplus: Cid, first: Cid) -> None:
+        """Retract a copy, and let the one that stays take its place in the inbox."""
+        me = self._env.keys.author
+        seen, about = await self._env.store.read(
+            lambda db: (seen_fields(db, surplus, me), copy_of(db, surplus))
+        )
+        if about is not None:
+            await self._publisher.write_record(
+                "retraction",
+                Retraction(),
+                audience=PRIVATE,
+                item=surplus,
+                extra=seen,
+                along=lambda db: note_copy(db, first, *about),
+            )
+
+
+def _has_remaining_texts(db: sqlite3.Connection) -> bool:
+    """Tell whether the versions that remain after the drops have arrived, with their texts."""
+    for item in saved_items(db):
+        saved = saved_records(db, item)
+        causes = {one.cause for one in saved}
+        drops = [
+            read_drop(one.record) for one in saved if one.record.kind == DROP and one.record.id in causes
+        ]
+        if any(one.about and get(db, one.about) is None for one in drops):
+            return False
+        if drops and state_of(db, item).wording.awaited:
+            return False
+    return True

@@ -13,10 +13,12 @@ from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.news import WatchMatch
+from pkn_protocol.control.news import RESTORED, TRASHED, WatchMatch
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
+from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.search.filters import split_filters
 from pkn_protocol.search.news import REMARKS, Arrival, Reason, reason_for
 from pkn_protocol.values import value_class
@@ -29,6 +31,7 @@ from pknd.library.news.addressed import (
     is_new_mention,
     other_wordings,
 )
+from pknd.library.news.events import event_of
 from pknd.library.news.questions import Question, Questions
 from pknd.library.reading.summaries import Holders, fields_of, summary_of
 from pknd.library.search.texts import Texts
@@ -176,9 +179,17 @@ class Gatherer:
         news: list[FoundNews] = []
         told: list[tuple[Watcher, WatchMatch]] = []
         for came in arrivals:
-            if not came.shown or came.author in blocked:
+            is_act = came.kind in (DROP, PLACE)
+            if not (came.shown or is_act) or came.author in blocked:
                 continue
             try:
+                event = event_of(db, came, view.me)
+                if event is not None and event.actor not in blocked:
+                    is_personal = event.name not in (TRASHED, RESTORED) or _took_part(db, came.item, view.me)
+                    why = Reason.VERSION if is_personal else Reason.PUBLISHED
+                    news.append(FoundNews(came.seq, came.rowid, why, event=event.name, actor=event.actor))
+                if is_act or came.is_join:
+                    continue
                 # A version that was replaced is not shown, but tells whether the newer one is a change.
                 reason = self._reason(db, came, view, trusted)
                 answer = get_row(db, came.rowid) if reason is Reason.ANSWER else None
@@ -191,7 +202,7 @@ class Gatherer:
                 log.failure("news.not_looked_at", error, arrival=came.seq)
                 continue
             saved = tuple(key for key in matching if isinstance(key, int))
-            if reason is not None or saved:
+            if event is None and (reason is not None or saved):
                 news.append(FoundNews(came.seq, came.rowid, reason, saved, covered))
             for key, confirmed in matching.items():
                 if isinstance(key, Watcher) and (held := get_row(db, came.rowid)) is not None:
@@ -295,7 +306,7 @@ def _is_cutting_of_mine(db: sqlite3.Connection, came: Came, me: AuthorId) -> boo
 
 def _took_part(db: sqlite3.Connection, item: Cid, me: AuthorId, *, wrote: bool = False) -> bool:
     """Tell whether the user wrote a version of an item, or (unless `wrote`) something about it."""
-    condition = f"kind IN ({ITEM_KIND_LIST})" if wrote else "kind <> 'retraction'"
+    condition = f"kind IN ({ITEM_KIND_LIST})" if wrote else "kind NOT IN ('retraction', 'place')"
     row = db.execute(
         f"SELECT 1 FROM record WHERE item = ? AND author = ? AND {condition} LIMIT 1",  # noqa: S608
         (item, me),

@@ -10,6 +10,7 @@ from itertools import groupby
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.news import (
+    LATE,
     MOST_WATCHES,
     WATCH_NAME_CHARS,
     News,
@@ -22,18 +23,21 @@ from pkn_protocol.control.news import (
     WatchRequest,
 )
 from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.summaries import Contributor
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, lines_of
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.marks import plain_markdown
 from pknd.library.news.addressed import mentions
+from pknd.library.news.events import as_it_is_now
 from pknd.library.news.gatherer import Gatherer, Watcher
 from pknd.library.news.people import member_changes, new_friends, new_trusters
 from pknd.library.news.questions import Question, read_question
 from pknd.library.news.remarks import NO_REMARK, told_remark
 from pknd.library.reading.summaries import Holders, summary_of
-from pknd.library.versions.item_text import text_of
+from pknd.library.versions.item_text import read_wording
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
@@ -56,6 +60,7 @@ from pknd.storage.store.news.unread import (
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
 from pknd.storage.store.records.lookup import get_row, versions
 from pknd.storage.store.records.remarks import current_remark
+from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.feeds import feed_of
 
 _PATIENCE_SECONDS = 2.0
@@ -314,13 +319,18 @@ def _line(
     held = get_row(db, one.rowid)
     if held is None:
         raise LookupError("news of a record that is not here")
-    about = versions(db, held.record.item_id)
+    about, state = versions(db, held.record.item_id), state_of(db, held.record.item_id)
     heads = [version for version in about if version.head and version.shown]
+    event, time = one.piece.event, held.record.time
     is_entry = one.piece.reason is Reason.FEED
     reason, is_mention = _released_reason(one.piece), one.piece.reason is Reason.MENTION
     feed, remark = feed_of(db, held.record.item_id) if is_entry else None, NO_REMARK
     if one.piece.remark:
-        remark, held = told_remark(db, current_remark(db, held), about, view), heads[0]
+        remark = told_remark(db, current_remark(db, held), about, view)
+        held = current_version(db, state.item) or heads[0]
+    elif event:
+        event, item = as_it_is_now(db, event, state)
+        held = held if event == LATE else current_version(db, item) or held
     elif is_mention:
         # Versions arrive in any order, and the later ones only repeat the mention.
         writer = next((v for v in reversed(about) if v.shown and mentions(v, view.me)), held)
@@ -335,13 +345,24 @@ def _line(
         remark.shared,
         remark.kind,
         remark.value,
-        1 if len(heads) > 1 and (text := text_of(db, files, heads)) and not text.conflicts else len(heads),
+        _wordings(db, files, state),
         None if feed is None else feed[1],
         mention=is_mention,
         personal=one.piece.reason in PERSONAL,
         seen=one.seen,
     )
+    if event:
+        who = one.piece.author
+        by = Contributor(did_key(who), *view.name(who), own=who == view.me)
+        return replace(line, event=event, by=by, event_time=time)
     return replace(line, plain_quote=plain_markdown(line.quote).strip())
+
+
+def _wordings(db: sqlite3.Connection, files: BlockFiles, state: ItemState) -> int:
+    """Count the versions among which a reader must choose. A text that is on its way is none of them."""
+    wording = state.wording
+    text = read_wording(db, files, wording) if len(wording.merged) > 1 else None
+    return (len(wording.merged) if text is not None and text.conflicts else 1) + len(wording.beside)
 
 
 def _watch(saved: SavedWatch, view: PeopleView, new: int) -> Watch:

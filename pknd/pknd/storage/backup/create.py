@@ -31,6 +31,7 @@ from pknd.storage.store.engine.backups import remove_left_snapshots, snapshot_pr
 from pknd.storage.store.engine.database import DATABASE_NAME
 from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.pause import last_rollback
+from pknd.storage.store.records.kept import can_keep
 from pknd.storage.store.records.lookup import decoded
 from pknd.storage.store.social.people import device_block
 
@@ -231,10 +232,12 @@ def _add(archive: tarfile.TarFile, name: str, content: bytes) -> None:
 
 def _own_blocks(db: sqlite3.Connection, author: AuthorId, *, with_files: bool) -> list[tuple[Cid, int]]:
     """(block, bytes) of own items, those left out that lie in the database."""
+    # The command may read a database that an earlier program wrote.
+    kept = "UNION SELECT cid FROM kept_block" if can_keep(db) else ""
     found = db.execute(
-        "SELECT block.cid, block.size FROM record"
-        " JOIN block_use ON block_use.record = record.rowid JOIN block ON block.cid = block_use.cid"
-        " WHERE record.author = ? AND block.place <> ? AND (? OR block.place <> ?) GROUP BY block.cid",
+        "SELECT cid, size FROM block WHERE cid IN"  # noqa: S608
+        " (SELECT cid FROM record JOIN block_use ON block_use.record = record.rowid WHERE author = ?"
+        f" {kept}) AND place <> ? AND (? OR place <> ?)",
         (author, _IN_ROW, with_files, _OWN_FILE),
     )
     return [(Cid(cid), size) for cid, size in found]

@@ -32,6 +32,8 @@ class Topic(IntEnum):
     """A text or comment that the index has yet to read."""
     UNEMBEDDED = auto()
     FEEDS = auto()
+    KEPT = auto()
+    """Erased words of the user that are yet to be kept, or a private item that may keep them twice."""
     OWN_STATE = auto()
     """Trust, keys, names or addresses, which the user's devices share."""
 
@@ -66,6 +68,12 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
     Topic.NEWS: ("INSERT ON news", "INSERT ON watch_match"),
     Topic.UNINDEXED: ("INSERT ON unread_document", "UPDATE ON unread_document", "INSERT ON unread_comment"),
     Topic.UNEMBEDDED: ("INSERT ON unembedded_document", "UPDATE ON unembedded_document"),
+    Topic.KEPT: (
+        "INSERT ON kept_record",
+        "UPDATE ON kept_record",
+        "INSERT ON record WHEN new.audience = 'private' AND new.item = new.id"
+        " AND EXISTS (SELECT 1 FROM kept_copy)",
+    ),
     Topic.FEEDS: ("INSERT ON feed",),
     Topic.OWN_STATE: (
         *(f"{act} ON {table}" for act in ("INSERT", "UPDATE", "DELETE") for table in ("person", "watch")),

@@ -19,7 +19,7 @@ from pknd.base import (
     machine,  # noqa: TID251 - for programs that have no environment
 )
 from pknd.base.threads import release_free_memory
-from pknd.storage.store.changes import Changes
+from pknd.storage.store.changes import Changes, Topic
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.engine.backups import backup_is_due, remove_unfinished_backups
 from pknd.storage.store.engine.database import (
@@ -37,6 +37,7 @@ from pknd.storage.store.engine.writer import GroupWriter
 from pknd.storage.store.errors import translated
 from pknd.storage.store.index import index
 from pknd.storage.store.pause import Pause
+from pknd.storage.store.records.kept import saved_items
 from pknd.storage.store.records.row_feed import RowFeed
 from pknd.storage.store.records.versions import refresh_stale
 
@@ -48,6 +49,7 @@ TIDY_SECONDS = 0.02
 """Pause between steps of tidying the index while the writer is idle."""
 AT_ONCE_BYTES = 64 * 1024 * 1024
 """Up to this database size, a retracting command waits for erasure."""
+_KEEP_SECONDS = 3.0
 ERASE_SECONDS = 20.0
 """Longest wait for erasure."""
 _MANY_CHANGES = 2000
@@ -165,6 +167,10 @@ class Store:
         Without this call, erasure starts within a second of quiet. A large database or another reader delays
         it.
         """
+        # The library needs a moment to pick the user's own words from an erased item.
+        await self.changes.until(
+            lambda: self.read(lambda db: not saved_items(db)), Topic.COMMITS, seconds=_KEEP_SECONDS
+        )
         loop = asyncio.get_running_loop()
         deadline = loop.time() + ERASE_SECONDS
         while loop.time() < deadline:

@@ -48,6 +48,24 @@ async def test_another_s_version_of_my_page_is_news_and_my_own_is_not(reader: Re
     assert await reader.told() == []
 
 
+async def test_a_join_is_no_news_and_hides_none(reader: Reader, anna: Person, bruno: Person) -> None:
+    await reader.trusts(anna, bruno)
+    reader.look()
+    mine = reader.item("Tides", kind="page")
+    edits = [
+        one.note(one.name, kind="page", time=NOW + 1, item=mine.id, replaces=(mine.id,))
+        for one in (anna, bruno)
+    ]
+    await reader.takes(mine, edits[0])
+    await reader.news.seen((await reader.news.news(limit=9, bundled=False)).upto)
+    join = anna.record(
+        "page", Item("Both", joined=True), time=NOW + 2, item=mine.id, replaces=tuple(one.id for one in edits)
+    )
+    await reader.takes(edits[1], join)
+    [line] = (await reader.news.news(limit=9, bundled=False)).lines
+    assert (line.item.author_name, line.changed, line.heads) == ("Bruno", True, 1)
+
+
 async def test_a_new_version_of_what_i_commented_on_is_news(
     reader: Reader, anna: Person, bruno: Person
 ) -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import sqlite3
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import islice
 
@@ -26,6 +27,7 @@ from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.departures import withhold_unlisted
 from pknd.storage.store.records.former_members import former_members
 from pknd.storage.store.records.ingest import Status
+from pknd.storage.store.records.kept import can_keep
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.sources.source_files import forget_sources
 
@@ -37,6 +39,8 @@ SET_UP = (
 """Tables of the user's setup and the daemon's knowledge, copied unchecked."""
 KEPT = ("source", "import_run", "import_item", "floor", "retracted", "retracted_record", "erased_record")
 """Tables that prevent repeated imports and ingests, merged with the backup's."""
+KEPT_WORDS = ("kept_record", "kept_block", "kept_copy")
+"""Tables of the user's words that others erased. Peers no longer have them."""
 _COUNTER = "index-changes"
 """A setting that is valid only for its own database's index."""
 _AT_ONCE = 500
@@ -70,6 +74,9 @@ def salvage(
         _keep_departures(target)
         _remove_retracted(target)
     blocks = _Blocks(source, target, files)
+    with target:
+        target.execute("BEGIN IMMEDIATE")
+        _take_kept_words(source, target, blocks, done)
     epochs = {tag: EpochKey(secret) for tag, secret in target.execute("SELECT tag, secret FROM epoch")}
     # Devices go first, since ingesting their records needs them.
     for devices in (True, False):
@@ -174,6 +181,24 @@ def _keep_departures(target: sqlite3.Connection) -> None:
     target.execute("UPDATE former_member SET parts = x''")
 
 
+def _take_kept_words(
+    source: sqlite3.Connection, target: sqlite3.Connection, blocks: _Blocks, done: Salvaged
+) -> None:
+    with suppress(sqlite3.Error):
+        if not can_keep(source):
+            # An earlier program wrote the database.
+            return
+    for table in KEPT_WORDS:
+        _take_table(source, target, table, done)
+    for cid, block in target.execute("SELECT id, block FROM kept_record").fetchall():
+        if not (isinstance(cid, bytes) and isinstance(block, bytes) and matches(Cid(cid), block)):
+            done.partly.add("kept_record")
+            target.execute("DELETE FROM kept_record WHERE id IS ?", (cid,))
+    target.execute("DELETE FROM kept_block WHERE version NOT IN (SELECT id FROM kept_record)")
+    for (cid,) in target.execute("SELECT DISTINCT cid FROM kept_block").fetchall():
+        blocks.take_unused(Cid(cid))
+
+
 def _remove_retracted(target: sqlite3.Connection) -> None:
     """Apply retractions that are newer than the backup."""
     rows = target.execute("SELECT rowid FROM record WHERE id IN (SELECT id FROM retracted_record)").fetchall()
@@ -259,6 +284,19 @@ class _Blocks:
         if was is not None and was[0] and taken and all(taken):
             set_complete(self._target, new)
 
+    def take_unused(self, cid: Cid) -> None:
+        """Copy the row of a block that no record uses. Each read checks it against its CID."""
+        with suppress(*_UNREADABLE):
+            size, place, data, own_file, position = self._source.execute(
+                "SELECT size, place, data, own_file, position FROM block WHERE rowid = ?",
+                (self._numbers.get(cid),),
+            ).fetchone()
+            if own_file is None:
+                query = "INSERT OR IGNORE INTO block (cid, size, place, data) VALUES (?, ?, ?, ?)"
+                self._target.execute(query, (cid, size, place, data))
+            else:
+                self._refer(cid, size, place, own_file_row(self._source, own_file), position)
+
     def _take(self, cid: Cid, record: int) -> bool:
         number = self._numbers.get(cid)
         if number is None:
@@ -274,14 +312,13 @@ class _Blocks:
                 return True
             if own_file is None:
                 return bool(put_files(self._target, self._files, [(cid, size)], record=record))
-            self._refer(cid, size, place, own_file_row(self._source, own_file), position, record)
+            self._refer(cid, size, place, own_file_row(self._source, own_file), position)
+            self._target.execute("INSERT OR IGNORE INTO block_use (cid, record) VALUES (?, ?)", (cid, record))
         except _UNREADABLE:
             return False
         return True
 
-    def _refer(
-        self, cid: Cid, size: int, place: int, original: OwnFileRow, position: int, record: int
-    ) -> None:
+    def _refer(self, cid: Cid, size: int, place: int, original: OwnFileRow, position: int) -> None:
         """Reference a part of the user's file. Each read checks it against its CID."""
         same = "path = ? AND size = ? AND mtime_ns = ? AND key IS ? AND pieces IS ?"
         held = self._target.execute(f"SELECT rowid FROM own_file WHERE {same}", original).fetchone()  # noqa: S608
@@ -294,4 +331,3 @@ class _Blocks:
             "INSERT OR IGNORE INTO block (cid, size, place, own_file, position) VALUES (?, ?, ?, ?, ?)",
             (cid, size, place, held[0], position),
         )
-        self._target.execute("INSERT OR IGNORE INTO block_use (cid, record) VALUES (?, ?)", (cid, record))

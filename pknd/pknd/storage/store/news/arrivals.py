@@ -12,6 +12,14 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
 from pknd.storage.store.rows import insert_rows
 
+_IS_JOIN = "instr({}.block, CAST('fjoined' AS BLOB) || x'f5')"
+"""SQL that finds the encoded field `joined: true`."""
+IN_JOIN = (
+    "EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"  # noqa: S608
+    f" WHERE replaced.old = record.id AND later.head AND {_IS_JOIN.format('later')})"
+)
+"""SQL for the versions that a current join has merged. A join is no news, so they stay news."""
+
 
 def note_arrivals(db: sqlite3.Connection, rowids: Sequence[int]) -> None:
     """Queue items or comments in order, within the transaction that stores them."""
@@ -42,13 +50,15 @@ class Came:
     shown: bool
     derived: bool = False
     mentions: bool = False
+    is_join: bool = False
 
 
 def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[Came]:
     """List the remaining arrivals after `seq`, in order."""
     rows = db.execute(
-        "SELECT seq, record, author, kind, item, time, item <> id, head, shown,"
-        " instr(block, CAST('derived_from' AS BLOB)), instr(block, CAST('mentions' AS BLOB)) FROM arrival"
+        f"SELECT seq, record, author, kind, item, time, item <> id, head OR {IN_JOIN}, shown,"  # noqa: S608
+        " instr(block, CAST('derived_from' AS BLOB)), instr(block, CAST('mentions' AS BLOB)),"
+        f" {_IS_JOIN.format('record')} FROM arrival"
         " JOIN record ON record.rowid = arrival.record WHERE seq > ? ORDER BY seq LIMIT ?",
         (seq, limit),
     )

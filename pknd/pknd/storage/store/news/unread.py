@@ -6,11 +6,12 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Sequence
 
+from pkn_protocol.control.news import ERASED, LATE, OWN_REVIVED, RESTORED, REVIVED, TRASHED
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.news import PERSONAL, NewsPiece, Reason
 from pkn_protocol.values import value_class
-from pknd.storage.store.news.arrivals import forget_arrivals
+from pknd.storage.store.news.arrivals import IN_JOIN, forget_arrivals
 from pknd.storage.store.records.lookup import IN_CIRCLE, NO_ATTACHMENT, Filter, Held, filter_clauses
 from pknd.storage.store.records.relayed import PASSED_ON_BY_NEAR
 from pknd.storage.store.rows import insert_found
@@ -38,9 +39,22 @@ _STILL = (
 )
 # A later version counts as a change if the first was seen, or is by another author. Remarks never do.
 _CHANGED = (
-    "record.head AND record.item <> record.id"
+    f"news.event IS NULL AND (record.head OR {IN_JOIN}) AND record.item <> record.id"  # noqa: S608
     " AND NOT EXISTS (SELECT 1 FROM record AS one JOIN news AS too"
     " ON too.record = one.rowid WHERE one.id = record.item AND one.author = record.author)"
+)
+_OF_TRASH = (TRASHED, RESTORED, REVIVED, OWN_REVIVED)
+_HAS_STATE = "EXISTS (SELECT 1 FROM item_state WHERE item_state.item = record.item AND ({}))"
+_IS_THERE = _HAS_STATE.format("live OR trashed IS NOT NULL")
+_IS_ERASED = (
+    "EXISTS (SELECT 1 FROM record AS one CROSS JOIN news AS too ON too.record = one.rowid"  # noqa: S608
+    f" WHERE one.item = record.item AND too.event = '{ERASED}' AND too.actor = record.author)"
+)
+# An event is news while it is true. An erasure stands for the trash that goes with it.
+_IS_TRUE = (
+    f"CASE news.event WHEN '{LATE}' THEN {_IS_THERE} WHEN '{ERASED}' THEN {_IS_THERE}"
+    f" WHEN '{TRASHED}' THEN {_HAS_STATE.format('trashed = record.time')} AND NOT {_IS_ERASED}"
+    f" ELSE {_HAS_STATE.format('live')} END"
 )
 # This omits news from people no longer trusted, matches of removed questions, and attachments.
 _TOLD = (
@@ -59,7 +73,8 @@ _TOLD = (
 class FoundNews:
     """An arrival that is news. Without a `reason` it only matches the numbered `watches`.
 
-    `covered` are the rows of versions that it tells of, and that need no entry of their own.
+    `covered` are the rows of versions that it tells of, and that need no entry of their own. `actor` caused
+    the `event`.
     """
 
     seq: int
@@ -67,6 +82,8 @@ class FoundNews:
     reason: Reason | None
     watches: tuple[int, ...] = ()
     covered: tuple[int, ...] = ()
+    event: str | None = None
+    actor: AuthorId | None = None
 
 
 @value_class
@@ -83,10 +100,14 @@ def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -
     # Since the check, a record may have been retracted, its row reused, or a question removed.
     insert_found(
         db,
-        "INSERT OR IGNORE INTO news (seq, record, reason)",
-        "SELECT seq, record, column3 FROM found JOIN arrival ON (seq, record) = (column1, column2)",
-        [(one.seq, one.rowid, one.reason) for one in found],
+        "INSERT OR IGNORE INTO news (seq, record, reason, event, actor)",
+        "SELECT seq, record, column3, column4, column5"
+        " FROM found JOIN arrival ON (seq, record) = (column1, column2)",
+        [(one.seq, one.rowid, one.reason, one.event, one.actor) for one in found],
     )
+    for one in found:
+        if one.event is not None and one.event != LATE:
+            _forget_earlier(db, one.seq, _OF_TRASH if one.event in _OF_TRASH else (one.event,))
     insert_found(
         db,
         "INSERT OR IGNORE INTO watch_match (watch, record)",
@@ -108,14 +129,25 @@ def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -
         _forget_matches(db)
 
 
+def _forget_earlier(db: sqlite3.Connection, seq: int, events: Sequence[str]) -> None:
+    """Let an event replace the unseen ones of its sort about the same item."""
+    db.execute(
+        f"DELETE FROM news WHERE event IN ({', '.join('?' * len(events))}) AND seq < ? AND record IN"  # noqa: S608
+        " (SELECT rowid FROM record WHERE item ="
+        "  (SELECT item FROM news CROSS JOIN record ON record.rowid = news.record WHERE seq = ?))",
+        (*events, seq, seq),
+    )
+
+
 def unseen(
     db: sqlite3.Connection, *, now: int, after: int = 0, audience: str | None = None, personal: bool = False
 ) -> list[Unseen]:
     """List the news after number `after` that are visible at `now` (ms), in order of arrival."""
     clause, values = _visible(now)
     rows = db.execute(
-        "SELECT news.seq, record.rowid, record.author, record.time, record.item,"  # noqa: S608
-        f" CASE WHEN {_IS_REMARK} THEN record.kind ELSE '' END, {_STILL}, {_CHANGED}, {_FEED}"
+        "SELECT news.seq, record.rowid, coalesce(actor, record.author), record.time, record.item,"  # noqa: S608
+        f" CASE WHEN {_IS_REMARK} THEN record.kind ELSE '' END, {_STILL}, {_CHANGED}, {_FEED},"
+        " coalesce(event, '')"
         f" FROM news CROSS JOIN record ON record.rowid = news.record WHERE news.seq > ?"
         f" AND {_PERSONAL if personal else 1} AND {clause} AND {_TOLD} AND {_FOR} ORDER BY news.seq",
         (after, *values, audience),
@@ -126,13 +158,12 @@ def unseen(
     ):
         names[record].append(name)
     found = []
-    for seq, rowid, author, time, item, remark, reason, changed, feed in rows:
+    for seq, rowid, author, time, item, remark, reason, changed, feed, event in rows:
         why = Reason.MATCH if reason is None else Reason(reason)
         if why in (Reason.PUBLISHED, Reason.FEED) and rowid in names:
             why = Reason.MATCH
-        piece = NewsPiece(
-            seq, AuthorId(author), time, why, tuple(names[rowid]), remark, Cid(item), feed or 0, bool(changed)
-        )
+        watches = tuple(names[rowid])
+        piece = NewsPiece(seq, author, time, why, watches, remark, item, feed or 0, bool(changed), event)
         found.append(Unseen(piece, rowid))
     return found
 
@@ -141,15 +172,18 @@ def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) 
     """List the history, the latest first. An entry stays when its record is edited."""
     clause, values = _on_visible_item(now)
     rows = db.execute(
-        f"SELECT seq, record.rowid, author, time, item, CASE WHEN {_IS_REMARK} THEN kind ELSE '' END,"  # noqa: S608
-        f" reason, item <> id AND NOT {_IS_REMARK}, coalesce({_FEED}, 0), seen"
+        "SELECT seq, record.rowid, coalesce(actor, author), time, item,"  # noqa: S608
+        f" CASE WHEN {_IS_REMARK} THEN kind ELSE '' END, reason,"
+        f" item <> id AND NOT {_IS_REMARK} AND event IS NULL, coalesce({_FEED}, 0), seen, coalesce(event, '')"
         " FROM seen_news CROSS JOIN record ON record.rowid = seen_news.record"
-        f" WHERE understood AND {clause} AND {_FOR} ORDER BY seen DESC",
+        f" WHERE understood AND iif(event IS NULL, {clause}, {_IS_THERE}) AND {_FOR} ORDER BY seen DESC",
         (*values, audience),
     )
     return [
-        Unseen(NewsPiece(seq, author, time, Reason(why), (), remark, item, feed, bool(changed)), rowid, seen)
-        for seq, rowid, author, time, item, remark, why, changed, feed, seen in rows
+        Unseen(
+            NewsPiece(seq, who, time, Reason(why), (), remark, item, feed, bool(changed), event), row, seen
+        )
+        for seq, row, who, time, item, remark, why, changed, feed, seen, event in rows
     ]
 
 
@@ -181,8 +215,13 @@ def _visible(now: int) -> tuple[str, list[object]]:
     items, values = filter_clauses(Filter(now=now))
     about, more = _on_visible_item(now)
     # A mention is told once, so it must outlast its version.
-    others = f"({_IS_REMARK} OR news.reason = 'mention') AND record.shown AND {about}"
-    return f"(({items}) OR ({others}))", [*values, *more]
+    others = f"({_IS_REMARK} OR news.reason = 'mention' OR {IN_JOIN}) AND record.shown AND {about}"
+    events = f"+record.time <= ? AND {_IS_TRUE}"
+    return f"iif(news.event IS NULL, ({items}) OR ({others}), {events})", [
+        *values,
+        *more,
+        now + MOST_AHEAD_MS,
+    ]
 
 
 def _on_visible_item(now: int) -> tuple[str, list[object]]:
@@ -211,8 +250,9 @@ def _move_to_history(db: sqlite3.Connection, which: str, values: Sequence[object
     values = [*values, now + MOST_AHEAD_MS]
     clause, more = _visible(now)
     db.execute(
-        "INSERT OR REPLACE INTO seen_news (seq, record, reason, seen)"
-        f" SELECT seq, record.rowid, coalesce(reason, 'published'), ? {chosen} AND {clause} AND {_TOLD}",
+        "INSERT OR REPLACE INTO seen_news (seq, record, reason, seen, event, actor)"
+        f" SELECT seq, record.rowid, coalesce(reason, 'published'), ?, event, actor {chosen}"
+        f" AND {clause} AND {_TOLD}",
         (now, *values, *more),
     )
     db.execute(f"DELETE FROM news WHERE seq IN (SELECT seq {chosen})", values)  # noqa: S608

@@ -13,6 +13,7 @@ from pkn_protocol.records.model import ABOUT_KINDS, Record
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.hidden import hidden_records
+from pknd.storage.store.records.kept import save_before_drop
 from pknd.storage.store.records.lookup import BY_KNOWN, OWNER, decoded, get
 from pknd.storage.store.records.owners import DROPS
 from pknd.storage.store.records.remarks import REMARKS
@@ -28,9 +29,13 @@ def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
     named = [held for cid in drop.replaces if (held := get(db, cid)) and _may_delete(db, drop, held.record)]
     gone = {held.record.id: held for held in named if held.record.is_item}
     rows = [held.rowid for held in named]
+    is_own = get_setting(db, OWNER) == drop.author
     if has_admin_right(db, drop):
         rows += _later_remarks(db, drop)
-    is_own = get_setting(db, OWNER) == drop.author
+        if not is_own and any(held.record.author != drop.author for held in named):
+            db.execute("INSERT INTO arrival (record) SELECT rowid FROM record WHERE id = ?", (drop.id,))
+    if rows:
+        save_before_drop(db, drop, rows)
     if is_own or (item in gone and gone[item].record.author == said.claimed_owner):
         db.execute("UPDATE record SET shown = 1 WHERE id = ?", (drop.id,))
     if is_own:

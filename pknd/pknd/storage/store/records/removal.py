@@ -37,7 +37,7 @@ def remove_records(db: sqlite3.Connection, rowids: Iterable[int]) -> Removal:
         removed += bool(parts)
         for part in parts:
             _remove(db, part, blocks, items, remarks)
-    _drop_unused_blocks(db, blocks)
+    drop_unused_blocks(db, blocks)
     for item in sorted(items):
         refresh_item(db, Cid(item))
     for remark in remarks:
@@ -58,7 +58,7 @@ def drop_payload(db: sqlite3.Connection, rowid: int) -> int:
     blocks = {cid for (cid,) in db.execute("SELECT cid FROM block_use WHERE record = ?", (rowid,))}
     db.execute("DELETE FROM block_use WHERE record = ?", (rowid,))
     db.execute("UPDATE payload SET complete = 0 WHERE record = ?", (rowid,))
-    return _drop_unused_blocks(db, blocks)
+    return drop_unused_blocks(db, blocks)
 
 
 def _parts(db: sqlite3.Connection, rowid: int) -> list[int]:
@@ -103,7 +103,8 @@ def _remove(
     db.execute("DELETE FROM record WHERE rowid = ?", (rowid,))
 
 
-def _drop_unused_blocks(db: sqlite3.Connection, blocks: set[bytes]) -> int:
+def drop_unused_blocks(db: sqlite3.Connection, blocks: set[bytes]) -> int:
+    """Delete those of some blocks that no record uses. A trigger spares the blocks of kept words."""
     freed = 0
     for cid in blocks:
         if db.execute("SELECT 1 FROM block_use WHERE cid = ?", (cid,)).fetchone() is not None:

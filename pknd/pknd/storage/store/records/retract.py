@@ -15,7 +15,9 @@ from pkn_protocol.records.relayed import SAID_KINDS
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.hidden import hidden_of_rows
-from pknd.storage.store.records.lookup import OWNER
+from pknd.storage.store.records.kept import save_before_retraction
+from pknd.storage.store.records.kept_copies import forget_copy
+from pknd.storage.store.records.lookup import OWNER, get
 from pknd.storage.store.records.owners import proven_owner
 from pknd.storage.store.records.remarks import remarks_named
 from pknd.storage.store.records.removal import Removal, remove_records
@@ -155,6 +157,8 @@ def obey_claimed_owner(db: sqlite3.Connection, record: Record) -> None:
 
 
 def _delete(db: sqlite3.Connection, item: Cid, author: AuthorId, by: Cid, *, owner: bool) -> Removal:
+    if (retraction := get(db, by)) is not None:
+        save_before_retraction(db, retraction.record, is_by_owner=owner)
     rows = db.execute(
         "SELECT rowid, id, kind FROM record WHERE item = ? AND kind <> 'retraction' AND (author = ? OR ?)",
         (item, author, owner),
@@ -170,6 +174,7 @@ def _delete(db: sqlite3.Connection, item: Cid, author: AuthorId, by: Cid, *, own
     removal = remove_records(db, [rowid for rowid, _, _ in rows])
     if owner:
         forget_sources(db, item)
+        forget_copy(db, item)
     if any(kind != RECOVERY for _, _, kind in rows):
         # Recovery records are retracted because newer ones replace them, and hold no text.
         erasure_needed(db)

@@ -1,0 +1,84 @@
+"""Drafts the private items that hold the user's erased words."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable
+from dataclasses import replace
+from hashlib import blake2b
+
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.limits import TITLE_BYTES
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.targets import HANDLE_BYTES
+from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.syntax.comments import MARKDOWN
+from pknd.formats.capture.syntax.excerpts import clipped
+from pknd.library.audience_changes.erased_words import ErasedWords
+from pknd.library.publishing.publisher import Draft
+from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.view import PeopleView
+
+_MARK = " (kept)"
+"""Ends each title, so that links by title do not lead to the copy."""
+
+
+def kept_drafts(words: ErasedWords, people: PeopleView) -> list[Draft]:
+    """Draft one note with the texts and comments, and one item for each file."""
+    files = [_file(words, version) for version in words.files()]
+    texts = [text if kind == MARKDOWN else _quoted(text) for text, kind in words.whole_texts()]
+    comments = words.comments()
+    sections = [*texts[:1], *(f"## Another version\n\n{text}" for text in texts[1:])]
+    if lines := words.own_lines():
+        sections.append(f"## Your lines\n\n{_quoted(lines)}")
+    sections += [f"## Your comment\n\n{text}" for text in comments]
+    if hidden := [one for one in words.hidden_comments() if not any(one in text for text in texts)]:
+        sections.append("## Your hidden comments\n\nThe editor shows them.\n\n" + "\n\n".join(hidden))
+    if not sections:
+        return files
+    text = "\n\n".join(one.rstrip("\n") for one in (_origin(words.lost[-1], words, people), *sections)) + "\n"
+    title = _title(words.title("\n".join((*texts, lines))), words.item)
+    captured = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
+    # A machine that lacked the user's texts must not make a copy that passes for a complete one.
+    parts = bytes([bool(texts), bool(lines), bool(hidden)])
+    handle = _handle([parts, *(one.id for one in words.lost)])
+    return [Draft(captured, PRIVATE, handle=handle, is_by_others=True), *files]
+
+
+def _origin(lost: Record, words: ErasedWords, people: PeopleView) -> str:
+    eraser = words.cause_of(lost).author
+    if eraser == people.me:
+        return "> You deleted this on another machine, which did not have your last edit."
+    name, circle = (
+        re.sub(r"[^\w .-]", "", one)
+        for one in (people.name(eraser)[0], audience_label(people, lost.audience or PUBLIC))
+    )
+    return f"> {name} erased this from {circle}. This copy is private."
+
+
+def _file(words: ErasedWords, version: Record) -> Draft:
+    body = body_of(version)
+    title = _title(words.own_field(version, body.title), words.item)
+    kind, size = (body.payload.type, body.payload.size) if body.payload else ("", 0)
+    captured = Captured(ItemKind.FILE, title, kind, size=size, name=words.own_field(version, body.name))
+    return Draft(captured, PRIVATE, same_as=version, handle=_handle([version.id]))
+
+
+def _title(title: str | None, item: Cid) -> str:
+    return (
+        clipped(title or f"Your words from erased item {cid_text(item)[-6:]}", TITLE_BYTES - len(_MARK))
+        + _MARK
+    )
+
+
+def _handle(parts: Iterable[bytes]) -> bytes:
+    return blake2b(b"".join(parts), digest_size=HANDLE_BYTES, person=b"pkn kept words").digest()
+
+
+def _quoted(text: str) -> str:
+    """Quote as code, since single lines may open a comment or a block that nothing closes."""
+    fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", text))])
+    return f"{fence}\n{text.rstrip()}\n{fence}"

@@ -1,0 +1,108 @@
+"""Arrivals that are news for what they did to an item: the trash, erasures and kept words."""
+
+from __future__ import annotations
+
+import sqlite3
+from typing import NamedTuple
+
+from pkn_protocol.control.news import (
+    ERASED,
+    KEPT,
+    LATE,
+    MOVED,
+    OWN_REVIVED,
+    PARTLY_ERASED,
+    RESTORED,
+    REVIVED,
+    TRASHED,
+)
+from pkn_protocol.pages.history import History
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.drops import Drop, read_drop
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import ITEM_KINDS, Record
+from pkn_protocol.records.places import KIND as PLACE
+from pknd.library.editing.erasing_plans import ERASED_TITLE
+from pknd.storage.store.news.arrivals import Came
+from pknd.storage.store.records.audience_changes import new_item_of
+from pknd.storage.store.records.kept_copies import copy_of
+from pknd.storage.store.records.lookup import decoded, get_row
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.versions import records_of
+
+
+class Event(NamedTuple):
+    name: str
+    actor: AuthorId
+
+
+def event_of(db: sqlite3.Connection, came: Came, me: AuthorId) -> Event | None:
+    """Find what an arrival did to its item. The store queues only the drops that erased others' work."""
+    if came.kind == DROP:
+        return Event(ERASED, came.author)
+    if came.kind != PLACE and came.kind not in ITEM_KINDS:
+        return None
+    if not came.later:
+        copy = copy_of(db, came.item) if came.author == me else None
+        return None if copy is None else Event(KEPT, copy.eraser)
+    if came.is_join or (held := get_row(db, came.rowid)) is None:
+        return None
+    record, state = held.record, state_of(db, came.item)
+    if record.is_item and _is_late(db, record, me):
+        return Event(LATE, record.author)
+    if not record.is_item and record.id != state.trash.id:
+        return None
+    if state.trash.heads and not state.is_trashed and (revival := _revival(db, record, state, me)):
+        return revival
+    if record.is_item or record.author == me:
+        return None
+    return Event(TRASHED if state.trash.heads else RESTORED, record.author)
+
+
+def as_it_is_now(db: sqlite3.Connection, event: str, state: ItemState) -> tuple[str, Cid]:
+    """Name an event and its item by all the records of its act, which arrive in any order."""
+    if event in (ERASED, TRASHED) and (new := new_item_of(db, state.item)) is not None:
+        return MOVED, new
+    return PARTLY_ERASED if event == ERASED and state.wording.title != ERASED_TITLE else event, state.item
+
+
+def _is_late(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
+    """Tell whether a version follows one that the user erased, and not the clean one."""
+    query = "SELECT block FROM record WHERE item = ? AND +kind = ? AND +author = ? AND understood"
+    drops = [read_drop(decoded(block)) for (block,) in db.execute(query, (version.item_id, DROP, me))]
+    if not drops:
+        return False
+    history = _history(db, version.item_id)
+    past = history.upto([version.id])
+
+    def is_missed(drop: Drop) -> bool:
+        if drop.about is None or drop.about in past or past.isdisjoint(drop.record.replaces):
+            return False
+        return version.id not in history.upto([drop.about])
+
+    return any(map(is_missed, drops))
+
+
+def _revival(db: sqlite3.Connection, record: Record, state: ItemState, me: AuthorId) -> Event | None:
+    """Tell the trasher and the editors once, by the last to arrive of trash, trashed heads and first edit."""
+    history, trash = _history(db, state.item), state.trash
+    if trash.author is None or not set(trash.heads) <= history.versions.keys() | history.dropped:
+        return None
+    trashed = history.upto(trash.heads)
+    later = [history.versions[cid] for cid in history.upto(state.heads) - trashed if cid in history.versions]
+    first = [one for one in later if trashed.issuperset(one.replaces)]
+    if record.id != trash.id and record.id not in trash.heads and record not in first:
+        return None
+    editors = [one.author for one in first if one.author != trash.author]
+    if editors and trash.author == me:
+        return Event(REVIVED, record.author if record in first and record.author != me else min(editors))
+    if me in editors:
+        return Event(OWN_REVIVED, trash.author)
+    return None
+
+
+def _history(db: sqlite3.Connection, item: Cid) -> History:
+    records = [one.record for one in records_of(db, item)]
+    drops = [read_drop(one) for one in records if one.kind == DROP and one.understood]
+    return History([one for one in records if one.is_item], drops)

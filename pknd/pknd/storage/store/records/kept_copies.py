@@ -1,0 +1,54 @@
+"""The private items with kept words. Equal copies by two of the user's machines have one `handle`."""
+
+from __future__ import annotations
+
+import sqlite3
+from typing import NamedTuple
+
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.targets import name_key
+from pknd.storage.store.records.item_names import NAMED
+from pknd.storage.store.records.lookup import OWNER
+
+
+class KeptCopy(NamedTuple):
+    handle: bytes
+    title: str
+    eraser: AuthorId
+
+
+def first_copy(db: sqlite3.Connection, handle: bytes, title: str) -> Cid | None:
+    """Find the one of several equal copies that stays."""
+    query = (
+        f"SELECT min(id) FROM {NAMED} WHERE name = ? AND item = id AND +audience = 'private'"  # noqa: S608
+        f" AND +author = (SELECT value FROM setting WHERE key = '{OWNER}') AND instr(block, ?)"
+    )
+    found: Cid | None = db.execute(query, (name_key(title), handle)).fetchone()[0]
+    return found
+
+
+def note_copy(db: sqlite3.Connection, item: Cid, handle: bytes, title: str, eraser: AuthorId) -> None:
+    """Remember a copy, and queue it for the inbox."""
+    if db.execute(
+        "INSERT OR IGNORE INTO kept_copy VALUES (?, ?, ?, ?)", (item, handle, title, eraser)
+    ).rowcount:
+        db.execute("INSERT INTO arrival (record) SELECT rowid FROM record WHERE id = ?", (item,))
+
+
+def surplus_copies(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
+    """Pair each copy that the user has not touched with an equal one that stays."""
+    rows = db.execute(
+        "SELECT item, handle, title FROM kept_copy"
+        " WHERE (SELECT count(*) = 1 AND max(head) FROM record WHERE record.item = kept_copy.item)"
+    )
+    firsts = ((item, first_copy(db, handle, title)) for item, handle, title in rows.fetchall())
+    return [(item, first) for item, first in firsts if first is not None and first != item]
+
+
+def copy_of(db: sqlite3.Connection, item: Cid) -> KeptCopy | None:
+    row = db.execute("SELECT handle, title, eraser FROM kept_copy WHERE item = ?", (item,)).fetchone()
+    return None if row is None else KeptCopy(*row)
+
+
+def forget_copy(db: sqlite3.Connection, item: Cid) -> None:
+    db.execute("DELETE FROM kept_copy WHERE item = ?", (item,))

@@ -1,0 +1,311 @@
+"""A machine that must erase its user's words keeps them privately, and the news says what happened."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from pkn_cli.output.news import print_news
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.news import NewsLine
+from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.drops import drop_fields
+from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.records.model import Retraction
+from pkn_protocol.records.places import Placement
+from pknd.library.audience_changes.kept_words import KeptWords
+from pknd.library.editing.placing import place_draft
+from pknd.library.publishing.publisher import RecordDraft
+from pknd.storage.repair import repair
+from pknd.storage.store.contents.reading import read_whole
+from pknd.storage.store.records.lookup import get, versions
+from pknd.storage.store.records.states import state_of
+from tests.support.disk import files_with
+from tests.support.harness import running, wait_for
+from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode
+from tests.support.machines import another_machine, join, meet
+from tests.support.office import Office, open_office
+from tests.support.page import browser_of
+from tests.support.released import ReleasedNode
+from tests.support.settling import settle
+
+PLAN = "# Plan\n\nOne.\n\nTwo.\n\nThree.\n"
+
+
+@pytest.fixture
+async def office(tmp_path: Path) -> AsyncIterator[Office]:
+    async with open_office(tmp_path) as opened:
+        await opened.stop(opened.people[3])
+        yield opened
+
+
+async def laptop_of(office: Office, person: Inside) -> Inside:
+    await join(laptop := another_machine(person), person)
+    await office.start(laptop)
+    await meet(laptop, person)
+    await settle()
+    return laptop
+
+
+async def write(who: Inside, text: str = PLAN, to: str = "aero") -> str:
+    made = await who.daemon.library.items.publish(PublishRequest(text=text, kind=Kind.PAGE, audience=to))
+    await settle()
+    return made.id
+
+
+async def text_at(who: Inside, ref: str) -> str:
+    return (await who.daemon.library.items.show(ref, fetch=True, timeout_s=10, hidden=True)).text or ""
+
+
+async def change(who: Inside, page: str, old: str, new: str, title: str | None = None) -> str:
+    text = (await text_at(who, page)).replace(old, new)
+    made = await who.daemon.library.items.edit(page, EditRequest(text=text, title=title))
+    await settle()
+    return made.id
+
+
+async def retract_as_released(who: Inside, page: str) -> None:
+    """Retract a page whoever wrote on it, as 0.3 does."""
+    item = parse_cid(page)
+    audience = who.env.store.read_now(lambda db: state_of(db, item).audience)
+    await who.daemon.library.publisher.write_record("retraction", Retraction(), audience=audience, item=item)
+    await settle()
+
+
+async def drop(admin: Inside, page: str, about: str, *named: str) -> None:
+    item, publisher = parse_cid(page), admin.daemon.library.publisher
+    state = admin.env.store.read_now(lambda db: state_of(db, item))
+    records = admin.env.store.read_now(
+        lambda db: [held.record for one in named if (held := get(db, parse_cid(one)))]
+    )
+    fields = drop_fields(records, parse_cid(about), state.owner)
+    drafts = [RecordDraft("drop", state.audience, item, *one) for one in fields]
+    await publisher.write([], records=await publisher.sign(drafts))
+    await settle()
+
+
+async def place(who: Inside, page: str, *, trash: bool | None = None, path: str | None = None) -> None:
+    publisher = who.daemon.library.publisher
+    state = who.env.store.read_now(lambda db: state_of(db, parse_cid(page)))
+    said = Placement(None if trash is None else state.heads if trash else (), path)
+    draft = who.env.store.read_now(lambda db: place_draft(db, state, said))
+    await publisher.write([], records=await publisher.sign([draft]))
+    await settle()
+
+
+async def kept(who: Inside) -> list[ItemSummary]:
+    items = (await who.daemon.library.items.listed(ListFilter())).items
+    return [one for one in items if one.title.endswith("(kept)") and one.audience == "private"]
+
+
+async def news(who: Inside) -> list[NewsLine]:
+    found = await who.daemon.library.news.news(limit=100, bundled=True)
+    await who.daemon.library.news.seen(found.upto)
+    return list(found.lines)
+
+
+async def events(who: Inside) -> list[tuple[str, str]]:
+    return [(one.by.author_name, one.event) for one in await news(who) if one.by]
+
+
+async def traces(who: Inside, words: bytes) -> list[Path]:
+    assert await who.env.store.erase_traces()
+    return list(files_with(who.folder, words))
+
+
+async def test_two_machines_keep_a_retracted_page_once(
+    office: Office, capsys: pytest.CaptureFixture[str]
+) -> None:
+    anna, bruno, chiara, _ = office.people
+    laptop = await laptop_of(office, bruno)
+    page = await write(anna, PLAN.replace("Plan", "Zanzibar"))
+    await change(bruno, page, "Two.", "Two by Bruno. <!-- ask Dario -->")
+    await change(anna, page, "One.", "One again.")
+    for who in (bruno, chiara):
+        await who.daemon.library.remarks.comment(page, CommentRequest(f"{who.name} has doubts."))
+    await settle()
+    await office.stop(laptop)
+    await retract_as_released(anna, page)
+    await office.stop(bruno)
+    await office.start(laptop)
+    await meet(laptop, anna)
+    await settle()
+    assert await kept(laptop) != []
+    await office.start(bruno)
+    await meet(bruno, laptop)
+    await settle()
+
+    [copy] = await kept(bruno)
+    text = await text_at(laptop, copy.id)
+    assert copy.title == "Zanzibar (kept)" and "Chiara" not in text
+    assert all(one in text for one in ("One again.", "Two by Bruno.", "ask Dario", "Bruno has doubts."))
+    for machine in (bruno, laptop):
+        assert [one.id for one in await kept(machine)] == [copy.id]
+        [line] = [one for one in await news(machine) if one.event]
+        assert (line.item.id, line.personal) == (copy.id, True)
+    print_news(line)
+    assert "Anna erased words of yours, now in Zanzibar (kept)" in capsys.readouterr().out
+    async with browser_of(bruno.daemon) as browser:
+        assert "erased words of yours" in (await browser.get("/inbox"))[1]
+
+    # Chiara only commented, so the page and its title are not hers to keep.
+    [copy] = await kept(chiara)
+    assert "Chiara has doubts." in await text_at(chiara, copy.id)
+    assert not await kept(anna) and not await traces(chiara, b"Zanzibar")
+
+
+async def test_an_admins_drop_leaves_only_the_users_own_lines(office: Office) -> None:
+    anna, bruno, chiara, _ = office.people
+    page = await write(anna, PLAN.replace("One.", "Password hunter2."))
+    titled = await change(anna, page, "Three.", "Four.", title="Use hunter2")
+    await office.stop(anna, bruno)
+    late = await change(chiara, page, "Two.", "Two by Chiara.\n\nStays. %%note to self%%", "Use hunter2")
+    await office.stop(chiara)
+    await office.start(anna, bruno)
+    clean = await change(bruno, page, "Password hunter2.", "Stays.", title="Plan")
+    await drop(bruno, page, clean, page, titled)
+    await office.start(chiara)
+    for one in (anna, chiara):
+        await meet(one, bruno)
+    await settle()
+    assert await events(bruno) == [("Chiara", "late")]
+    assert await events(chiara) == [("Bruno", "partly-erased")] and await kept(chiara) == []
+
+    # The versions that the late one was written on are long gone.
+    await drop(bruno, page, await change(bruno, page, "Four.", "Five."), late)
+    [copy] = await kept(chiara)
+    text = await text_at(chiara, copy.id)
+    assert "Two by Chiara." in text and "%%note to self%%" in text
+    assert not any(one in text for one in ("Stays.", "Four."))
+    assert await traces(chiara, b"hunter2") == await traces(bruno, b"hunter2") == []
+    assert "Password hunter2." in await text_at(anna, (await kept(anna))[0].id)
+
+    # Bruno's clean version only took over Anna's lines, which he must not keep when she erases the page.
+    await anna.daemon.library.items.erasing.item(parse_cid(page))
+    await settle()
+    [copy] = await kept(bruno)
+    assert "Five." in await text_at(bruno, copy.id) and not await traces(bruno, b"Four.")
+
+
+async def test_a_dropped_file_is_kept_across_a_stop_and_a_repair(
+    office: Office, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    _, bruno, chiara, _ = office.people
+    (path := tmp_path / "wing.bin").write_bytes(data := b"\0" + os.urandom(200_000))
+    file = (await chiara.daemon.library.items.publish(PublishRequest(path=str(path), audience="aero"))).id
+    await settle()
+    path.unlink()
+    with monkeypatch.context() as patch:
+        patch.setattr(KeptWords, "_keep", lambda *_: asyncio.Event().wait())
+        await bruno.daemon.library.items.erasing.item(parse_cid(file))
+        await settle()
+        assert await kept(chiara) == []
+        await office.stop(chiara)
+    with (chiara.folder / "pkn.db").open("r+b") as damaged:
+        damaged.write(bytes(100))
+    for backup in (chiara.folder / "backups").glob("*"):
+        backup.unlink()
+    assert (await asyncio.to_thread(repair, chiara.folder, now=chiara.now())).repaired
+    await office.start(chiara)
+    await settle()
+    [copy], store = await kept(chiara), chiara.env.store
+    [held] = store.read_now(lambda db: versions(db, parse_cid(copy.id)))
+    payload = body_of(held.record).payload
+    assert (body_of(held.record).name, copy.have_payload) == ("wing.bin", True) and payload
+    assert store.read_now(lambda db: read_whole(db, store.files, payload)) == data
+    assert ("Bruno", "kept") in await events(chiara)
+    assert await events(office.people[0]) == [("Bruno", "erased")]
+
+
+async def test_the_users_other_machine_keeps_only_what_the_retraction_has_not_seen(office: Office) -> None:
+    anna = office.people[0]
+    laptop, library = await laptop_of(office, anna), anna.daemon.library
+    seen, narrowed, unseen = [await write(laptop, f"# {name}\n\nOne.", "public") for name in "ABC"]
+    await change(laptop, seen, "One.", "Zanzibar.")
+    await office.stop(laptop)
+    await library.readers.change(narrowed, ReadersRequest("private", confirmed=True))
+    for page in (seen, unseen):
+        await library.items.retract(page)
+    await office.stop(*office.running)
+    await office.start(laptop)
+    await change(laptop, unseen, "One.", "Written on the train.")
+    await office.start(anna)
+    await meet(laptop, anna)
+    await settle()
+    [copy] = await kept(anna)
+    assert "Written on the train." in await text_at(anna, copy.id)
+    [line] = [one for one in await news(laptop) if one.event]
+    assert "on another machine" in line.event_words[0]
+    assert await traces(laptop, b"Zanzibar") == []
+
+
+async def test_news_of_the_trash(office: Office) -> None:
+    anna, bruno, chiara, _ = office.people
+    page = await write(anna)
+    for one in (anna, bruno, chiara):
+        await news(one)
+    await place(bruno, page, path="/plans/")
+    assert await news(anna) == []
+    await place(bruno, page, trash=True)
+    [mine], [other] = await news(anna), await news(chiara)
+    assert (mine.event, mine.by and mine.by.author_name, mine.item.title) == ("trashed", "Bruno", "Plan")
+    assert (mine.personal, other.personal, await news(bruno)) == (True, False, [])
+    await place(chiara, page, trash=False)
+    assert await events(anna) == await events(bruno) == [("Chiara", "restored")]
+
+    await office.stop(chiara)
+    await place(bruno, page, trash=True)
+    await office.stop(anna, bruno)
+    await office.start(chiara)
+    await change(chiara, page, "One.", "One on the train.")
+    await office.start(anna, bruno)
+    for one in (anna, chiara):
+        await meet(one, bruno)
+    await settle()
+    assert (await events(bruno), await events(anna)) == ([("Chiara", "revived")], [])
+    assert await events(chiara) == [("Bruno", "revived-by-you")]
+    await change(chiara, page, "Two.", "Two at home.")
+    assert await events(bruno) == await events(chiara) == []
+
+
+async def test_news_count_the_versions_only_of_a_conflict(office: Office) -> None:
+    anna, bruno, chiara, _ = office.people
+    clean, conflicting = await write(anna), await write(anna)
+    for writer, line in ((bruno, "One."), (chiara, "Three.")):
+        await office.stop(*office.running)
+        await office.start(writer)
+        await change(writer, clean, line, f"By {writer.name}.")
+        await change(writer, conflicting, "Two.", f"By {writer.name}.")
+    await office.start(anna, bruno)
+    for one in (bruno, chiara):
+        await meet(one, anna)
+    await settle()
+    assert sorted((one.item.item == clean, one.heads) for one in await news(anna)) == [
+        *[(False, 2)] * 2,
+        *[(True, 1)] * 2,
+    ]
+
+
+@pytest.mark.long
+@pytest.mark.needs("release")
+def test_words_are_kept_when_an_owner_on_the_last_release_erases(tmp_path: Path) -> None:
+    anna, bruno = ReleasedNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    with running(anna, bruno):
+        anna.pkn("circle", "new", "aero")
+        bruno.pkn("join", anna.pkn("invite", "--circle", "aero")["invitation"])
+        page = anna.publish(PLAN, "--to", "aero", "--kind", "page")
+        wait_for("the page", lambda: "Three." in bruno.run("show", page).stdout)
+        bruno.pkn("edit", page, "-", text=PLAN + "\nA year of work.\n")
+        wait_for("the edit", lambda: "A year" in anna.run("show", page).stdout)
+        anna.pkn("retract", page, "--erase", "--yes")
+        wait_for("the copy", lambda: bruno.titles("year", "--local") == ["Plan (kept)"])
+        assert "Anna erased words of yours" in bruno.run("news").stdout
