@@ -22,7 +22,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, split_path
 from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import Entry, TreeReader
+from pknd.storage.store.records.trees import Entry, TreeReader, whole_tree
 
 
 @dataclass(slots=True)
@@ -219,7 +219,7 @@ class _Planner:
         return self._reader(None, state.begun_by)
 
     def _reader_of(self, tree: str) -> TreeReader:
-        return self._reader(None if tree == OWN_TREE else tree)
+        return whole_tree(self._db, tree, self._view.me, self._now)
 
     def _reader(self, audience: str | None, owner: AuthorId | None = None) -> TreeReader:
         owner = None if audience in self._view.circles else owner or self._view.me

@@ -21,6 +21,8 @@ from pkn_protocol.control.work import FileNote, ImportRequest
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP, UNFIT, path_problem, typed_path
+from pkn_protocol.records.places import KIND as PLACE
+from pkn_protocol.records.places import read_placement
 from pkn_protocol.records.rosters import name_in
 from pknd.formats.capture.files.reading import shown
 from pknd.library.publishing.typed_folders import given_folder
@@ -28,11 +30,12 @@ from pknd.library.sources.planning import Plan
 from pknd.social.trust.audiences import widens
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Filter, versions
+from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.places import place_of
 from pknd.storage.store.records.trees import TreeReader
+from pknd.storage.store.records.versions import records_of
 from pknd.storage.store.settings import get_setting, put_setting
-from pknd.storage.store.sources.source_files import places_below
+from pknd.storage.store.sources.source_files import Source, places_below
 from pknd.transfer.importing.survey import Survey
 
 _Groups = Mapping[tuple[Path, str], Mapping[int, Plan]]
@@ -141,9 +144,9 @@ class Placer:
             if root and not is_declined:
                 below = folder.relative_to(root).parts
                 flat = into if refusals else None
-                self._place(group, self._fitted(folder, into, below), below, audience, flat=flat)
+                self._place(group, self._fitted(folder, into, below), below, audience, root=root, flat=flat)
             elif self._into:
-                self._place(group, into, (), audience)
+                self._place(group, into, (), audience, root=root)
             elif into != TOP:
                 self._place({at: one for at, one in group.items() if one.before is None}, into, (), audience)
 
@@ -233,6 +236,7 @@ class Placer:
         below: Sequence[str],
         audience: str,
         *,
+        root: Path | None = None,
         flat: str | None = None,
     ) -> None:
         """Plan the files of one folder. `flat` is where they were put while its name was not shared."""
@@ -243,7 +247,7 @@ class Placer:
                 file = self._survey.path(number)
                 if (owner := taken().get(file.name.casefold())) is not None:
                     placing.doubled.append(FileNote(shown(file), owner))
-            elif not self._follows(plan.source.item, plan.source.path, path, below, audience, flat):
+            elif not self._follows(plan.source, path, below, audience, root, flat):
                 continue
             elif plan.is_same:
                 placing.moves[plan.source.item] = path
@@ -253,20 +257,48 @@ class Placer:
                 placing.shared.add(path)
 
     def _follows(
-        self, item: Cid, file: Path, path: str, below: Sequence[str], audience: str, flat: str | None
+        self,
+        source: Source,
+        path: str,
+        below: Sequence[str],
+        audience: str,
+        root: Path | None,
+        flat: str | None,
     ) -> bool:
-        """Tell whether the item of an earlier `file` has to move to `path`."""
+        """Tell whether the item of an earlier file has to move to `path`. A person's move stays."""
+        item, file = source.item, source.path
         now = self._path_now(item)
         if (now or TOP) == path:
             return False
-        if now in (None, flat) or self._into is not None:
+        if now in (None, flat):
             return True
+        if self._into is not None:
+            export = None if root is None else self._exports.get(root)
+            known = None if root is None else self._known(root if export is None else export.file)
+            # Only a repeated `--folder` is no new wish.
+            if root is None or (known is not None and known.into != self._into):
+                return True
+            if known is None:
+                return not self._was_in(item, path)
+        else:
+            root = self._top(file.parent, audience, before=True)
         if any(file.is_relative_to(one.place) for one in self._exports.values()):
             # Entries of exports are known by keys, which do not say where they lay.
-            bodies = (one.record.body for one in versions(self._db, item))
-            return all(body.path != path for body in bodies if isinstance(body, Item))
-        root = self._top(file.parent, audience, before=True)
-        return root is not None and file.parent.relative_to(root).parts != below
+            return not self._was_in(item, path)
+        if root is None or not file.is_relative_to(root):
+            return self._into is not None
+        return file.parent.relative_to(root).parts != below
+
+    def _was_in(self, item: Cid, path: str) -> bool:
+        return any(
+            path
+            == (
+                one.body.path
+                if isinstance(one.body, Item)
+                else one.kind == PLACE and read_placement(one).path
+            )
+            for one in (held.record for held in records_of(self._db, item))
+        )
 
     def _path_now(self, item: Cid) -> str | None:
         place = self._place_of(item)

@@ -183,6 +183,13 @@ class TreeReader:
         return folder
 
 
+def whole_tree(db: sqlite3.Connection, tree: str, me: AuthorId, now: int) -> TreeReader:
+    """Make a reader of all that is in a circle's tree, or in the user's own."""
+    if tree == OWN_TREE:
+        return TreeReader(db, Filter(now=now), me)
+    return TreeReader(db, Filter(audience=tree, now=now), None)
+
+
 def _sort_key(one: Child) -> tuple[str, bytes]:
     if isinstance(one, Folder):
         return position_of(one.rank, one.name), one.path.encode()

@@ -1,0 +1,93 @@
+"""The table of contents of a GitBook or mdBook, and the order and titles that it gives a tree."""
+
+from __future__ import annotations
+
+import html
+import re
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.limits import TITLE_BYTES
+from pkn_protocol.records.paths import TOP, trail
+from pknd.library.editing.ranks import Key
+
+_MOST_LINE_CHARS = 2000
+_HEADING_LEVELS = 6
+_MOST_INDENT = 128
+_HEADING = re.compile(r"(#{1,6}) (.*)")
+_BULLET = re.compile(r"(?:[-*+]|[0-9]+[.)]) +")
+_LINK = re.compile(r"\[(.*)\]\((?:<([^>]*)>|(\S*))(?: +\"[^\"]*\")?\)")
+_MARKUP = re.compile(r"\\(\W|_)|</?a\b[^<>]*>|\*\*|`")
+
+
+class Chapter(NamedTuple):
+    """A line of the contents. It contains the following lines of greater `depth`."""
+
+    depth: int
+    label: str
+    href: str = ""
+    item: Cid | None = None
+
+
+class Spot(NamedTuple):
+    """The place of an item in a tree."""
+
+    folder: str
+    is_front: bool
+
+
+def read_chapters(text: str) -> Iterator[Chapter]:
+    """Read the headings, list entries and links of a `SUMMARY.md`."""
+    is_first = True
+    shown = "".join(part.partition("-->")[2] for part in f"-->{text}".split("<!--"))
+    for line in shown.expandtabs(4).splitlines():
+        words = line[:_MOST_LINE_CHARS].strip()
+        depth, bullet = min(len(line) - len(line.lstrip()), _MOST_INDENT), _BULLET.match(words)
+        words = words[bullet.end() :] if bullet else words
+        if heading := _HEADING.match(words):
+            # The first heading is the title of the contents themselves.
+            if not (is_first and heading[1] == "#"):
+                yield Chapter(len(heading[1]) - _HEADING_LEVELS - 1, _plain(heading[2]))
+        elif link := _LINK.match(words):
+            yield Chapter(depth, _plain(link[1]), link[2] or link[3] or "")
+        elif bullet:
+            yield Chapter(depth, _plain(words))
+        else:
+            continue
+        is_first = False
+
+
+def orders(chapters: Sequence[Chapter], spots: Mapping[Cid, Spot]) -> dict[str, list[Key]]:
+    """List the items and subfolders of each folder in the order of their first mention."""
+    found: dict[str, dict[Key, None]] = {}
+    for one in chapters:
+        if one.item is not None and (spot := spots.get(one.item)):
+            way = trail(spot.folder)
+            children: list[Key] = [*way[1:], *(() if spot.is_front else (one.item,))]
+            for parent, child in zip(way, children, strict=False):
+                found.setdefault(parent, {})[child] = None
+    return {parent: list(children) for parent, children in found.items()}
+
+
+def titles(chapters: Sequence[Chapter], spots: Mapping[Cid, Spot]) -> dict[str, str]:
+    """Title folders by the outermost line that contains just their pages, else by their front page's line."""
+    own = [None if one.item is None else spots.get(one.item) for one in chapters]
+    totals = Counter(path for spot in own if spot for path in trail(spot.folder))
+    found: dict[str, str] = {}
+    for at, (one, spot) in enumerate(zip(chapters, own, strict=True)):
+        end = next((to for to in range(at + 1, len(own)) if chapters[to].depth <= one.depth), len(own))
+        inner = [other.folder for other in own[at + 1 : end] if other]
+        counts = Counter(path for folder in inner for path in trail(folder))
+        whole = [path for path, count in counts.items() if count == len(inner) == totals[path]]
+        if spot and spot.is_front:
+            found.setdefault(spot.folder, one.label)
+        elif free := [path for path in whole if path != TOP and path not in found]:
+            found[free[0]] = one.label
+    return {path: label for path, label in found.items() if path != TOP and label}
+
+
+def _plain(label: str) -> str:
+    words = " ".join(html.unescape(_MARKUP.sub(r"\1", label)).split())
+    return words.encode(errors="replace")[:TITLE_BYTES].decode(errors="ignore")

@@ -1,0 +1,179 @@
+"""A tree has its own order and folder titles, and a move writes no text."""
+
+from __future__ import annotations
+
+import shutil
+from random import Random
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.collections import MoveRequest, TreeRequest
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.folders import FollowRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest, RetractOptions
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.records.paths import is_rank
+from pknd.library.editing.ranks import new_ranks
+from tests.support.authoring import refused, seen
+from tests.support.folders import imported, write
+from tests.support.inside import Inside, until_so
+from tests.support.machines import another_machine, befriend, join, meet
+from tests.support.page import anna
+from tests.support.settling import settle
+
+__all__ = ["anna"]
+
+CONTENTS = """# Table of contents
+
+* [Start](README.md)
+* [Values](values.md)
+
+## People \\& pay <a href="#people" id="people"></a>
+
+* [Travel](hr/travel.md "Trips")
+* [In the US](hr/us/README.md)
+  * [Tax](<hr/us/tax form.md>)
+* [Leave](hr/leave.md)
+<!-- * [Old](old.md) -->
+
+## Others
+
+- [Access](it.md)
+    - [VPN](it/vpn.md)
+- [Draft]()
+- [About](./about.md)
+"""
+BOOK = {
+    "SUMMARY.md": CONTENTS,
+    "README.md": "# Welcome",
+    "hr/us/README.md": "# States",
+    "hr/us/tax form.md": "# Tax",
+    "it/vpn.md": "# VPN",
+    **{f"{name}.md": f"# {name.title()}" for name in ("about", "values", "it", "old")},
+    **{f"hr/{name}.md": f"# {name.title()}" for name in ("leave", "travel")},
+}
+ORDERED = (
+    "Welcome, Values, hr=People & pay[Travel, us=In the US[States, Tax], Leave], It, it=Access[VPN], About,"
+    " Old, Table of contents"
+)
+
+
+async def outline(daemon, circle=None):
+    tree = await daemon.library.collections.tree(TreeRequest(circle))
+
+    def below(path):
+        found = [(one.order, one.title) for one in tree.entries if one.folder == path]
+        for one in tree.folders:
+            parent, _, name = one.path.rpartition("/")
+            if (parent or "/") == path:
+                found.append((one.order, f"{name}{one.title and '='}{one.title}[{below(one.path)}]"))
+        return ", ".join(words for _, words in sorted(found))
+
+    return below("/")
+
+
+async def move(daemon, what, to=None, **more):
+    request = MoveRequest(to, **{"folder" if what.endswith("/") else "item": what}, **more)
+    return [step async for step in daemon.library.collections.move(request)][-1]
+
+
+async def page(daemon, title, folder, audience="team", kind=Kind.PAGE):
+    request = PublishRequest(text=f"# {title}\n\nWords.", audience=audience, folder=folder, kind=kind)
+    return (await daemon.library.items.publish(request)).item
+
+
+def test_any_drag_gives_the_wanted_order_and_ranks_stay_valid():
+    chance, order = Random(1), list("abcdefgh")
+    ranks, written = dict.fromkeys("abc", "i"), 0
+    # Most drags go into one gap, which runs out of room.
+    for at in (chance.randrange(8) if turn % 50 == 0 else 3 for turn in range(1500)):
+        order.insert(at, moved := order.pop(4))
+        ranks |= (found := new_ranks(order, ranks, {moved}, lambda _: True))
+        written += len(found)
+        assert sorted(order, key=lambda key: (ranks.get(key, "~"), key)) == order
+    assert all(map(is_rank, ranks.values()))
+    assert written < 1600
+    ranks = {"a": "i", "c": "i" + "0" * 62 + "1"}
+    assert new_ranks("abc", ranks, {"b"}, lambda _: True).keys() == {"b", "c"}
+    assert new_ranks("abc", ranks, {"b"}, "b".__eq__) is None
+
+
+async def test_a_team_orders_titles_and_renames_its_tree(anna, tmp_path):
+    ann, member = anna.daemon, Inside("Ben", tmp_path)
+    async with member.running() as ben:
+        await befriend(anna, member)
+        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        leave, old, _ = [await page(ann, title, "hr") for title in ("Leave", "Old", "Pay")]
+        await page(ann, "Tax", "hr/us")
+        await page(ann, "Memo", "", kind=Kind.NOTE)
+        await settle()
+        await page(ben, "Zoo", "", kind=Kind.NOTE)
+        await refused(move(ben, "Zoo", after="Memo"), ErrorCode.NOT_YOURS)
+        await refused(move(ben, "Memo", first=True), ErrorCode.NOT_YOURS)
+        await refused(move(ben, "hr/", circle="team", before="Tax"), ErrorCode.BAD_REQUEST)
+        await move(ben, "hr/us/", circle="team", first=True, title="States")
+        await move(ben, "hr/", circle="team", title="People")
+        await move(ben, "Old", before="Leave")
+        await move(ben, "Leave", after="Pay")
+        await settle()
+        await ann.library.items.retract(old, RetractOptions(trash=True))
+        assert (await move(ann, "Zoo", first=True)).left == ()
+        # Ben has not seen the new name when he edits.
+        renamed = await move(ann, "hr/", "staff", circle="team", after="Zoo")
+        await ben.library.items.edit(leave, EditRequest(text="# Leave\n\nMore words.", base=leave))
+        assert (renamed.moved, renamed.left, renamed.notes) == (3, (), ())
+        await ann.library.items.edit(old, EditRequest(restore=True))
+        await page(ann, "New", "hr")
+        await settle()
+        expected = "Zoo, staff=People[us=States[Tax], Old, Pay, Leave], hr[New], Memo"
+        assert await outline(ann, "team") == await outline(ben, "team") == expected
+        assert (await seen(ben, "Pay")).id == (await seen(ben, "Pay")).item
+
+
+async def test_the_own_tree_reaches_the_second_machine_and_no_friend(anna, tmp_path):
+    ann, laptop, friend = anna.daemon, another_machine(anna), Inside("Ben", tmp_path)
+    await join(laptop, anna)
+    async with laptop.running(), friend.running() as ben:
+        await befriend(anna, friend)
+        for title, folder in (("One", "a"), ("Two", "b")):
+            await page(ann, title, folder, "public")
+        await move(ann, "b/", before="a/", title="Secret plans")
+        await meet(laptop, anna)
+        await settle()
+        assert await outline(laptop.daemon) == "b=Secret plans[Two], a[One]"
+        theirs = await ben.library.collections.tree(TreeRequest(author="Anna"))
+        assert [(one.path, one.title) for one in theirs.folders] == [("/a", ""), ("/b", "")]
+        await move(laptop.daemon, "b/", title="")
+        await settle()
+        assert await outline(ann) == "b[Two], a[One]"
+
+
+async def test_an_import_takes_the_books_order_and_later_only_its_changes(anna, tmp_path):
+    ann, book = anna.daemon, write(tmp_path / "book", BOOK)
+    await ann.social.circles.new("team", CircleRequest(()))
+    await imported(anna, book, audience="team", folder="b")
+    assert await outline(ann, "team") == f"b=Start[{ORDERED}]"
+
+    await move(ann, "About", first=True)
+    await move(ann, "Values", "b/it")
+    await move(ann, "b/hr/", "b/staff", circle="team", title="Staff")
+    changed = CONTENTS.replace("In the US", "America").replace("* [Leave](hr/leave.md)\n", "")
+    changed = changed.replace("* [Travel]", "* [Leave](hr/leave.md)\n* [Travel]")
+    changed = changed.replace("    - [VPN]", "    - [Wifi](it/wifi.md)\n    - [VPN]")
+    write(book, {"SUMMARY.md": changed, "it/wifi.md": "# Wifi", "values.md": "# Values\n\nCare."})
+    await imported(anna, book, audience="team", folder="b")
+    assert await outline(ann, "team") == (
+        "b=Start[Welcome, About, staff=Staff[Leave, Travel, us=America[States, Tax]], It,"
+        " it=Access[Wifi, VPN, Values], Old, Table of contents]"
+    )
+
+
+async def test_a_zip_and_a_followed_folder_are_ordered_too(anna, tmp_path):
+    book, other = write(tmp_path / "book", BOOK), Inside("Ben", tmp_path)
+    await imported(anna, tmp_path / shutil.make_archive(str(book), "zip", book), folder_names=True)
+    assert await outline(anna.daemon) == ORDERED
+    (book / "values.md").unlink()
+    async with other.running() as ben:
+        async for _ in ben.transfer.folders.follow(FollowRequest(str(book), rest_s=0)):
+            pass
+        write(book, {"values.md": "# Values"})
+        await until_so("the order", lambda: outline(ben), ORDERED)
