@@ -38,14 +38,14 @@ TEAM_WRITTEN_MS = 1_798_266_480_000
 PRIVATE_BUDGET = "bafyreidzontg7nthf6rkw7lucrkqxbfj3hn2lxxlbwapjknsn4enxknmzy"
 TREE = """\
 ├─ Handbook (front page)  hgvctwtniy
+├─ Budget  e5vkoh7hbh
+├─ Fax (archived)  e2einln75r
 ├─ hr/ (1)
 │  └─ travel/ (1)
 │     └─ Expenses  c4gt5efouq
 ├─ lab/ (2)
 │  ├─ Glue  carypgxuoe
 │  └─ Wind tunnel  fq5izbtjl3
-├─ Budget  e5vkoh7hbh
-├─ Fax (archived)  e2einln75r
 ├─ Paint  evvprgeqbh
 ├─ Rota  gj44sppa4r
 └─ Wifi  ecpclnc635

@@ -22,4 +22,11 @@ def test_a_tree_is_planned_listed_and_rearranged(tmp_path):
             "   └─ us/ (1)",
             "      └─ Tax",
         ]
+        assert anna.run("edit", "staff/us/", "--before", "Leave").stdout == "the position is set\n"
+        assert anna.run("edit", "staff/", "--title", "People").stdout == "staff/ has the title People\n"
+        assert anna.pkn("edit", "Tax", "--after", "Leave")["moved"] == 1
+        anna.pkn("edit", "Tax", "--first")
+        assert "└─ staff/ People (2)\n   ├─ Tax" in anna.run("list", "--tree").stdout
+        assert "always comes first" in anna.run("edit", "Welcome", "--after", "staff/").stderr
+        assert "takes only" in anna.run("edit", "staff/", "--title", "T", "--tag", "t").stderr
         assert "cannot be used together" in anna.run("list", "--tree", "--unconfirmed").stderr

@@ -41,6 +41,20 @@ async def test_a_handbook_is_browsed_written_into_and_rearranged(anna, browser, 
     assert "path=/hr/us" in (await browser.send("/write", text="Tax", to="team", folder="hr/us/"))[1]
     assert "path=/staff/us" in (await browser.send("/move?circle=team&path=/hr", folder="staff"))[1]
     assert (await browser.get("/folder?circle=team&path=/hr"))[0] == 404
+    form = {"folder": "staff", "title": "Our <staff>", "position": "first"}
+    _, page = await browser.send("/move?circle=team&path=/staff", **form)
+    assert re.findall(r"<h[12][^>]*>(?:<a[^>]*>)?(Our.*?|People)<", page) == ["Our &lt;staff&gt;"]
+    assert 'value="after:/staff/us/">After us<' in (await browser.get(f"/move?item={note[1]}"))[1]
+    drag = {"position": "after:/staff/us/", "viewed_folder": "/staff"}
+    _, page = await browser.send(f"/move?circle=team&item={note[1]}", **drag)
+    assert re.findall(r'data-key="(.*?)"', page) == [
+        "/staff/us/",
+        note[1],
+        "/",
+        "/staff/",
+        "/staff/us/",
+        note[1],
+    ]
     assert "Stay home." in (await browser.send(f"/move?item={note[1]}", folder=""))[1]
     assert (
         "Leave" not in (await browser.get("/folder?circle=team&path=/staff"))[1].partition('class="tree"')[0]

@@ -9,7 +9,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import MoveRequest, TreeRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.folders import FollowRequest
-from pkn_protocol.control.items import EditRequest, PublishRequest, RetractOptions
+from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.records.paths import is_rank
 from pknd.library.editing.ranks import new_ranks
@@ -115,7 +115,7 @@ async def test_a_team_orders_titles_and_renames_its_tree(anna, tmp_path):
         await move(ben, "Old", before="Leave")
         await move(ben, "Leave", after="Pay")
         await settle()
-        await ann.library.items.retract(old, RetractOptions(trash=True))
+        await ann.library.items.retract(old, trash=True)
         assert (await move(ann, "Zoo", first=True)).left == ()
         # Ben has not seen the new name when he edits.
         renamed = await move(ann, "hr/", "staff", circle="team", after="Zoo")
@@ -145,6 +145,19 @@ async def test_the_own_tree_reaches_the_second_machine_and_no_friend(anna, tmp_p
         await move(laptop.daemon, "b/", title="")
         await settle()
         assert await outline(ann) == "b[Two], a[One]"
+
+
+async def test_a_move_that_a_wrong_clock_outdates_is_reported(anna):
+    ann = anna.daemon
+    await page(ann, "One", "a", "private")
+    anna.offset = 3_600_000
+    await move(ann, "One", "b")
+    await move(ann, "b/", title="Later")
+    anna.offset = 0
+    done = await move(ann, "One", "c")
+    assert done.moved == 0
+    assert "dated ahead" in done.left[0].reason
+    assert "dated ahead" in (await move(ann, "b/", title="Now")).notes[0]
 
 
 async def test_an_import_takes_the_books_order_and_later_only_its_changes(anna, tmp_path):

@@ -6,11 +6,17 @@ from contextlib import closing
 from itertools import permutations
 
 import pytest
+from sqlite_utils import Database
 
+from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import decode_record
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.model import Item, Unknown
+from pknd.storage.store.migrations.m35_folder_settings import folder_settings
+from pknd.storage.store.records.departures import apply_departure, apply_return
+from pknd.storage.store.records.folder_settings import setting_of
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.trees import TreeReader
 from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
@@ -71,3 +77,29 @@ def test_subfolders_are_all_listed_as_people_sort_them(db):
     tree = tree_with(db, [version(f"/é/{name}{end}", NOW) for name in names for end in ("", "/below")])
     assert tree.subfolders("/é") == names
     assert tree.subfolders("/") == ["é"]
+
+
+def test_a_folder_has_the_newest_settings_that_count(db):
+    circle, epoch = f"{ANNA.author.hex()}/team", EpochKey(bytes(32))
+
+    def put(by, time, audience=circle, **fields):
+        inner = by.record("place", Unknown(), time=time, audience=audience, extra={"folder": "/hr", **fields})
+        return ingest(db, by.sealed(inner, epoch), inner=inner, now=NOW).rowid
+
+    def settings(tree=circle):
+        return setting_of(db, tree, "/hr")[::2]
+
+    newest = put(STRANGER, NOW + 2, title="Spam", rank="a0")
+    put(ANNA, NOW + 1, title="People", rank="i")
+    put(ANNA, NOW, title="Staff", rank="b")
+    put(STRANGER, NOW, audience="private", title="Yours")
+    assert (settings(), settings("private")) == (("Spam", "i"), ("", None))
+    apply_departure(db, circle, STRANGER.author, (), b"", complete=True)
+    assert settings() == ("People", "i")
+    db.execute("DROP TABLE folder_setting")
+    folder_settings(Database(db))
+    assert settings() == ("People", "i")
+    apply_return(db, circle, STRANGER.author)
+    assert settings() == ("Spam", "i")
+    remove_records(db, [newest])
+    assert settings() == ("People", "i")
