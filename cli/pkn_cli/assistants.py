@@ -125,6 +125,7 @@ class _Tools:
             "text": text[:_TEXT_CHARS],
             "whole": is_whole and len(text) <= _TEXT_CHARS,
             **({"missing_text": missing} if missing else {}),
+            **_unshown(item),
             "comments": [
                 {"by": one.author_name, "by_user": one.own, "text": one.text, "date": date(one.time)}
                 for one in item.comments
@@ -246,6 +247,17 @@ def _summary(item: ItemSummary | ItemDetail) -> JsonObject:
         **_citation(item.item, item.time, item.audience),
         **({"verdicts": list(map(_verdict, item.verdicts))} if item.verdicts else {}),
     }
+
+
+def _unshown(item: ItemDetail) -> JsonObject:
+    """Say where the text is disputed, incomplete or no longer in use."""
+    facts: JsonObject = {
+        "conflicts": item.conflicts,
+        "other_versions": [one for one in item.heads if one not in (item.shown or (item.id,))],
+        "awaits_change_by": [one.author_name for one in item.awaited],
+        "in_trash": item.trashed is not None,
+    }
+    return {key: value for key, value in facts.items() if value}
 
 
 def _verdict(verdict: Verdict) -> JsonObject:

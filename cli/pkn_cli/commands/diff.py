@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 import click
 
 from pkn_cli.command import command
@@ -16,8 +18,9 @@ from pkn_cli.output.paging import print_lines
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import author_name
 from pkn_cli.output.terminal import bold
+from pkn_cli.output.unshown import unshown_lines
 from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.items import Version
+from pkn_protocol.control.items import ITEM, ShowOptions, Version
 from pkn_protocol.control.pages import CHANGES, Comparison
 
 
@@ -58,6 +61,10 @@ def diff(app: App, item: str, before: str | None, after: str | None) -> None:
     print_lines([*lines, *diff_lines(changes.diff)])
     if not changes.diff:
         app.note("the text is the same")
+    # The comparison is printed already, so a failure changes nothing.
+    with suppress(Failure):
+        for line in unshown_lines(app.client.call(ITEM.of(changes.item), ShowOptions(fetch=False))):
+            app.note(line)
 
 
 def _called(version: Version) -> str:

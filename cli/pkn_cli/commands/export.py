@@ -59,7 +59,8 @@ def export_markdown(app: App, folder: str, **chosen: Any) -> None:
 
     Each text is a file with its title, tags, date and audience in front matter, and with its comments at the
     end. Links between items lead from file to file. Notes that you imported lie in their folders.
-    Items by other people lie in a folder with the person's name.
+    Items by other people lie in a folder with the person's name. Your items are those that you began,
+    whoever edited them last. Pages that you only co-wrote need --all. The trash is left out.
 
     Export to the same folder again whenever you like: only files that changed are written. Files that you
     changed, or that no export wrote, are never overwritten.
@@ -205,6 +206,7 @@ def _export_folder(
             f"{summary.unchanged} unchanged{removed}"
         )
     _name(app, summary.last_copies)
+    _name(app, summary.notes)
     _finish_export(app, [*summary.kept, *summary.missing])
     return summary.items
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import codecs
 import os
 import sys
+from contextlib import suppress
 
 import click
 
@@ -18,6 +19,7 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import short_ref
 from pkn_cli.output.terminal import can_ask, is_terminal
+from pkn_cli.output.unshown import unshown_lines
 from pkn_cli.saving import safe_name, save, save_new
 from pkn_protocol.control.items import ITEM, PAYLOAD, ShowOptions, Wait
 from pkn_system import system
@@ -89,6 +91,15 @@ def get(app: App, item: str, own_name: bool, output: str | None, force: bool, ti
             app.print_json({"path": output, "size": content.size, "media_type": content.media_type})
         else:
             app.say(f"{harmless(output)}  {size(content.size)}")
+    _tell_of_versions(app, item)
+
+
+def _tell_of_versions(app: App, item: str) -> None:
+    """Say if the content lacks a version. It is written already, so a failure changes nothing."""
+    with suppress(Failure):
+        detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
+        for line in unshown_lines(detail) if detail.id in detail.heads else ():
+            app.note(line)
 
 
 def _own_name(app: App, item: str) -> str:

@@ -17,14 +17,23 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import name_of, short_ref
 from pkn_cli.writing import editor_at_hand, text_from_file, text_from_stdin
+from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.comments import DECLINE
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EDIT, ITEM, EditRequest, ShowOptions, TextState
 from pkn_protocol.control.pages import MERGE, Merged, MergeRequest
+from pkn_protocol.control.references import FIRST_VERSION
 
 
 @command(
     "merge",
     prints="the new version's reference, title, kind and size, and who may read it.",
-    examples=["pkn merge h2kq7xmv3a", "pkn merge h2kq7xmv3a 5xq2mzt7bd", "pkn merge 7dwq4kc2ne --decline"],
+    examples=[
+        "pkn merge h2kq7xmv3a",
+        "pkn merge h2kq7xmv3a 5xq2mzt7bd",
+        "pkn merge 7dwq4kc2ne --decline",
+        "pkn merge h2kq7xmv3a --discard",
+    ],
 )
 @click.argument("item")
 @click.argument("others", metavar="[OTHER]...", nargs=-1)
@@ -37,23 +46,38 @@ from pkn_protocol.control.pages import MERGE, Merged, MergeRequest
 )
 @click.option("--title", metavar="T", help="Title of the new version.")
 @click.option("--decline", is_flag=True, help="Decline the suggestion.")
+@click.option("--discard", is_flag=True, help="Keep the text, and discard the versions that stand beside it.")
 def merge(
-    app: App, item: str, others: tuple[str, ...], source: str | None, title: str | None, decline: bool
+    app: App,
+    item: str,
+    others: tuple[str, ...],
+    source: str | None,
+    title: str | None,
+    decline: bool,
+    discard: bool,
 ) -> None:
     """Merge the current versions of an item.
 
     An item has two current versions after two people wrote at the same time. They read as one text, unless
     both changed the same sentence. Then your editor opens with both wordings between marks: keep one.
 
+    A version that cannot be merged by itself, such as a second file, stands beside the text. This command
+    takes it in. --discard leaves it in the history alone.
+
     OTHER is a cutting whose changes you want in the item, or one of several versions to merge.
 
     To accept a suggested change, give its reference from pkn show as ITEM.
     """
     if decline:
-        if len(others) > 1 or source or title:
+        if len(others) > 1 or source or title or discard:
             raise click.UsageError("--decline takes one suggestion alone")
         declined = app.answer(DECLINE.of(others[0] if others else item))
         app.say(f"declined the suggestion by {name_of(declined, own=declined.own)}")
+        return
+    if discard:
+        if source or title:
+            raise click.UsageError("--discard keeps the text and the title as they are")
+        _discard(app, item, others)
         return
     request = MergeRequest(others, _text(source), title)
     reply, merged = _ask(app, item, request)
@@ -69,6 +93,28 @@ def merge(
         app.note(
             "accepted the suggestion" if merged.accepted else f"merged {count(len(merged.merged), 'version')}"
         )
+
+
+def _discard(app: App, item: str, others: tuple[str, ...]) -> None:
+    here = ShowOptions(fetch=False)
+    detail = app.client.call(ITEM.of(app.client.call(ITEM.of(item), here).item), here)
+    beside = set(detail.heads).difference(detail.shown)
+    named = {app.client.call(ITEM.of(one), here).id for one in others} or beside
+    if not named or not named <= beside:
+        hint = f"to see its versions: {app.typed(f'history {short_ref(item)}')}"
+        raise Failure(ErrorCode.CONFLICT, "there is no such version beside the current one", hint)
+    refs = [one + FIRST_VERSION * (one == detail.item) for one in (*detail.shown, *sorted(named))]
+    if detail.text_state is TextState.WHOLE:
+        merged = app.client.call(MERGE.of(detail.item), MergeRequest(tuple(refs), detail.text))
+    else:
+        # Restoring a file discards all files beside it.
+        restored = app.client.call(EDIT.of(refs[0]), EditRequest(restore=True))
+        merged = Merged(detail.item, detail.heads, published=restored)
+    if app.json:
+        app.print_json(to_json(merged))
+    elif merged.published is not None:
+        print_published(app, merged.published)
+        app.note(f"discarded {count(len(merged.merged) - len(detail.shown), 'version')}")
 
 
 def _text(source: str | None) -> str | None:

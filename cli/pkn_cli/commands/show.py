@@ -59,6 +59,9 @@ def show(app: App, item: str, every: bool, local: bool, timeout: float) -> None:
         reference = detail.id + (FIRST_VERSION if reference_of(detail).endswith(FIRST_VERSION) else "")
         _fetch(app, reference, timeout)
         reply = app.client.json(ITEM.of(reference), here)
+    elif not local and (detail.awaited or len(detail.heads) > max(len(detail.shown), 1)):
+        # The daemon waits only once for a text that the reader can do without.
+        reply = app.client.json(ITEM.of(item), ShowOptions(timeout_ms=max(round(timeout * 1000), 1)))
     detail = app.result(ItemDetail, reply)
     source = detail.media_type == _HTML and detail.text is not None
     if detail.document_text is not None:

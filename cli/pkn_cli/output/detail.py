@@ -24,6 +24,7 @@ from pkn_cli.output.references import (
 from pkn_cli.output.tables import field_lines
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
 from pkn_cli.output.texts import text_lines
+from pkn_cli.output.unshown import unshown_lines
 from pkn_cli.output.wrapping import wrap
 from pkn_protocol.control.items import Comment, Cutting, ItemDetail, Reference, TextState
 from pkn_protocol.control.kinds import Kind
@@ -116,10 +117,12 @@ def _about(item: ItemDetail) -> Iterator[str]:
     heads = ", ".join(map(item_ref, item.heads))
     if item.heads and item.id not in item.heads:
         yield from _wrapped(f"this is an earlier version; the current one is {heads}")
-    elif len(item.heads) > max(len(item.shown), 1):
-        yield from _wrapped(
-            f"{len(item.heads)} current versions: {heads}; to combine them: pkn merge {item_ref(item.item)}"
-        )
+    else:
+        for line in unshown_lines(item):
+            yield from _wrapped(line)
+    if item.trashed is not None:
+        by = "" if item.trashed_by is None else f" by {name_of(item.trashed_by, own=item.trashed_by.own)}"
+        yield from _wrapped(f"moved to the trash{by}, {ago(item.trashed)}")
     if item.size and not item.have_payload:
         yield from _wrapped(_whereabouts(item))
 

@@ -38,7 +38,8 @@ class ExportSummary:
     of retracted or renamed items. `kept` are files that no export wrote, or that were changed since: they
     are not overwritten. `missing` are items without their content, since no connected machine has it; the
     path is the item's title. `last_copies` are files of earlier exports that stay, since this machine lacks
-    what they have."""
+    what they have. `notes` name, by their titles, items with conflicts or with versions beside them, and
+    pages that are left out because the user only co-wrote them."""
 
     path: str
     items: int
@@ -48,6 +49,7 @@ class ExportSummary:
     kept: tuple[FileNote, ...] = ()
     missing: tuple[FileNote, ...] = ()
     last_copies: tuple[FileNote, ...] = ()
+    notes: tuple[FileNote, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -11,14 +11,18 @@ from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import BY_SUGGESTION, NOT_AT_ALL, EditRequest, ItemDetail, TextState
+from pkn_protocol.text.conflicts import MOST_WORDINGS, after_choice
 from pknd.base.errors import DomainError
 from pknd.faces.web.editor import Sheet, submitted, takes_files, values_of
 from pknd.faces.web.face import FACE, Face, field
 from pknd.faces.web.writing import as_new
+from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.html.tasks import ticked
+from pknd.library.contents.hidden_comments import with_comments_of
 from pknd.library.versions.editors import refusal
 
 _FETCH_SECONDS = 10.0
+_CHOICES: dict[str, int | None] = {"all": None, **{str(at): at for at in range(MOST_WORDINGS)}}
 _BASE_GONE = (
     "The version that you began with is gone, so your changes cannot be merged with later ones. "
     "Compare your text with the current one: publishing again replaces that."
@@ -98,8 +102,9 @@ async def context_of(face: Face, item: ItemDetail) -> dict[str, Any]:
 
 
 def may_tick(item: ItemDetail) -> bool:
+    """Tell whether a click may change the text: tick a task, or choose a wording."""
     is_current = item.id in item.heads and item.text_state is TextState.WHOLE
-    return is_current and item.editing not in (BY_SUGGESTION, NOT_AT_ALL)
+    return is_current and item.trashed is None and item.editing not in (BY_SUGGESTION, NOT_AT_ALL)
 
 
 async def _tick(request: web.Request) -> web.StreamResponse:
@@ -119,13 +124,35 @@ async def _tick(request: web.Request) -> web.StreamResponse:
 
 
 async def _write_tick(face: Face, ref: str, task: str, *, done: bool) -> list[str]:
+    return await _rewrite(face, ref, "task", lambda text, _: ticked(text, task, done=done))
+
+
+async def write_choice(face: Face, ref: str, choice: str) -> list[str]:
+    """Keep the wording that a button names, and return warnings."""
+    name, _, kept = choice.partition(".")
+
+    def chosen(own: str, media_type: str | None) -> str | None:
+        if kept not in _CHOICES:
+            return None
+        text = after_choice(without_comments(own, media_type), name, _CHOICES[kept])
+        return None if text is None else with_comments_of(own, text, media_type)
+
+    return await _rewrite(face, ref, "place", chosen)
+
+
+async def _rewrite(
+    face: Face, ref: str, part: str, change_of: Callable[[str, str | None], str | None]
+) -> list[str]:
+    """Change one part of the current text. `change_of` gets the text and its type, and finds the part."""
     item = await editable(face, ref)
-    text = await asyncio.to_thread(ticked, item.text or "", task, done=done)
+    if item.trashed is not None:
+        raise DomainError(ErrorCode.CONFLICT, "This page was moved to the trash meanwhile. Restore it first.")
+    text = await asyncio.to_thread(change_of, item.text or "", item.media_type)
     if text is None:
-        raise DomainError(ErrorCode.CONFLICT, "This task was changed meanwhile. Load the page again.")
+        raise DomainError(ErrorCode.CONFLICT, f"This {part} was changed meanwhile. Load the page again.")
     if text == item.text:
         return []
     change = EditRequest(text=text, title=item.title, tags=item.tags, shown=item.shown)
     published = await face.services.items.edit(ref, change)
-    # Other warnings are about the words of the text, which a tick leaves alone.
+    # Other warnings are about the words of the text, which a click leaves alone.
     return list(published.warnings) if item.source_file or published.kind == "comment" else []

@@ -17,11 +17,11 @@ from pkn_protocol.control.references import ITEM_LINK
 from pkn_protocol.records.paths import path_problem, typed_path
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
-from pknd.formats.html.renderer import as_written
 from pknd.formats.html.texts import Find, cleaned
 from pknd.library.links.embeds import Embeds, Text
 from pknd.library.links.resolved import Links
 from pknd.library.links.titles import name_in_link
+from pknd.library.versions.unshown import unshown_in
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 _FETCH_SECONDS, _RENDER_SECONDS = 3.0, 10.0
@@ -101,13 +101,9 @@ async def with_embeds(face: Face, text: Text, audience: str) -> Text:
         except DomainError:
             # It was deleted just now. Its link says so.
             return None
-        markup = ""
-        if note.text:
-            is_markdown = note.media_type == "text/markdown"
-            markup = (
-                await face.renderer.markdown(note.text, note.title) if is_markdown else as_written(note.text)
-            )
-        remark = _REMARKS.get(note.text_state, "")
+        media_type = note.media_type if note.media_type == "text/markdown" else None
+        markup = await face.renderer.text(note.text, media_type, note.title) if note.text else ""
+        remark = _REMARKS.get(note.text_state) or unshown_in(note)
         if audience != PRIVATE and note.audience not in (PUBLIC, audience):
             readers = {PRIVATE: "you", "me": "you", TRUSTED: "trusted people"}.get(
                 note.audience, note.audience

@@ -62,7 +62,8 @@ async def _export(request: web.Request) -> web.StreamResponse:
         async with aclosing(face.services.exports.markdown(ExportRequest(str(notes), everybody))) as steps:
             [summary] = [step async for step in steps if isinstance(step, ExportSummary)]
         if not summary.items:
-            raise DomainError(ErrorCode.NO_SUCH_ITEM, "there are no notes to export yet")
+            hint = "the pages that you co-wrote are among everybody's notes" if summary.notes else ""
+            raise DomainError(ErrorCode.NO_SUCH_ITEM, "there are no notes to export yet", hint)
         file = await asyncio.to_thread(_zipped, notes, summary)
         return await _send(request, file, (incomplete_name(file) if summary.missing else file).name)
 
@@ -74,8 +75,9 @@ def _zipped(folder: Path, summary: ExportSummary) -> Path:
     ) as archive:
         for path in sorted(folder.rglob("*")):
             archive.write(path, path.relative_to(folder.parent).as_posix())
-        if summary.missing:
-            archive.writestr("MISSING.txt", "".join(f"{one.path}: {one.note}\n" for one in summary.missing))
+        for name, notes in (("MISSING.txt", summary.missing), ("NOTES.txt", summary.notes)):
+            if notes:
+                archive.writestr(name, "".join(f"{one.path}: {one.note}\n" for one in notes))
     return file
 
 

@@ -20,7 +20,6 @@ from pknd.faces.web.pending import PendingFile
 from pknd.faces.web.words import few
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.html.diagrams import DRAWN
-from pknd.formats.html.renderer import as_written
 from pknd.formats.html.texts import Find
 from pknd.library.links.embeds import Text, assembled
 from pknd.library.links.resolved import EMBEDDED, PICTURES, Links
@@ -28,6 +27,7 @@ from pknd.library.links.titles import name_in_link
 
 _CONFLICT_MARK = re.compile(r"^(?:(?:<{7}|>{7})(?: [^`\n]*)?|={7})$", re.MULTILINE)
 """Markdown would make headings and quotations of these lines."""
+_NAMED_MARK = re.compile(r"^(?:<{7}|>{7}) ", re.MULTILINE)
 
 
 @value_class
@@ -46,11 +46,9 @@ async def preview_of(face: Face, values: Mapping[str, str], files: Sequence[Pend
     item = await face.services.items.show(ref, fetch=False, timeout_s=0) if ref else None
     media_type = (item and item.media_type) or "text/markdown"
     text = await asyncio.to_thread(without_comments, values.get("text", ""), media_type)
-    if media_type == "text/markdown":
-        marked = _CONFLICT_MARK.sub(r"\n`\g<0>`\n", text) if values.get("merged") else text
-        markup = await face.renderer.markdown(marked, values.get("title", ""))
-    else:
-        markup = text if media_type == "text/html" else as_written(text)
+    is_named = media_type == "text/markdown" and values.get("merged") and _NAMED_MARK.search(text)
+    marked = _CONFLICT_MARK.sub(r"\n`\g<0>`\n", text) if is_named else text
+    markup = await face.renderer.text(marked, media_type, values.get("title", ""))
     to, folder = (item.audience, item.folder) if item else (values.get("to", ""), values.get("folder", ""))
     draft = await face.services.items.links.draft(text, to=to, folder=folder, item=ref or "")
     links = Links(draft.linked, draft.targets, new_pages(draft.missing, to, typed_path(folder)))

@@ -25,8 +25,8 @@ from pknd.faces.web.linked_texts import CommentLinks, clean, links_of_item, with
 from pknd.faces.web.trees import tree_around
 from pknd.faces.web.versions import may_edit
 from pknd.faces.web.words import Speaker, measures
-from pknd.formats.html.renderer import as_written
 from pknd.formats.html.tasks import with_buttons
+from pknd.formats.html.wordings import with_choices
 from pknd.library.links.embeds import Text, assembled
 from pknd.library.links.resolved import PICTURES, player_of
 from pknd.library.links.targets import named_item
@@ -105,6 +105,10 @@ async def _item(request: web.Request) -> web.StreamResponse:
         own=detail.trust is Trust.SELF,
     )
     await read_entries(request, detail.item)
+    current = detail
+    if len(detail.heads) > len(detail.shown) and ref != detail.item:
+        current = await face.services.items.show(detail.item, fetch=False, timeout_s=0)
+    beside = set(current.heads).difference(current.shown)
     everybody = threads(detail.comments, near, detail.verdicts)
     return face.render(
         request,
@@ -120,6 +124,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         suggested=await asyncio.to_thread(suggested_places, detail.comments),
         with_links=await CommentLinks.of(face, detail),
         versions=history.versions,
+        beside=[one for one in history.versions if one.id in beside],
         rating=next((one.value for one in detail.ratings.by if one.own), None),
         is_picture=detail.media_type in PICTURES,
         player=player_of(detail.media_type),
@@ -135,6 +140,7 @@ def _digest(item: ItemDetail) -> str:
             item.id,
             item.heads,
             item.shown,
+            item.awaited,
             item.text_state,
             item.targets,
             item.comments,
@@ -159,12 +165,15 @@ async def rendered(face: Face, item: ItemDetail) -> Markup | None:
         return None
     # No text can know the mark, so an embedded note cannot tick the tasks around it.
     mark = face.random_bytes(8).hex()
-    if item.media_type == "text/markdown":
-        markup = await face.renderer.markdown(item.text, item.title, tasks=mark if may_tick(item) else "")
-    else:
-        markup = item.text if item.media_type == "text/html" else as_written(item.text)
+    markup = await face.renderer.text(
+        item.text, item.media_type, item.title, tasks=mark if may_tick(item) else ""
+    )
     text = await with_embeds(face, Text(item.item, item.title, markup, links_of_item(item)), item.audience)
-    return await asyncio.to_thread(lambda: with_buttons(assembled(text, clean), item.text or "", mark))
+
+    def finished(written: str) -> Markup:
+        return with_choices(with_buttons(assembled(text, clean), written, mark), written, mark, item.item)
+
+    return await asyncio.to_thread(finished, item.text)
 
 
 async def _content(request: web.Request) -> web.StreamResponse:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from collections.abc import Sequence
 from typing import Any
 
@@ -13,9 +12,10 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import DIRECTLY, EditRequest, ItemDetail, TextState
 from pkn_protocol.control.pages import CutRequest, Merged, MergeRequest
 from pkn_protocol.control.people import Trust
+from pkn_protocol.control.references import FIRST_VERSION
 from pknd.base.errors import DomainError
 from pknd.faces.web.differences import choices, chosen, places
-from pknd.faces.web.editing import context_of
+from pknd.faces.web.editing import context_of, write_choice
 from pknd.faces.web.editor import BLANK, Sheet, submitted
 from pknd.faces.web.face import FACE, field, go_to
 
@@ -81,32 +81,29 @@ async def _drop(request: web.Request) -> web.StreamResponse:
 
 
 async def _merge(request: web.Request) -> web.StreamResponse:
-    """Show the conflicts, or else which versions there are. Looking at them joins nothing."""
-    face, ref = request.app[FACE], request.match_info["item"]
-    detail = await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)
-    if len(detail.heads) > 1:
-        # Versions that cannot be merged are still listed, and the button says why.
-        with contextlib.suppress(DomainError):
-            tried = await face.services.editing.conflicts(ref, timeout_s=_WAIT_SECONDS)
-            if tried.conflicts:
-                return await _ask(request, detail, tried)
-    history, near = await asyncio.gather(face.services.items.history(ref), face.near())
-    heads = [
-        (one, near.by_id(one.author, one.author_name, claimed=one.author_claimed, own=one.own))
-        for one in history.versions
-        if one.head
-    ]
-    return face.render(request, "merge.html", item=detail, heads=heads, merged=None, places=None)
+    """Lead to the item, whose view has its conflicts and the versions beside its text."""
+    item = await request.app[FACE].services.items.show(request.match_info["item"], fetch=False, timeout_s=0)
+    return go_to(f"/items/{item.item}#wordings")
 
 
 async def _join(request: web.Request) -> web.StreamResponse:
-    """Join versions. What fits together is written at once, else the user chooses."""
+    """Settle a conflict, or merge a version, cutting or suggestion."""
     face, ref = request.app[FACE], request.match_info["item"]
     fields = await face.form(request)
     others, text = tuple(field(fields, "merged").split()), None
     if "text" in fields:
         return await _join_written(request, others)
-    if other := field(fields, "cutting") or field(fields, "suggestion"):
+    if choice := field(fields, "keep"):
+        return face.saved(request, f"/items/{ref}#wordings", await write_choice(face, ref, choice))
+    if beside := field(fields, "take") or field(fields, "discard"):
+        item = await face.services.items.show(ref, fetch=False, timeout_s=0)
+        if beside not in item.heads or beside in item.shown:
+            raise DomainError(ErrorCode.CONFLICT, "the versions have changed meanwhile", "look at them again")
+        if "discard" in fields:
+            published = await face.services.editing.discard(item.item, [beside])
+            return face.saved(request, f"/items/{item.item}", published.warnings)
+        others = tuple(one + FIRST_VERSION * (one == item.item) for one in (*item.shown, beside))
+    elif other := field(fields, "cutting") or field(fields, "suggestion"):
         others = (other,)
     elif others and "write" not in fields:
         first = await face.services.editing.merge(ref, MergeRequest(others), timeout_s=_WAIT_SECONDS)
@@ -129,10 +126,10 @@ async def _ask(
 ) -> web.StreamResponse:
     """Let the user settle conflicts: by a choice in each place, or in the editor."""
     face, found = request.app[FACE], choices(merged.text or "")
-    if found is None or in_editor:
+    if found is None or in_editor or sum(one.open for one in found) != merged.conflicts:
         values = BLANK | {"text": merged.text or "", "merged": " ".join(merged.merged)}
         return face.render(request, "join.html", values=values, **await context_of(face, detail))
-    return face.render(request, "merge.html", item=detail, heads=(), merged=merged, places=found)
+    return face.render(request, "merge.html", item=detail, merged=merged, places=found)
 
 
 async def _join_written(request: web.Request, others: tuple[str, ...]) -> web.StreamResponse:

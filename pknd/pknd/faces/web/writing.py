@@ -16,6 +16,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.editor import BLANK, Sheet, submitted
 from pknd.faces.web.face import FACE, Face
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.notes.typed_fields import unsaved_fields
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 
 _KINDS = {"note": Kind.NOTE, "question": Kind.QUESTION, "page": Kind.PAGE}
@@ -71,7 +72,11 @@ async def _write(request: web.Request) -> web.StreamResponse:
             secret=sheet.values.get("secret") == "yes",
         )
         published = await face.services.items.publish(wanted)
-        return f"/items/{published.item}", published.warnings
+        said = await asyncio.to_thread(capture_markdown, sheet.text, fallback_title="")
+        differs = {"title": said.stated_title != published.title, "kind": said.kind != published.kind}
+        overruled = [name for name, is_so in differs.items() if is_so]
+        lost = await asyncio.to_thread(unsaved_fields, sheet.text, overruled=overruled)
+        return f"/items/{published.item}", (*published.warnings, *lost)
 
     return await submitted(request, save, "write.html", **await _context(face))
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import html
 import json
 from concurrent.futures import ThreadPoolExecutor
 
 from pknd.base import log
 from pknd.base.worker import Worker, WorkerFailed
 from pknd.formats.html.diagrams import Diagrams
+from pknd.formats.html.wordings import as_written, framed
 
 SECONDS = 3.0
 _START_SECONDS = 30.0
@@ -25,18 +25,27 @@ class Renderer:
         # Waiting texts must not take the threads that all other work shares.
         self._thread = ThreadPoolExecutor(1, "pkn-render")
 
+    async def text(self, text: str, media_type: str | None, title: str = "", *, tasks: str = "") -> str:
+        """Render a text of any format as HTML that is not clean yet."""
+        if media_type == "text/markdown":
+            return await self.markdown(text, title, tasks=tasks)
+        if media_type == "text/html":
+            return await asyncio.to_thread(framed, text, str, tasks)
+        return await asyncio.to_thread(as_written, text, tasks)
+
     async def markdown(self, text: str, title: str = "", *, tasks: str = "") -> str:
         """Render a Markdown text, without a first heading that only repeats the title.
 
         A text that takes too long is returned as it was written, in HTML that says so by its looks.
         With `tasks`, the value of each checkbox is that word, a dash and the number of its line.
+        Conflicts then have room for buttons.
         """
         reply = self._thread.submit(self._render, text, title, tasks)
         try:
             return await asyncio.wrap_future(reply)
         except WorkerFailed as error:
             log.event("text.not_rendered", reason=str(error))
-            return as_written(text)
+            return await asyncio.to_thread(as_written, text, tasks)
 
     def _render(self, text: str, title: str, tasks: str) -> str:
         if self._worker.pid is None:
@@ -47,8 +56,3 @@ class Renderer:
         await asyncio.to_thread(self._worker.close)
         await asyncio.to_thread(self._diagrams.close)
         self._thread.shutdown(wait=False)
-
-
-def as_written(text: str) -> str:
-    """Show a text letter by letter."""
-    return f"<pre><code>{html.escape(text)}</code></pre>"

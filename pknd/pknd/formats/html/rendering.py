@@ -38,9 +38,10 @@ from pknd.formats.capture.syntax.links import with_plain_destinations
 from pknd.formats.capture.syntax.marks import plain_inline
 from pknd.formats.html.anchors import anchor
 from pknd.formats.html.callouts import callouts_plugin
+from pknd.formats.html.conflicts import conflicts_plugin
 from pknd.formats.html.diagrams import UNDRAWN
-from pknd.formats.html.renderer import as_written
 from pknd.formats.html.texts import CODE, WEB, WIDE
+from pknd.formats.html.wordings import as_written
 
 _TAB = re.compile(r'===[!+]{0,2} +"(.*)"')
 _ELEMENT = re.compile(r"""<[a-z]+(?=[^<>]*\smarkdown(?:[\s>]|=["']?(?:1|block|span)))[^<>]*>""")
@@ -65,9 +66,9 @@ _SCROLLING = f'<div class="{WIDE}" tabindex="0">'
 
 def markdown_html(text: str, title: str = "", tasks: str = "") -> str:
     """Render a Markdown text; its links are as they were written."""
-    tokens = _MARKDOWN.parse(with_plain_destinations(text))
+    tokens = _MARKDOWN.parse(with_plain_destinations(text), {"tasks": tasks})
     if any(token.level >= _MOST_NESTING - 1 for token in tokens):
-        return as_written(text)
+        return as_written(text, tasks)
     at = next((number for number, token in enumerate(tokens) if token.type != "front_matter"), 0)
     if title and tokens[at : at + 1] and tokens[at].type == "heading_open":
         heading = tokens[at + 1]
@@ -86,7 +87,7 @@ def _answer(request: bytes) -> bytes:
         answer = markdown_html(text, title, tasks)
     except Exception:
         # A text that a library stumbles over is still a text.
-        answer = as_written(text)
+        answer = as_written(text, tasks)
     return answer.encode("utf-8", "replace")
 
 
@@ -304,6 +305,7 @@ def _markdown() -> MarkdownIt:
         footnote_plugin,
         deflist_plugin,
         callouts_plugin,
+        conflicts_plugin,
         gfm_autolink_plugin,
     ):
         markdown.use(plugin)

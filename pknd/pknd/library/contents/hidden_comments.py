@@ -134,14 +134,23 @@ def with_earlier_comments(
         if missing := [one for one in insertions_of(db, own[cid].record) if one[1].strip() not in known]:
             before = read_text(db, files, own[cid], most=SHOWN_TEXT_BYTES) or ""
             shifted += _shifted(missing, before.encode(), shared)
-    if shifted == typed:
-        return text
+    return text if shifted == typed else _with_comments(shared, shifted, kind) or text
+
+
+def with_comments_of(own: str, changed: str, media_type: str | None) -> str:
+    """Put the hidden comments of a text into a changed text that has none. Those of deleted lines stay."""
+    before, comments = split(own.encode("utf-8", "replace"), media_type)
+    after = changed.encode("utf-8", "replace")
+    return _with_comments(after, list(_shifted(comments, before, after)), media_type) or changed
+
+
+def _with_comments(shared: bytes, shifted: Sequence[Insertion], kind: str | None) -> str | None:
     # A comment that has come to lie in code would be published with the next edit.
     for places in (sorted(shifted, key=lambda one: one[0]), [(0, _as_line(one)) for _, one in shifted]):
         whole = (data := inserted(shared, places)).decode("utf-8", "replace")
         if split(data, kind)[0] == shared and stays_hidden(whole, [whole], kind):
             return whole
-    return text
+    return None
 
 
 def stays_hidden(text: str, sources: Sequence[str], media_type: str | None) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from collections import deque
 from collections.abc import AsyncGenerator, Awaitable, Callable, Collection
 
 from pkn_protocol.control.errors import ErrorCode
@@ -16,7 +17,7 @@ from pkn_protocol.records.walk import PayloadWalk, check_length
 from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
-from pknd.library.contents.saved_files import allowed_by, note_saved
+from pknd.library.contents.saved_files import allowed_by, note_saved, note_taken
 from pknd.library.references import find_item
 from pknd.network.contents.fetcher import Fetcher, SharedDownload
 from pknd.network.contents.originals import readopt
@@ -30,6 +31,10 @@ from pknd.storage.store.records.lookup import Held, get
 _PUT_BACK = "put the file back, or import it as it is now"
 _TELL_EVERY_S = 0.1
 """Seconds between two progress reports."""
+_ABSENT_SECONDS = 0.5
+"""Wait for a text whose writer is not connected. Another member may have it."""
+_MOST_WAITED = 1000
+"""Texts for which a reader has waited in vain. Beyond that, the oldest cost one more wait."""
 
 
 class ContentReader:
@@ -41,6 +46,7 @@ class ContentReader:
         self._env = env
         self._fetcher = fetcher
         self._online = online  # Lists the connected people.
+        self._waited: deque[Cid] = deque(maxlen=_MOST_WAITED)
 
     async def bring(self, held: Held, timeout_s: float) -> bool:
         """Download an item's content. Tell whether the download finished within `timeout_s`.
@@ -53,6 +59,16 @@ class ContentReader:
         await self._let_go_of_spoiled(held)
         # After a timeout, the download continues in the background.
         return await self._fetcher.fetch(held, timeout_s)
+
+    async def bring_once(self, held: Held, timeout_s: float) -> bool:
+        """Download a text that a reader can do without. Only the first reader waits for it."""
+        if held.record.id in self._waited:
+            timeout_s = 0
+        elif held.record.author not in self._online():
+            timeout_s = min(timeout_s, _ABSENT_SECONDS)
+        if not (is_there := await self.bring(held, timeout_s)) and held.record.id not in self._waited:
+            self._waited.append(held.record.id)
+        return is_there
 
     async def need(self, held: Held, timeout_s: float) -> None:
         """Download an item's content. Raise DomainError if that takes longer than `timeout_s`."""
@@ -80,6 +96,7 @@ class ContentReader:
             await note_saved(
                 self._env.store, begin, last, audience, item=held.record.item_id, is_text=is_text(payload)
             )
+            await note_taken(self._env.store, [held.record])
         return PayloadContent(
             payload.type, payload.size, item.name, _with(begin, chunks), first, max(first, last)
         )

@@ -1,18 +1,23 @@
 """Remembers which non-public items the user saved as files.
 
-Importing such a file later must not share it with more people.
+Importing such a file later must not share it with more people, and editing by it must not undo
+other people's changes unnoticed.
 """
 
 from __future__ import annotations
 
 import json
 import sqlite3
+from collections.abc import Sequence
+from contextlib import suppress
 from hashlib import blake2b
 
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import name_in
+from pkn_protocol.text.ancestry import Ancestry
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured
@@ -21,11 +26,13 @@ from pknd.library.contents.media_texts import opened
 from pknd.social.trust.audiences import at_most, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.backup.envelope import MAGIC
+from pknd.storage.store.records.lookup import versions
 from pknd.storage.store.settings import get_setting, put_setting, settings_below
 from pknd.storage.store.sources.source_files import Source, audience_of_source
 from pknd.storage.store.store import Store
 
 _SAVED = "saved-content:"
+_TAKEN = "saved-versions:"
 _HEAD_BYTES = 4096
 _BUNDLE = b"\xa2\x65roots"
 """The header of a CAR file, after one byte of length."""
@@ -56,6 +63,27 @@ async def note_saved(
     except DomainError as error:
         # A full or damaged store must still give its contents out.
         log.event("content.saved_unnoted", LogLevel.WARNING, error=str(error))
+
+
+async def note_taken(store: Store, taken: Sequence[Record]) -> None:
+    """Remember the versions of an item that the user has last saved as a file."""
+    key = _TAKEN + taken[0].item_id.hex()
+    value = json.dumps([one.id.hex() for one in taken]).encode()
+    # A full or damaged store must still give its contents out.
+    with suppress(DomainError):
+        if taken[0].audience != PRIVATE and await store.read(lambda db: get_setting(db, key)) != value:
+            await store.write(lambda db: put_setting(db, key, value))
+
+
+def changed_since_taken(db: sqlite3.Connection, item: Cid, me: AuthorId) -> list[Record]:
+    """List others' versions that neither the user's last saved file nor a version by the user follows."""
+    if (value := get_setting(db, _TAKEN + item.hex())) is None:
+        return []
+    found = [one.record for one in versions(db, item) if one.shown]
+    taken = [Cid(bytes.fromhex(one)) for one in json.loads(value)]
+    own = [one.id for one in found if one.author == me and not body_of(one).joined]
+    known = Ancestry({one.id: one.replaces for one in found}).upto([*taken, *own])
+    return [one for one in found if one.id not in known and not body_of(one).joined]
 
 
 class SavedFiles:

@@ -19,11 +19,13 @@ from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.notes.markdown import capture_markdown, heading_of
 from pknd.formats.capture.notes.texts import capture_html
+from pknd.formats.capture.notes.typed_fields import unsaved_fields
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.excerpts import clipped
 from pknd.formats.capture.syntax.html import title_and_text
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.contents.hidden_comments import own_text
+from pknd.library.contents.saved_files import changed_since_taken
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.sources.publish import given_language
 from pknd.social.trust.own_circles import PUBLIC
@@ -65,6 +67,11 @@ def edited(
         )
     return replace(
         captured,
+        warnings=(
+            *captured.warnings,
+            *_overruled(held, captured, request),
+            *_undone(store, held, request, view),
+        ),
         title=request.title or (_title(store, item, captured, before) if written else item.title),
         # A draft from anywhere may become the next version; what it was called is nobody's business.
         name=item.name,
@@ -73,6 +80,31 @@ def edited(
         url=captured.url or item.url,
         dated=held.record.dated if captured.dated is None else captured.dated,
     )
+
+
+def _overruled(held: Held, captured: Captured, request: EditRequest) -> tuple[str, ...]:
+    """Name the typed fields that lose against those of the request, or of the item."""
+    if request.text is None or captured.media_type == "text/html":
+        return ()
+    differs = {
+        "title": request.title not in (None, captured.stated_title),
+        "tags": request.tags is not None and not set(captured.tags) <= set(clean_tags(request.tags)),
+        "lang": request.lang not in (None, captured.lang),
+        "kind": captured.kind != (request.kind or held.record.kind) and not captured.url,
+    }
+    return unsaved_fields(request.text, overruled=[name for name, is_so in differs.items() if is_so])
+
+
+def _undone(store: Store, held: Held, request: EditRequest, view: PeopleView) -> tuple[str, ...]:
+    """Warn if a new content may come from a saved file that lacks other people's later changes."""
+    if request.shown or request.base or request.restore or (request.path is None and request.text is None):
+        return ()
+    item = held.record.item_id
+    if not (missed := store.read_now(lambda db: changed_since_taken(db, item, view.me))):
+        return ()
+    names = view.listed({one.author for one in missed}, " and ")
+    said = f"{names} changed it after you got it as a file, and your version replaces that change"
+    return (Notice(said, NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})),)
 
 
 def links_after(item: Item, request: EditRequest) -> tuple[Cid, ...]:

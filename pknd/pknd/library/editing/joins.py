@@ -2,17 +2,136 @@
 
 from __future__ import annotations
 
-import asyncio
+import math
+import sqlite3
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from functools import partial
 
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.text.ancestry import versions_in
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.library.editing.restating import restated
 from pknd.library.publishing.publisher import Publisher
+from pknd.library.versions.editors import may_edit
+from pknd.library.versions.item_text import held_versions
 from pknd.network.sync.service import Sync
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.states import state_of
+
+TURN_SECONDS = 5.0
+"""Each further writer waits so much longer, so that mostly one join is written."""
+_GATHER_SECONDS = 0.5
+_CATCH_UP_SECONDS = 30.0
+_RETRY_SECONDS = 600.0
+_CAUSES = (Topic.ITEMS, Topic.REMARKS, Topic.PEOPLE)
+
+_Limits = Mapping[str, set[frozenset[bytes]]]
+"""For each circle with members who lack its past, the epochs that each of them may read."""
 
 
 class Joins:
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
         self._publisher = publisher
+        self._due: dict[tuple[Cid, ...], float] = {}
+        """The time at which this machine joins some heads, unless another has done so."""
 
     async def run(self, sync: Sync) -> None:
-        await asyncio.Event().wait()
+        store = self._env.store
+        changes = store.changes
+        people, records, commits = (
+            changes.wakeup(*one) for one in ([Topic.PEOPLE], _CAUSES, [Topic.COMMITS])
+        )
+        seen, items = -1, list[Cid]()
+        while True:
+            if not self._limits():
+                await people.wait()
+                continue
+            await store.pause.wait()
+            # A join, or the trash, may be among the records that are on their way.
+            await sync.caught_up(seconds=_CATCH_UP_SECONDS)
+            count, limits = changes.count(*_CAUSES), self._limits()
+            if count != seen:
+                seen, items = count, await store.read(partial(self._forked, circles=list(limits)))
+            states = await store.read(partial(_states, items=items))
+            await self._join(states, limits)
+            wait = min(self._due.values(), default=math.inf) - self._env.monotonic()
+            # No topic tells of a text that has arrived.
+            changed = commits if any(one.wording.awaited for one in states) else records
+            await changed.wait(None if wait == math.inf else max(wait, 0), gather=_GATHER_SECONDS)
+
+    def _limits(self) -> _Limits:
+        found = {
+            name: {frozenset(circle.readable_by(one)) for one in circle.people if not circle.has_past(one)}
+            for name, circle in self._publisher.people.circles.items()
+        }
+        return {name: limits for name, limits in found.items() if limits}
+
+    def _forked(self, db: sqlite3.Connection, circles: Sequence[str]) -> list[Cid]:
+        """List the items that have several heads, one of them the user's."""
+        query = (
+            "SELECT item FROM item_state WHERE circle = ? AND live AND NOT attached AND state IS NOT NULL AND"
+            " (SELECT count(*) > 1 AND max(author = ?) FROM record WHERE item = item_state.item AND +head)"
+        )
+        return [Cid(item) for one in circles for (item,) in db.execute(query, (one, self._env.keys.author))]
+
+    async def _join(self, states: Sequence[ItemState], limits: _Limits) -> None:
+        store, due = self._env.store, {}
+        for state in states:
+            turn = await store.read(partial(self._turn, state=state, limits=limits))
+            if turn is None:
+                continue
+            heads, now = state.wording.merged, self._env.monotonic()
+            at = self._due.get(heads, now + turn * TURN_SECONDS)
+            if at > now:
+                due[heads] = at
+            elif not await self._write(state):
+                due[heads] = now + _RETRY_SECONDS
+        self._due = due
+
+    def _turn(self, db: sqlite3.Connection, state: ItemState, limits: _Limits) -> int | None:
+        """Count the machines that write a join before this one. None if it has no join to write."""
+        merged, keys = state.wording.merged, self._env.keys
+        if len(merged) < 2 or state.is_trashed or not set(merged) <= set(state.heads):
+            return None
+        heads, read = held_versions(db, merged), held_versions(db, versions_in(state.wording.plan))
+        authors = list(dict.fromkeys(one.record.author for one in heads))
+        if keys.author not in authors or not may_edit(state, self._publisher.people):
+            return None
+        # A member who can read no head must not get the past through a join.
+        if not any(
+            any(one.scope in epochs for one in heads) and not all(one.scope in epochs for one in read)
+            for epochs in limits.get(state.circle or "", ())
+        ):
+            return None
+        # Equal texts, such as two joins, read the same without their bases. So joining comes to rest.
+        if len({read_text(db, self._env.store.files, one, most=SHOWN_TEXT_BYTES) for one in heads}) == 1:
+            return None
+        newest = next(one.record for one in heads if one.record.author == keys.author)
+        return authors.index(keys.author) + (0 if newest.by == keys.device else len(authors))
+
+    async def _write(self, state: ItemState) -> bool:
+        """Write a join. False means that it has to be tried again."""
+        store, me = self._env.store, self._env.keys.author
+        now, draft = await store.read(
+            lambda db: (state_of(db, state.item), restated(db, store.files, state, me))
+        )
+        if now != state or draft is None:
+            # Whatever has changed the item causes another turn.
+            return now != state
+        try:
+            await self._publisher.publish([replace(draft, is_join=True)])
+        except DomainError as error:
+            log.event("join.not_written", LogLevel.WARNING, item=cid_text(state.item), error=error.code)
+            return False
+        return True
+
+
+def _states(db: sqlite3.Connection, items: Sequence[Cid]) -> list[ItemState]:
+    return [state_of(db, item) for item in items]

@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Callable, Sequence
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.pages import MergeRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.history import History
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
@@ -20,12 +21,14 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.editing.edit import origin_of
 from pknd.library.publishing.publisher import Draft
-from pknd.library.references import find_item, version_numbers
+from pknd.library.references import exact_ref, find_item, find_record, version_numbers
 from pknd.library.versions.editors import check_may_edit
+from pknd.library.versions.item_text import held_versions, read_wording
 from pknd.library.versions.successors import kind_after, replaced_by
 from pknd.social.trust.audiences import widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.records.states import state_of
 
@@ -101,6 +104,21 @@ def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], view: Pe
         ancestry,
         version_numbers(found, item),
     )
+
+
+def discarded_by(
+    db: sqlite3.Connection, files: BlockFiles, ref: str, request: MergeRequest, me: AuthorId
+) -> tuple[Sequence[str], Sequence[str]]:
+    """Recognise a merge by hand that leaves the text as it is. Return the kept and other versions."""
+    if request.text is None or request.title is not None:
+        return (), ()
+    state = state_of(db, find_record(db, ref).record.item_id)
+    now = read_wording(db, files, state.wording) if state.wording.beside else None
+    named = {find_record(db, one).record.id for one in request.others} or set(state.readable)
+    if now is None or not named <= set(state.readable) or request.text != now.own_text(db, files, me):
+        return (), ()
+    beside = held_versions(db, named.intersection(state.wording.beside))
+    return [exact_ref(one.record) for one in now.versions], [exact_ref(one.record) for one in beside]
 
 
 def merged_draft(

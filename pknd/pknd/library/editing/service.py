@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import Published
+from pkn_protocol.control.items import EditRequest, Published
 from pkn_protocol.control.pages import Changes, CutRequest, Dropped, Merged, MergeRequest
+from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
@@ -23,10 +25,11 @@ from pknd.library.contents.secret_check import check_secret
 from pknd.library.editing.accepting import Accepting
 from pknd.library.editing.cut import capture_cutting, cutting_draft
 from pknd.library.editing.item_service import ItemService
-from pknd.library.editing.merge import Merging, merged_draft, plan_merge
+from pknd.library.editing.merge import Merging, discarded_by, merged_draft, plan_merge
 from pknd.library.editing.old_versions import OldVersions
+from pknd.library.editing.restating import restated
 from pknd.library.publishing.drafts import notes_on
-from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.references import (
     exact_ref,
@@ -36,7 +39,9 @@ from pknd.library.references import (
     version_before,
     version_numbers,
 )
+from pknd.library.versions.editors import check_may_edit
 from pknd.library.versions.history import version_of
+from pknd.library.versions.item_text import held_versions
 from pknd.library.versions.texts import MissingText, VersionTexts, check_marks, compared, known_text
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView
@@ -74,6 +79,10 @@ class Editing:
     async def merge(self, ref: str, request: MergeRequest, *, timeout_s: float) -> Merged:
         """Merge versions of an item, or accept a suggestion. If they conflict, write nothing."""
         me, store = self._env.keys.author, self._env.store
+        kept, discarded = await store.read(lambda db: discarded_by(db, store.files, ref, request, me))
+        if discarded:
+            published = await self.discard(ref, discarded)
+            return Merged(published.item, (*kept, *discarded), published=published)
         named = await store.read(
             lambda db: {one: find_record(db, one).record for one in (ref, *request.others)}
         )
@@ -104,11 +113,31 @@ class Editing:
             item, merged, published=await self._items.told(made.record, (*notes_on(draft.captured), *notes))
         )
 
-    async def conflicts(self, ref: str, *, timeout_s: float) -> Merged:
-        """Try to merge an item's current versions and report the conflicts, without writing anything."""
-        merging, texts, merged = await self._planned(ref, (), timeout_s)
-        found, item = await self._merged(merging, texts), cid_text(merging.held.record.item_id)
-        return Merged(item, merged, found.merged.conflicts, found.merged.text, found.is_based)
+    async def discard(self, ref: str, others: Sequence[str]) -> Published:
+        """Replace versions that stand beside an item's text, and take nothing from them."""
+        store, view = self._env.store, self._people.view
+
+        def plan(db: sqlite3.Connection) -> Draft | Held:
+            state = state_of(db, find_item(db, ref).record.item_id)
+            check_may_edit(state, view)
+            named = [find_item(db, one).record.id for one in others]
+            if not set(named) <= set(state.wording.beside):
+                step = NextStep(Step.SHOW_HISTORY, {"item": cid_text(state.item)})
+                raise DomainError(ErrorCode.CONFLICT, "there is no such version beside the current one", step)
+            if (draft := restated(db, store.files, state, view.me, named)) is not None:
+                return draft
+            if len(state.wording.merged) > 1:
+                raise DomainError(
+                    ErrorCode.TOO_LARGE, "its versions are too different", "restore one of them"
+                )
+            return held_versions(db, state.wording.merged)[0]
+
+        planned = await store.read(plan)
+        if isinstance(planned, Held):
+            # A file is restored, which discards all files beside it.
+            return await self._items.edit(exact_ref(planned.record), EditRequest(restore=True))
+        [made] = await self._publisher.publish([planned])
+        return await self._items.told(made.record, ())
 
     async def cut(self, ref: str, request: CutRequest) -> Published:
         """Publish an excerpt of an item as the user's own item, with a link to its origin."""

@@ -49,9 +49,7 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
     name, claimed = view.name(record.author)
     have = item.payload is None or is_complete(db, held.rowid)
     state = ItemState(record.id) if record.item is None else state_of(db, record.item)
-    wording = (
-        state.wording if len(state.heads) > 1 and record.id in state.wording.merged else wording_of(record)
-    )
+    wording = state.wording if state.is_current(record.id) else wording_of(record)
     return ItemSummary(
         id=cid_text(record.id),
         item=cid_text(record.item_id),

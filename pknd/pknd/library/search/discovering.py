@@ -134,11 +134,12 @@ class Discovering:
             for hit in hits
             if hit.held.record.kind != "question" and (private or hit.held.record.audience != PRIVATE)
         ]
-        ranked = experts(
-            (writer, hit.held.record.id, hit.rank.score)
-            for hit in known
-            for writer in _writers(db, hit.held, view)
-        )
+        # A page with several current versions counts once for each writer, by its best one.
+        best: dict[tuple[AuthorId, Cid], LocalHit] = {}
+        for hit in known:
+            for writer in _writers(db, hit.held, view):
+                best.setdefault((writer, hit.held.record.item_id), hit)
+        ranked = experts((writer, hit.held.record.id, hit.rank.score) for (writer, _), hit in best.items())
         return ranked, {hit.held.record.id: hit.held for hit in known}
 
     def _understood(self, db: sqlite3.Connection, request: WhoRequest) -> Understood:

@@ -11,7 +11,7 @@ from pkn_protocol.search.passages import PASSAGE_CHARS, Passage, best_passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.text.whole import tokens_with
 from pknd.formats.capture.syntax.excerpts import MARKDOWN, shown_excerpt
-from pknd.formats.capture.syntax.marks import plain_markdown
+from pknd.formats.capture.syntax.marks import plain_markdown, without_conflict_marks
 
 _AFTER_CHARS = 480
 """Characters behind a passage that are read as well: without marks there is room for more words."""
@@ -72,7 +72,8 @@ def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Pa
 
 def plain_form(item: Item) -> Callable[[str], str]:
     """Return the function that removes the marks of an item's format."""
-    return str if item.payload is None else _FORMS.get(item.payload.type.partition(";")[0].strip(), str)
+    media_type = "" if item.payload is None else item.payload.type.partition(";")[0].strip()
+    return _FORMS.get(media_type, without_conflict_marks)
 
 
 def _of_html(text: str) -> str:

@@ -110,10 +110,15 @@ class Findings:
     def _compared(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
         held = {cid for cid, one in self.held.items() if one.rowid}
         old = outdated([one.record for one in self.held.values()], view.near, held)
-        shown = []
+        shown, items = [], set[Cid]()
         for cid, rank in sorted(self.ranks.items(), key=lambda entry: (-entry[1].score, entry[0])):
             if cid not in old and rank.score > 0:
                 record = self.held[cid].record
+                if cid in held and self.held[cid].head:
+                    # The current versions of an item are one text to its readers.
+                    if record.item_id in items:
+                        continue
+                    items.add(record.item_id)
                 believed = without_sketch(record) if record.author in view.doubted else record
                 shown.append(Ranked(believed, rank.distance * rank.crowd))
         if request.each or len(shown) < 2:

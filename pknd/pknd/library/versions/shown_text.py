@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import sqlite3
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 
 from pkn_protocol.control.items import ItemDetail, Linked
@@ -17,7 +17,7 @@ from pkn_protocol.records.model import Item
 from pknd.base.errors import DomainError
 from pknd.base.services import PayloadContent
 from pknd.library.contents.reader import ContentReader
-from pknd.library.contents.saved_files import allowed_by, note_saved
+from pknd.library.contents.saved_files import allowed_by, note_saved, note_taken
 from pknd.library.links.resolved import links_in
 from pknd.library.links.tables import missing_in
 from pknd.library.references import find_item
@@ -43,7 +43,11 @@ async def fetch_shown(
         return held, split_version(ref)[1] is None and state.is_current(held.record.id) and not is_plain
 
     held, is_merged = await store.read(find)
-    if is_merged and (text := await fetch_current(store, contents, held.record.item_id, timeout_s)):
+    if not is_merged:
+        return held, None
+    item = held.record.item_id
+    await _fetch(store, contents.bring_once, lambda db: state_of(db, item).wording, timeout_s)
+    if text := await store.read(lambda db: current_text(db, store.files, item)):
         return text.versions[0], text if len(text.versions) > 1 else None
     return held, None
 
@@ -52,7 +56,7 @@ async def fetch_current(
     store: Store, contents: ContentReader, item: Cid, timeout_s: float
 ) -> ItemText | None:
     """Read an item's text as its readers see it, fetching it if needed. None if it is unavailable."""
-    await _fetch(store, contents, lambda db: state_of(db, item).wording, timeout_s)
+    await _fetch(store, contents.bring, lambda db: state_of(db, item).wording, timeout_s)
     return await store.read(lambda db: current_text(db, store.files, item))
 
 
@@ -60,12 +64,15 @@ async def fetch_versions(
     store: Store, contents: ContentReader, wanted: Sequence[Held], timeout_s: float
 ) -> ItemText | None:
     """Merge versions in memory, fetching missing texts for at most `timeout_s`."""
-    await _fetch(store, contents, lambda db: wording_for(db, wanted), timeout_s)
+    await _fetch(store, contents.bring, lambda db: wording_for(db, wanted), timeout_s)
     return await store.read(lambda db: text_of(db, store.files, wanted))
 
 
 async def _fetch(
-    store: Store, contents: ContentReader, wording: Callable[[sqlite3.Connection], Wording], timeout_s: float
+    store: Store,
+    bring: Callable[[Held, float], Awaitable[bool]],
+    wording: Callable[[sqlite3.Connection], Wording],
+    timeout_s: float,
 ) -> None:
     clock, tried = asyncio.get_running_loop().time, set[Cid]()
     deadline = clock() + timeout_s
@@ -81,7 +88,7 @@ async def _fetch(
         tried.add(held.record.id)
         # Without room for the text the versions stay apart, and the reader is told of them.
         with contextlib.suppress(DomainError):
-            await contents.bring(held, max(deadline - clock(), 0.0))
+            await bring(held, max(deadline - clock(), 0.0))
 
 
 def with_joined(db: sqlite3.Connection, detail: ItemDetail, joined: ItemText | None) -> ItemDetail:
@@ -118,6 +125,7 @@ async def joined_payload(
     record = next((one for one in records if one.author != me), records[0])
     if hidden or saves:
         await note_saved(store, data, len(data), allowed_by(record, me), item=record.item_id, is_text=True)
+        await note_taken(store, records)
     if hidden:  # Put the user's hidden comments back.
         data = (await store.read(lambda db: joined.own_text(db, store.files, me))).encode()
     name = record.body.name if isinstance(record.body, Item) else None

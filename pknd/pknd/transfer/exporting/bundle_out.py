@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import AsyncGenerator, Collection, Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import IO
@@ -17,6 +18,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadManifest
 from pkn_protocol.records.walk import PayloadWalk
+from pkn_protocol.text.ancestry import versions_in
 from pknd.base.disk import (
     Replacement,
     set_aside,
@@ -25,12 +27,14 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.files.regular_files import open_regular
 from pknd.library.contents.reader import ContentReader
+from pknd.library.versions.item_text import held_versions
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import PUBLIC, TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import get_block
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.lookup import get, get_row, standing_of, travelling_about
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.social.circles import epochs_of, latest_grants
 from pknd.storage.store.social.people import device_record
 from pknd.transfer.exporting.contents import MissingContents
@@ -65,10 +69,10 @@ class BundleExport:
                 await asyncio.to_thread(bundle.begin)
                 for at in range(0, len(rows), BATCH):
                     batch = rows[at : at + BATCH]
-                    items = await self._env.store.read(partial(_described, rows=batch))
+                    items = await self._env.store.read(partial(_contents_of, rows=batch))
                     async for progress in absent.fetch(items):
                         yield progress
-                    await asyncio.to_thread(bundle.add, batch)
+                    await asyncio.to_thread(bundle.add, batch, [one.row for one in items])
                     yield Progress(at + len(batch), len(rows), "items")
                 earlier = None
                 if await self._env.store.read(partial(bundle_holds_more, path=path, now=self._env.now())):
@@ -149,10 +153,10 @@ class _Bundle:
             if scope in self._scopes:
                 self._write(cid, block)
 
-    def add(self, rows: Sequence[int]) -> None:
-        """Write the records about some items, and then their contents."""
+    def add(self, rows: Sequence[int], contents: Sequence[int]) -> None:
+        """Write the records about some items, and then the contents of some versions."""
         self._env.store.read_now(partial(self._add_records, rows=rows))
-        for row in rows:
+        for row in contents:
             if row not in self._missing:
                 self._env.store.read_now(partial(self._add_content, row=row))
 
@@ -218,8 +222,11 @@ def _check(path: Path) -> None:
         )
 
 
-def _described(db: sqlite3.Connection, rows: Sequence[int]) -> list[Exported]:
-    return [described(held) for row in rows if (held := get_row(db, row)) is not None]
+def _contents_of(db: sqlite3.Connection, rows: Sequence[int]) -> list[Exported]:
+    """List the versions whose contents a receiver needs to see the same text: the heads and their bases."""
+    states = [state_of(db, held.record.item_id) for row in rows if (held := get_row(db, row)) is not None]
+    needed = dict.fromkeys(cid for one in states for cid in (*one.heads, *versions_in(one.wording.plan)))
+    return [replace(described(db, held), is_plain=True) for held in held_versions(db, needed)]
 
 
 def _refused(path: Path, error: OSError) -> DomainError:

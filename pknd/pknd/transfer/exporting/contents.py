@@ -6,6 +6,7 @@ import asyncio
 import sqlite3
 from collections.abc import AsyncGenerator, Iterator, Sequence
 
+from pkn_protocol.amounts import count
 from pkn_protocol.control.work import FileNote, Progress
 from pkn_protocol.records.model import Payload
 from pknd.base.errors import DomainError
@@ -13,6 +14,7 @@ from pknd.library.contents.parts import part_reader
 from pknd.library.contents.reader import ContentReader
 from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.shown_text import fetch_current
+from pknd.library.versions.unshown import unshown
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import get_row
@@ -22,6 +24,7 @@ from pknd.transfer.exporting.layout import Exported
 
 _AT_ONCE = 8
 _PIECE_BYTES = 1 << 20
+_AWAITED = "its newest change has not arrived, so the export has an earlier text"
 
 
 class MissingContents:
@@ -34,6 +37,10 @@ class MissingContents:
         self.missing: dict[int, FileNote] = {}
         self.joined: dict[int, ItemText] = {}
         """The texts of items with several current versions, by row."""
+        self.unshown: dict[int, str] = {}
+        """Sentences for readers about the versions that these texts lack, by row."""
+        self.notes: list[FileNote] = []
+        """Conflicts, and versions beside the exported ones."""
 
     async def fetch(self, items: Sequence[Exported]) -> AsyncGenerator[Progress, None]:
         """Fetch what is missing of these items, a few at once."""
@@ -46,13 +53,27 @@ class MissingContents:
             yield Progress(at, len(wanted), f"fetching {wanted[at].title}")
             await asyncio.gather(*map(self._fetch, wanted[at : at + _AT_ONCE]))
 
-        def merged(db: sqlite3.Connection) -> list[Exported]:
-            states = ((one, state_of(db, one.item)) for one in items)
-            return [one for one, state in states if len(state.heads) > 1 or state.wording.awaited]
+        for one in items:
+            if not one.is_plain:
+                await self._merge(one)
 
-        for one in await self._env.store.read(merged):
-            if text := await fetch_current(self._env.store, self._contents, one.item, self._timeout_s):
-                self.joined[one.row] = text
+    async def _merge(self, one: Exported) -> None:
+        store = self._env.store
+        # The peers were asked for a missing content just now.
+        text = await fetch_current(
+            store, self._contents, one.item, self._timeout_s * (one.row not in self.missing)
+        )
+        state = await store.read(lambda db: state_of(db, one.item))
+        is_awaited = not set(state.heads) <= set(state.readable)
+        self.unshown[one.row] = unshown(len(state.wording.beside), is_awaited=is_awaited)
+        notes = [unshown(len(state.wording.beside), is_awaited=False)]
+        if text is not None:
+            self.joined[one.row] = text
+            if is_awaited:
+                self.missing[one.row] = FileNote(one.title, _AWAITED)
+            if text.conflicts:
+                notes.append(f"It has more than one wording in {count(text.conflicts, 'place')}.")
+        self.notes += [FileNote(one.title, said[0].lower() + said[1:-1]) for said in notes if said]
 
     async def _fetch(self, one: Exported) -> None:
         held = await self._env.store.read(lambda db: get_row(db, one.row))

@@ -14,17 +14,20 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import MOST_HITS, QueryRequest, Scope
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
-from pkn_protocol.records.ids import did_key, parse_did_key
+from pkn_protocol.records.ids import Cid, did_key, parse_cid, parse_did_key
 from pkn_protocol.values import value_class
-from pknd.formats.html.renderer import Renderer, as_written
+from pknd.formats.html.renderer import Renderer
+from pknd.formats.html.wordings import with_remark
 from pknd.library.contents.saved_files import note_saved
 from pknd.library.items import Items
 from pknd.library.search.service import Queries
+from pknd.library.versions.unshown import unshown_in
 from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.news.watches import find_watch
+from pknd.storage.store.records.states import state_of
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
 
 _FETCH_SECONDS = 10.0
@@ -45,10 +48,14 @@ class Chosen:
 
     choice: FeedChoice
     items: tuple[ItemSummary, ...]
+    versions: tuple[Cid, ...] = ()
+    """The versions that make their texts, or stand beside them."""
 
     @property
     def mark(self) -> str:
-        return blake2b(" ".join(one.id for one in self.items).encode(), digest_size=12).hexdigest()
+        return blake2b(
+            b" ".join((*(one.id.encode() for one in self.items), *self.versions)), digest_size=12
+        ).hexdigest()
 
 
 class FeedWriter:
@@ -70,7 +77,9 @@ class FeedWriter:
         choice = self.labelled(choice)
         usable = [one for one in found if may_have(choice, one.audience)]
         usable.sort(key=lambda one: (one.time, one.id), reverse=True)
-        return Chosen(choice, tuple(usable[: choice.limit]))
+        items = tuple(usable[: choice.limit])
+        states = await self._env.store.read(lambda db: [state_of(db, parse_cid(one.item)) for one in items])
+        return Chosen(choice, items, tuple(cid for one in states for cid in one.readable))
 
     async def note_saved(self, text: bytes, choice: FeedChoice) -> None:
         """Remember the readers of a feed that is written to a file."""
@@ -147,24 +156,27 @@ class FeedWriter:
         found: list[ItemSummary] = []
         async for update in self._queries.query(request):
             found = list(update.result.hits)
-        return [one for one in found if others or one.trust is Trust.SELF]
+        return [
+            one for one in found if others or (one.begun_by.own if one.begun_by else one.trust is Trust.SELF)
+        ]
 
     async def _entry(
         self, one: ItemSummary, choice: FeedChoice, renderer: Renderer, address: Address
     ) -> AtomEntry | None:
-        item = await self.items.show(one.id, fetch=True, timeout_s=_FETCH_SECONDS)
+        item = await self.items.show(one.item, fetch=True, timeout_s=_FETCH_SECONDS)
         if item.backlinks and (item.media_type or "").startswith("image/"):
             # It is shown in the texts that it belongs to.
             return None
         is_medium = item.size > 0 and item.text is None and not (item.media_type or "").startswith("text/")
+        owner = (item.begun_by or item).author
         return AtomEntry(
             id=f"pkn:{item.item}",
             title=item.title,
             updated=item.time,
             published=item.dated if item.dated is not None else item.time,
             # The name that the user gave a person is not for the readers of a feed.
-            author=self._people.view.names.get(parse_did_key(item.author), item.author),
-            uri=item.author,
+            author=self._people.view.names.get(parse_did_key(owner), owner),
+            uri=owner,
             url=item.url,
             summary="" if item.text else item.excerpt,
             html=await self._html(item, choice, renderer, address),
@@ -176,10 +188,7 @@ class FeedWriter:
     async def _html(self, item: ItemDetail, choice: FeedChoice, renderer: Renderer, address: Address) -> str:
         if not item.text:
             return ""
-        if item.media_type == "text/markdown":
-            markup = await renderer.markdown(item.text, item.title)
-        else:
-            markup = item.text if item.media_type == "text/html" else as_written(item.text)
+        markup = with_remark(await renderer.text(item.text, item.media_type, item.title), unshown_in(item))
         shown = {}
         for linked in item.linked:
             if (linked.media_type or "").startswith(_SHOWN_IN_TEXTS):

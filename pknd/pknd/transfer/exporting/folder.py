@@ -89,10 +89,18 @@ class ExportFolder:
         """Tell whether the last export wrote a file that belongs to no item."""
         return path in self._before and not self._before[path].item
 
-    def summary(self, items: int, missing: Iterable[FileNote]) -> ExportSummary:
+    def summary(
+        self, items: int, missing: Iterable[FileNote], notes: Iterable[FileNote] = ()
+    ) -> ExportSummary:
         counts = self.written, self.unchanged, self.removed
         return ExportSummary(
-            str(self.root), items, *counts, tuple(self.kept), tuple(missing), tuple(self.last_copies)
+            str(self.root),
+            items,
+            *counts,
+            tuple(self.kept),
+            tuple(missing),
+            tuple(self.last_copies),
+            tuple(notes),
         )
 
     def write(

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import os
 import sqlite3
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from mimetypes import guess_extension
 from pathlib import Path, PurePosixPath
 
 from pkn_protocol.control.exporting import ExportRequest
+from pkn_protocol.control.work import FileNote
+from pkn_protocol.pages.history import body_of, wording_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP, names_in
@@ -21,6 +23,7 @@ from pknd.social.trust.references import find_person
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, Held, listed, versions
 from pknd.storage.store.records.places import Place, place_of
+from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.imports import import_roots
 from pknd.storage.store.sources.source_files import Source, all_sources
 from pknd.transfer.exporting.file_names import FreePaths, is_numbered, portable_name, portable_path
@@ -28,16 +31,18 @@ from pknd.transfer.exporting.relative_links import Target
 
 MARKDOWN = "text/markdown"
 _BATCH = 1000
+_CO_WRITTEN = "another person began it, so it is only in an export of everybody's items"
 
 
 @dataclass(slots=True)
 class Exported:
     """An item and its `path` in the export. `size` is that of its content, None where it has none. `source`
-    is the own file that it came from."""
+    is the own file that it came from. `author` wrote the version in `row`, and `owner` began the item."""
 
     row: int
     item: Cid
     author: AuthorId
+    owner: AuthorId
     time: int
     title: str
     name: str | None
@@ -46,6 +51,9 @@ class Exported:
     path: str = ""
     source: Path | None = None
     aliases: tuple[str, ...] = ()
+    tags: tuple[str, ...] = ()
+    is_plain: bool = True
+    """Whether readers get the version in `row` alone."""
 
     @property
     def is_markdown(self) -> bool:
@@ -53,21 +61,56 @@ class Exported:
 
 
 def chosen(
-    db: sqlite3.Connection, request: ExportRequest, view: PeopleView, *, now: int, audience: str | None = None
+    db: sqlite3.Connection,
+    request: ExportRequest,
+    view: PeopleView,
+    *,
+    now: int,
+    audience: str | None = None,
+    takes: Callable[[Held], bool] = lambda _: True,
 ) -> Iterator[Held]:
-    """Yield the items that a request means, newest first.
+    """Yield the version that stands for each item that a request means. A person's items are those they own.
+
+    `takes` decides on other people's pages of which the person wrote a current version.
 
     Raises:
         DomainError: there is no such person, or a tag is none.
     """
-    author = None if request.everybody else view.me
+    person = None if request.everybody else view.me
     if request.author is not None:
-        author = find_person(db, view, request.author)
-    wanted = Filter(clean_tags(request.tags), author, request.kind, request.since, audience, now)
+        person = find_person(db, view, request.author)
+    wanted = Filter(clean_tags(request.tags), None, request.kind, request.since, audience, now)
+    seen = set[Cid]()
+    for held in _all(db, replace(wanted, owner=person, once=True)):
+        seen.add(held.record.item_id)
+        yield held
+    # Any current version may have the tag or the author.
+    for held in _all(db, replace(wanted, author=person)) if person is not None or wanted.tags else ():
+        if (item := held.record.item_id) not in seen and (lead := current_version(db, item)) is not None:
+            seen.add(item)
+            state = state_of(db, item)
+            if request.author is not None or person in (None, state.begun_by) or takes(lead):
+                yield lead
+
+
+def _all(db: sqlite3.Connection, wanted: Filter) -> Iterator[Held]:
     before: tuple[int, int] | None = None
     while batch := listed(db, wanted, limit=_BATCH, before=before):
         yield from batch
         before = (batch[-1].record.time, batch[-1].rowid)
+
+
+class CoWritten:
+    """Choice among pages that the user only co-wrote. Those of the last export stay, and others are named."""
+
+    def __init__(self, earlier: Container[Cid]) -> None:
+        self._earlier = earlier
+        self.notes: list[FileNote] = []
+
+    def takes(self, held: Held) -> bool:
+        if held.record.item_id not in self._earlier:
+            self.notes.append(FileNote(body_of(held.record).title, _CO_WRITTEN))
+        return held.record.item_id in self._earlier
 
 
 class Layout:
@@ -114,13 +157,10 @@ def lay_out(
     free, found, wanted = FreePaths(), [], {}
     filed: set[Cid] = set()
     for held in items:
-        one = described(held, sources.get(held.record.item_id))
-        # Of two current versions the newest comes first.
-        if one.item not in wanted:
-            found.append(one)
-            wanted[one.item] = _wanted(one, place := place_of(db, one.item), roots, view)
-            if place is not None and place.path is not None:
-                filed.add(one.item)
+        found.append(one := described(db, held, sources.get(held.record.item_id)))
+        wanted[one.item] = _wanted(one, place := place_of(db, one.item), roots, view)
+        if place is not None and place.path is not None:
+            filed.add(one.item)
     others = [path for cid, path in earlier.items() if cid not in wanted and _is_here(db, cid)]
     for path in sorted({*others, *(last_copies - {earlier.get(cid) for cid in wanted})}):
         free.take(path)
@@ -146,17 +186,21 @@ def _is_here(db: sqlite3.Connection, item: Cid) -> bool:
     return any(version.head for version in versions(db, item))
 
 
-def described(held: Held, source: Source | None = None) -> Exported:
+def described(db: sqlite3.Connection, held: Held, source: Source | None = None) -> Exported:
     """Describe an item, without a path yet."""
     record, item = held.record, held.record.body
     if not isinstance(item, Item):
         raise TypeError(f"a {record.kind} is not an item")
-    found = Exported(held.rowid, record.item_id, record.author, record.time, item.title, item.name)
+    state = state_of(db, record.item_id)
+    wording = state.wording if state.is_current(record.id) else wording_of(record)
+    owner = state.begun_by or record.author
+    found = Exported(held.rowid, record.item_id, record.author, owner, record.time, wording.title, item.name)
+    found.tags, found.is_plain = wording.tags, state.wording == wording_of(record)
     if item.payload is not None:
         found.media_type, found.size = item.payload.type, item.payload.size
     if source is None:
         return found
-    aliases = tuple(name for name in source.file.names if name != item.title and not name.startswith("id:"))
+    aliases = tuple(name for name in source.file.names if name != found.title and not name.startswith("id:"))
     return replace(found, source=source.path, aliases=aliases)
 
 
@@ -168,10 +212,8 @@ def _wanted(one: Exported, place: Place | None, roots: tuple[Path, ...], view: P
         folders = [_decoded(part) for part in one.source.relative_to(root).parts[:-1]]
         return portable_path([*folders, name])
     folders = names_in(path or TOP)
-    # A page stays beside its neighbours, whoever edited it last.
-    owner = one.author if place is None or path is None else place.owner
-    if owner != view.me:
-        folders.insert(0, view.name(owner)[0])
+    if one.owner != view.me:
+        folders.insert(0, view.name(one.owner)[0])
     return f"{portable_path(folders)}/{name}" if folders else name
 
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import AsyncGenerator, Iterator, Sequence
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -40,7 +39,7 @@ from pknd.transfer.exporting.contents import MissingContents, pieces
 from pknd.transfer.exporting.folder import ExportFolder, filling
 from pknd.transfer.exporting.front_matter import date_text, front_matter
 from pknd.transfer.exporting.last_copies import LastCopies
-from pknd.transfer.exporting.layout import Exported, Layout, chosen, lay_out
+from pknd.transfer.exporting.layout import CoWritten, Exported, Layout, chosen, lay_out
 from pknd.transfer.exporting.relative_links import with_relative_links
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX
 
@@ -68,7 +67,10 @@ class MarkdownExport:
             problem = f"{request.path} holds a site, whose visitors would get your private items"
             raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")
         last = await asyncio.to_thread(folder.last_copy_paths)
-        layout = await asyncio.to_thread(store.read_now, partial(self._lay_out, request, view, folder, last))
+        others = CoWritten(folder.earlier)
+        layout = await asyncio.to_thread(
+            store.read_now, partial(self._lay_out, request, view, folder, last, others)
+        )
         items = list(layout.items.values())
         absent = MissingContents(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
         async with filling(folder):
@@ -76,9 +78,9 @@ class MarkdownExport:
                 batch = items[at : at + BATCH]
                 async for progress in absent.fetch(batch):
                     yield progress
-                await asyncio.to_thread(self._write, batch, layout, folder, absent.missing, view)
+                await asyncio.to_thread(self._write, batch, layout, folder, absent, view)
                 yield Progress(at + len(batch), len(items), batch[-1].path)
-        yield folder.summary(len(items), absent.missing.values())
+        yield folder.summary(len(items), absent.missing.values(), [*absent.notes, *others.notes])
 
     def _lay_out(
         self,
@@ -86,12 +88,13 @@ class MarkdownExport:
         view: PeopleView,
         folder: ExportFolder,
         last: set[str],
+        others: CoWritten,
         db: sqlite3.Connection,
     ) -> Layout:
         # Thousands of passing entries would bury the user's notes, and an import would keep them for good.
         kept = (
             held
-            for held in chosen(db, request, view, now=self._env.now())
+            for held in chosen(db, request, view, now=self._env.now(), takes=others.takes)
             if held.record.expires is None or not is_feed_entry(db, held)
         )
         layout = lay_out(db, kept, view, folder.earlier, last)
@@ -104,53 +107,63 @@ class MarkdownExport:
         batch: Sequence[Exported],
         layout: Layout,
         folder: ExportFolder,
-        missing: dict[int, FileNote],
+        absent: MissingContents,
         view: PeopleView,
     ) -> None:
         for one in batch:
-            if one.row in missing:
-                folder.keep(one.path)
+            # An earlier text stands in for a missing one, unless the folder may have a newer one.
+            if one.row in absent.missing and (folder.keep(one.path) or one.row not in absent.joined):
                 continue
             try:
-                self._write_one(one, layout, folder, view)
+                self._write_one(one, layout, folder, view, absent.unshown.get(one.row, ""))
             except (LookupError, BadManifest, BadChunk, OriginalChanged) as error:
-                missing[one.row] = FileNote(one.title, str(error))
+                absent.missing[one.row] = FileNote(one.title, str(error))
                 folder.keep(one.path)
 
-    def _write_one(self, one: Exported, layout: Layout, folder: ExportFolder, view: PeopleView) -> None:
+    def _write_one(
+        self, one: Exported, layout: Layout, folder: ExportFolder, view: PeopleView, unshown: str
+    ) -> None:
         store = self._env.store
         held = store.read_now(lambda db: get_row(db, one.row))
         if held is None or not isinstance(item := held.record.body, Item):
             raise LookupError("it was retracted meanwhile")
         if one.is_markdown and (one.size or 0) <= _TEXT_BYTES:
-            data = store.read_now(partial(self._text, one=one, held=held, layout=layout, view=view))
+            data = store.read_now(
+                partial(self._text, one=one, held=held, layout=layout, view=view, unshown=unshown)
+            )
             folder.write(one.path, one.item, data, time=one.time)
         elif joined := store.read_now(lambda db: merged_text(db, store.files, held)):
             data = store.read_now(lambda db: joined.own_text(db, store.files, view.me)).encode()
-            folder.write(one.path, one.item, data, time=one.time, fields=_fields(held, item, view))
+            folder.write(one.path, one.item, data, time=one.time, fields=_fields(one, held, item, view))
         elif item.payload is not None and (
             hidden := store.read_now(lambda db: insertions_of(db, held.record))
         ):
             data = inserted(b"".join(pieces(store, item.payload)), hidden)
-            folder.write(one.path, one.item, data, time=one.time, fields=_fields(held, item, view))
+            folder.write(one.path, one.item, data, time=one.time, fields=_fields(one, held, item, view))
         elif item.payload is not None and not folder.has(
             one.path, one.item, size=item.payload.size, time=one.time
         ):
             content = pieces(store, item.payload)
-            folder.write(one.path, one.item, content, time=one.time, fields=_fields(held, item, view))
+            folder.write(one.path, one.item, content, time=one.time, fields=_fields(one, held, item, view))
 
     def _text(
-        self, db: sqlite3.Connection, one: Exported, held: Held, layout: Layout, view: PeopleView
+        self,
+        db: sqlite3.Connection,
+        one: Exported,
+        held: Held,
+        layout: Layout,
+        view: PeopleView,
+        unshown: str,
     ) -> bytes:
         """The text of an item with its fields, and with what was said about it."""
         item = held.record.body
         if not isinstance(item, Item):
             raise LookupError("it is not an item")
-        data = b"" if item.payload is None else read_whole(db, self._env.store.files, item.payload)
         files, records = self._env.store.files, [held.record]
         if joined := merged_text(db, files, held):
             data, records = joined.text.encode(), [version.record for version in reversed(joined.versions)]
-            item = replace(item, title=joined.title, tags=joined.tags)
+        else:
+            data = b"" if item.payload is None else read_whole(db, files, item.payload)
         shared = data.decode("utf-8", "replace")
         meant = {href: cid for record in records for href, cid in targets_in(db, record, shared).items()}
         targets = layout.targets(one, (*linked_ids(db, held.record), *meant.values()))
@@ -164,14 +177,16 @@ class MarkdownExport:
         )
         fields = front_matter(
             cid_text(one.item),
-            _fields(held, item, view),
-            author=None if one.author == view.me else view.name(one.author)[0],
+            _fields(one, held, item, view),
+            author=None if one.owner == view.me else view.name(one.owner)[0],
             aliases=one.aliases,
             links=others,
         )
         remarks = _remarks_text(db, one.item, view, now=self._env.now())
         if (web_page := web_page_text(db, held.record)) is not None:
             remarks = (remarks or REMARKS_MARK) + _web_page_section(web_page)
+        if unshown:
+            remarks = f"{remarks or REMARKS_MARK}\n## Other versions\n\n{unshown}\n"
         if not remarks and REMARKS_MARK in text:
             remarks = REMARKS_MARK
         return (fields + text + remarks).encode("utf-8", "replace")
@@ -185,14 +200,14 @@ def _may_name(db: sqlite3.Connection, held: Held, text: bytes, target: Cid) -> b
     return not any(widens(one.record.audience or PUBLIC, readers) for one in versions(db, target))
 
 
-def _fields(held: Held, item: Item, view: PeopleView) -> NotedFields:
+def _fields(one: Exported, held: Held, item: Item, view: PeopleView) -> NotedFields:
     """The fields of an item. Others' items for some people are private here: an import of the export must
     not give them to the user's own circle."""
     record = held.record
     audience = audience_label(view, record.audience or PUBLIC)
-    if record.author != view.me and audience != PUBLIC:
+    if one.owner != view.me and audience != PUBLIC:
         audience = PRIVATE
-    return NotedFields(item.title, record.kind, audience, item.tags, item.lang, record.dated, item.url)
+    return NotedFields(one.title, record.kind, audience, one.tags, item.lang, record.dated, item.url)
 
 
 def _remarks_text(db: sqlite3.Connection, item: Cid, view: PeopleView, *, now: int) -> str:

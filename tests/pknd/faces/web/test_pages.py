@@ -210,25 +210,8 @@ async def two_versions(anna: Inside, one: str, other: str) -> str:
 async def test_looking_at_two_versions_joins_nothing(anna: Inside, browser: Browser) -> None:
     item = await two_versions(anna, "# Boxes\n\nNo perch!\n\nClean.", "# Boxes\n\nNo perch.\n\nWash.")
     status, page = await browser.get(f"/items/{item}/merge")
-    assert status == 200
-    assert "two versions at once" in page
+    assert status == 200 and "No perch!" in page and "Wash." in page and "wording" not in page
     assert len((await anna.daemon.library.items.show(item, fetch=False, timeout_s=1)).heads) == 2
-    _, page = await browser.send(f"/items/{item}/merge")
-    assert "No perch!" in page
-    assert "Wash." in page
-
-
-async def test_where_versions_disagree_the_user_chooses(anna: Inside, browser: Browser) -> None:
-    item = await two_versions(anna, "# Boxes\n\nA collar.\n\nClean.", "# Boxes\n\nA perch.\n\nClean.")
-    status, page = await browser.get(f"/items/{item}/merge")
-    assert status == 200
-    assert "A collar." in page
-    assert "A perch." in page
-    merged = re.search(r'name="merged" value="([^"]+)"', page)
-    assert merged is not None
-    _, page = await browser.send(f"/items/{item}/merge", **{"merged": merged[1], "place-0": "one"})
-    assert ("A collar." in page) != ("A perch." in page)
-    assert len((await anna.daemon.library.items.show(item, fetch=False, timeout_s=1)).heads) == 1
 
 
 async def test_an_edit_keeps_what_was_written_meanwhile(anna: Inside, browser: Browser) -> None:

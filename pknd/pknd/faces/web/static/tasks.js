@@ -13,7 +13,7 @@ function say(words) {
 
 document.addEventListener("submit", (event) => {
   const task = event.submitter;
-  if (event.target.id !== "tasks") return;
+  if (event.target.id !== "tasks" || task.name === "keep") return;
   event.preventDefault();
   const done = task.ariaChecked !== "true";
   const body = new URLSearchParams({ token: event.target.elements.token.value, [done ? "done" : "open"]: task.value });

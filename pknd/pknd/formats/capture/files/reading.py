@@ -145,7 +145,7 @@ def _captured_text(path: Path, text: str) -> Captured:
         text = text.replace("\r", "\n")
     match text_type(name):
         case "text/markdown":
-            captured = capture_markdown(text, fallback_title=title_of(path), name=name)
+            captured = capture_markdown(text, fallback_title=title_of(path), name=name, is_typed=False)
         case "text/plain":
             captured = capture_plain(text, name=name, stem=title_of(path))
         case "text/html":

@@ -8,6 +8,7 @@ from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.fields.front_matter import LINKS_FIELD, FrontMatter, read_front_matter
 from pknd.formats.capture.fields.parsing import flat
 from pknd.formats.capture.notes.stated_fields import stated
+from pknd.formats.capture.notes.typed_fields import unsaved_fields
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.hashtags import hashtags
 from pknd.formats.capture.syntax.headings import heading_of
@@ -16,8 +17,13 @@ from pknd.formats.capture.syntax.links import links_of
 __all__ = ["capture_markdown", "heading_of"]
 
 
-def capture_markdown(text: str, *, fallback_title: str, name: str | None = None) -> Captured:
-    """Parse Markdown and its front matter into the content of an item. Unknown fields are dropped."""
+def capture_markdown(
+    text: str, *, fallback_title: str, name: str | None = None, is_typed: bool = True
+) -> Captured:
+    """Parse Markdown and its front matter into the content of an item.
+
+    Unknown fields are dropped. A file keeps them, and of a typed text a warning quotes them.
+    """
     front = read_front_matter(text)
     body = front.body
     said = stated(front, hashtags(body))
@@ -28,7 +34,7 @@ def capture_markdown(text: str, *, fallback_title: str, name: str | None = None)
         fields = read_front_matter(shared)
         said = stated(fields, hashtags(seen))
         seen_links = _links(replace(fields, body=seen), shared)
-    heading = heading_of(seen)
+    heading, unsaved = heading_of(seen), unsaved_fields(text) if is_typed and body != text else ()
     data = body.encode("utf-8")
     return Captured(
         kind=said.kind,
@@ -51,7 +57,7 @@ def capture_markdown(text: str, *, fallback_title: str, name: str | None = None)
         aliases=said.aliases,
         audience_reason=readers.reason,
         circle=readers.circle,
-        warnings=(readers.warning, *said.warnings) if readers.warning else said.warnings,
+        warnings=(*filter(None, [readers.warning]), *said.warnings, *unsaved),
     )
 
 

@@ -36,7 +36,8 @@ _PLACEHOLDER = re.compile(r"\{\{(.*?)\}\}|<%.*?%>|\$\{.*?\}|\{%.*?%\}")
 def heading_of(body: str) -> str:
     """Return the top-level heading that a text begins with, as plain text, or else ""."""
     begin = body[:_LOOKED_AT_CHARS]
-    at = 0
+    # The middle mark of a conflict is no underline.
+    begin, at = begin.partition("<<<<<<<")[0], 0
     while at < len(begin):
         if (match := _HEADING.match(begin, at)) is not None:
             return plain_title(match["atx"] or match["html"] or match["setext"] or "")

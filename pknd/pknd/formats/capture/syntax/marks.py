@@ -68,6 +68,13 @@ _HOLE = "\0"
 _HOLES = re.compile(f"{_HOLE}([0-9]+){_HOLE}")
 _TABLE_ROW = re.compile(r"^[ \t]*\|.*", re.MULTILINE)
 
+_CONFLICT_MARK = re.compile(r"^(?:<{7}|={7}|>{7})\r?$", re.MULTILINE)
+
+
+def without_conflict_marks(text: str) -> str:
+    """Leave the wordings of a merged text, or of a part of it, one after the other."""
+    return _CONFLICT_MARK.sub("", text) if "<<<<<<<" in text or ">>>>>>>" in text else text
+
 
 def plain_inline(text: str) -> str:
     """Strip inline Markdown syntax and pictures from one line."""
@@ -96,7 +103,7 @@ def _plain(text: str, rules: Sequence[_Rule]) -> str:
         literals[number] = written or unescape(found["element"] or found["entity"] or "")
         return f"{_HOLE}{number}{_HOLE}"
 
-    text = text.replace(_HOLE, "")
+    text = without_conflict_marks(text.replace(_HOLE, ""))
     if any(mark in text for mark in _LITERAL_MARKS):
         text = _LITERAL.sub(set_aside, text)
     for mark, pattern, kept in rules:

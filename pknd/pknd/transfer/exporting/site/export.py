@@ -13,6 +13,7 @@ from urllib.parse import quote
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportSummary, SiteRequest
 from pkn_protocol.control.work import FileNote, Progress
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
@@ -20,13 +21,15 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.excerpts import excerpt_of
 from pknd.formats.capture.syntax.html import visible_text
-from pknd.formats.html.renderer import Renderer, as_written
+from pknd.formats.html.renderer import Renderer
 from pknd.formats.html.texts import WEB, cleaned
+from pknd.formats.html.wordings import with_remark
 from pknd.library.contents.reader import ContentReader
 from pknd.library.links.embeds import Embeds, Text, assembled
 from pknd.library.links.resolved import Links, links_in
 from pknd.library.links.targets import named_item
 from pknd.library.links.titles import linking_by_name
+from pknd.library.versions.item_text import held_versions
 from pknd.library.versions.shown_text import joined_links
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -35,12 +38,13 @@ from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import all_sources
 from pknd.transfer.exporting.atom import AtomEntry, AtomFeed, AtomMedia, atom_text
 from pknd.transfer.exporting.contents import MissingContents, pieces
 from pknd.transfer.exporting.folder import ExportFolder, filling
 from pknd.transfer.exporting.last_copies import LastCopies
-from pknd.transfer.exporting.layout import Exported, chosen, described
+from pknd.transfer.exporting.layout import CoWritten, Exported, chosen, described
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, file_path, give_paths
 from pknd.transfer.exporting.site.web_pages import Attachment, Entry, WebPages
 
@@ -70,6 +74,7 @@ class SiteExport:
         """Newest first."""
         self._backlinks: dict[Cid, list[Entry]] = {}
         self._feed: list[AtomEntry] = []
+        self._left_out: list[FileNote] = []
 
     async def run(self) -> AsyncGenerator[Progress | ExportSummary, None]:
         """Write the site, with progress and the summary last.
@@ -100,18 +105,21 @@ class SiteExport:
             finally:
                 await renderer.close()
             await asyncio.to_thread(self._write_lists, folder, web_pages)
-        yield folder.summary(len(self._entries), self._absent.missing.values())
+        yield folder.summary(
+            len(self._entries), self._absent.missing.values(), [*self._absent.notes, *self._left_out]
+        )
 
     def _choose(self, folder: ExportFolder, db: sqlite3.Connection) -> WebPages:
         sources = {source.item: source for source in all_sources(db)}
         dates, links = {}, {}
-        for held in chosen(db, self._request, self._view, now=self._env.now(), audience=PUBLIC):
-            record = held.record
-            # Of two current versions the newest comes first.
-            if isinstance(record.body, Item) and record.item_id not in dates:
-                self._items[record.item_id] = described(held, sources.get(record.item_id)), record.body
-                links[record.item_id] = linked_ids(db, record)
-                dates[record.item_id] = record.time if record.dated is None else record.dated
+        others = CoWritten(folder.earlier)
+        now, self._left_out = self._env.now(), others.notes
+        for held in chosen(db, self._request, self._view, now=now, audience=PUBLIC, takes=others.takes):
+            record, one = held.record, described(db, held, sources.get(held.record.item_id))
+            self._items[one.item] = one, body_of(record)
+            merged = [held] if one.is_plain else held_versions(db, state_of(db, one.item).wording.merged)
+            links[one.item] = {cid for version in merged for cid in linked_ids(db, version.record)}
+            dates[one.item] = record.time if record.dated is None else record.dated
         give_paths((one for one, _ in self._items.values()), folder.earlier)
         for cid in sorted(dates, key=lambda cid: (dates[cid], cid), reverse=True):
             one, item = self._items[cid]
@@ -130,9 +138,9 @@ class SiteExport:
             path = file_path(one, own=one.author == self._view.me)
             file = Attachment(path, one.name or one.title, one.media_type, one.size)
         # The name that a person chose. The user's own name for them is private.
-        author = self._view.names.get(one.author, "")
+        author = self._view.names.get(one.owner, "")
         url = item.url if item.url and WEB.match(item.url) else None
-        return Entry(one.path, one.title, author, date, item.excerpt, item.tags, item.lang, url, file)
+        return Entry(one.path, one.title, author, date, item.excerpt, one.tags, item.lang, url, file)
 
     def _is_listed(self, cid: Cid) -> bool:
         """A picture that a text shows is no entry of lists."""
@@ -163,7 +171,8 @@ class SiteExport:
         """Render an item of the site. Its links know no other items, so it embeds no others either."""
         cid = parse_cid(item)
         one, written = self._items[cid][0], await self._content(cid, folder)
-        html = await _html(one, written, renderer) if written else ""
+        html = await renderer.text(written, one.media_type, one.title) if written else ""
+        html = with_remark(html, self._absent.unshown.get(one.row, ""))
         return Text(
             item, one.title, html, await self._env.store.read(partial(self._links, one=one, text=written))
         )
@@ -189,7 +198,7 @@ class SiteExport:
                     updated=one.time,
                     published=entry.date,
                     author=entry.author,
-                    uri=did_key(one.author),
+                    uri=did_key(one.owner),
                     url=self._base + quote(entry.path),
                     summary="" if html else entry.excerpt,
                     html=str(assembled(whole, partial(self._linked, top=self._base))),
@@ -251,13 +260,6 @@ class SiteExport:
         folder.write(FEED, None, atom_text(feed, now=now), time=now)
         for path, content in web_pages.others():
             folder.write(path, None, content, time=now)
-
-
-async def _html(one: Exported, text: str, renderer: Renderer) -> str:
-    """Render a text as HTML that is not clean yet."""
-    if one.is_markdown:
-        return await renderer.markdown(text, one.title)
-    return text if one.media_type == "text/html" else as_written(text)
 
 
 def _site_folder(path: str, copies: LastCopies) -> ExportFolder:

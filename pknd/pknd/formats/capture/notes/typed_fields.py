@@ -1,0 +1,50 @@
+"""Warnings about a typed block of fields. It is taken out of the text, and no file keeps a copy."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from pknd.formats.capture.fields.audience import names_readers
+from pknd.formats.capture.fields.front_matter import FrontMatter, read_front_matter
+from pknd.formats.capture.fields.lines import FENCES
+from pknd.formats.capture.fields.parsing import Field
+from pknd.formats.capture.notes.stated_fields import stated
+from pknd.formats.capture.syntax.comments import without_comments
+
+_USES = ("title", "tags", "lang", "dated", "url", "kind")
+_MOST_CHARS = 2000
+
+
+def unsaved_fields(text: str, *, overruled: Collection[str] | None = None) -> tuple[str, ...]:
+    """Quote the lines of a text's front matter that pkn does not use, so that the user can put them back.
+
+    With `overruled`, such as "title", quote only the fields that would have set these.
+    """
+    front = read_front_matter(text)
+    if front.body == text or front.is_exported:
+        return ()
+    block = text[: text.rindex(front.body)] if front.body else text
+    entries, lines, field = {one.line: one for one in front.entries}, [], None
+    for number, line in enumerate(block.splitlines(), 1):
+        field = entries.get(number, field)
+        if line.strip() in ("", "...", "{", "}", *FENCES):
+            continue
+        is_remark = field is None or line.startswith("#") or without_comments(line) != line
+        uses = set() if field is None or is_remark else _uses(field)
+        if not uses if overruled is None else uses.intersection(overruled):
+            lines.append(f'"{line.strip()}"')
+    if not lines:
+        return ()
+    quoted = ", ".join(lines)
+    quoted = quoted if len(quoted) <= _MOST_CHARS else f"{quoted[:_MOST_CHARS]}…"
+    advice = "; to keep such lines, write them below a heading" if overruled is None else ""
+    return (f"these fields at the top of the text were not saved: {quoted}{advice}",)
+
+
+def _uses(field: Field) -> set[str]:
+    said, nothing = stated(FrontMatter([field], "")), stated(FrontMatter([], ""))
+    uses = {name for name in _USES if getattr(said, name) != getattr(nothing, name)}
+    if (field.name, field.value) == ("kind", nothing.kind):
+        uses.add("kind")
+    # A field with a warning of its own needs no second one.
+    return uses | ({"other"} if names_readers(field.name) or said.warnings else set())

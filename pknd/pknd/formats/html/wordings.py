@@ -1,0 +1,74 @@
+"""Frames around the wordings of a conflict, and buttons that choose among them."""
+
+from __future__ import annotations
+
+import html
+import re
+from collections.abc import Callable, Sequence
+
+from markupsafe import Markup
+
+from pkn_protocol.text.conflicts import Dispute, disputes_in, named_disputes, split_lines
+
+NOTHING = "<p><em>(nothing)</em></p>"
+_BUTTON = Markup('<button form="tasks" formaction="/items/{}/merge" name="keep" value="{}">{}</button>')
+
+
+def frame(place: Dispute, mark: str) -> list[str]:
+    """Return the HTML before, between and behind the wordings of a place. `mark` leaves room for buttons."""
+    count = len(place.wordings)
+
+    def button(choice: object) -> str:
+        return f'<p><input value="{mark}-keep-{place.begin}-{choice}"></p>' if mark else ""
+
+    title = f"<p><strong>{'Two' if count == 2 else count} wordings, written at the same time</strong></p>"
+    side = '<div class="callout-wording">'
+    return [
+        f'<div class="callout-wordings">{title}{side}',
+        *(f"{button(at)}</div>{side}" for at in range(count - 1)),
+        f"{button(count - 1)}</div>{button('all')}</div>\n",
+    ]
+
+
+def framed(text: str, render: Callable[[str], str], mark: str = "") -> str:
+    """Render a text in pieces, for formats whose lines do not depend on each other."""
+    lines, parts, done = split_lines(text), list[str](), 0
+
+    def rendered(numbers: Sequence[int]) -> str:
+        piece = "".join(lines[at] for at in numbers)
+        return render(piece) if piece.strip() else ""
+
+    for place in disputes_in(lines):
+        first, *others = frame(place, mark)
+        parts += [rendered(range(done, place.begin)), first]
+        parts += [(rendered(one) or NOTHING) + end for one, end in zip(place.wordings, others, strict=True)]
+        done = place.end
+    return "".join([*parts, rendered(range(done, len(lines)))]) if parts else render(text)
+
+
+def as_written(text: str, mark: str = "") -> str:
+    """Show a text letter by letter."""
+    return framed(text, lambda piece: f"<pre><code>{html.escape(piece)}</code></pre>", mark)
+
+
+def with_remark(markup: str, remark: str) -> str:
+    """Put a sentence about the versions that a text lacks above it."""
+    return (
+        f'<blockquote class="callout"><p>{html.escape(remark)}</p></blockquote>{markup}' if remark else markup
+    )
+
+
+def with_choices(clean: Markup, text: str, mark: str, item: str) -> Markup:
+    """Put buttons where `frame` has left room. They belong to the form "tasks"."""
+    if f"{mark}-keep-" not in clean:
+        return clean
+    places = {one.begin: (name, one) for name, one in named_disputes(split_lines(text)).items()}
+
+    def button(room: re.Match[str]) -> str:
+        if int(room[1]) not in places:
+            return ""
+        name, place = places[int(room[1])]
+        every = "Keep both" if len(place.wordings) == 2 else "Keep all"
+        return _BUTTON.format(item, f"{name}.{room[2]}", every if room[2] == "all" else "Keep this one")
+
+    return Markup(re.sub(rf'<input value="{mark}-keep-(\d+)-(\w+)"[^<>]*>', button, clean))  # noqa: S704

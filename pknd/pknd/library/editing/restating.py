@@ -1,0 +1,54 @@
+"""Versions that change nothing for readers: they only replace several versions by one."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection
+
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import AuthorId, Cid
+from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.links import links_of
+from pknd.library.editing.edit import origin_of
+from pknd.library.publishing.publisher import Draft
+from pknd.library.versions.item_text import read_wording
+from pknd.library.versions.successors import kind_after, replaced_with
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.storage.store.contents.files import BlockFiles
+
+
+def restated(
+    db: sqlite3.Connection, files: BlockFiles, state: ItemState, me: AuthorId, discarded: Collection[Cid] = ()
+) -> Draft | None:
+    """Draft an item's current text as a version. None if it is no text, or is not all there."""
+    now = read_wording(db, files, state.wording)
+    if now is None or now.ids != state.wording.merged:
+        return None
+    record, text = now.versions[0].record, now.own_text(db, files, me)
+    item, data = body_of(record), text.encode("utf-8", "replace")
+    captured = Captured(
+        kind_after(state, record),
+        now.title,
+        now.media_type,
+        text=text,
+        data=data,
+        size=len(data),
+        name=item.name,
+        tags=now.tags,
+        lang=item.lang,
+        dated=record.dated,
+        url=item.url,
+        links=links_of(without_comments(text, now.media_type)),
+    )
+    return Draft(
+        captured,
+        record.audience or PUBLIC,
+        state.item,
+        replaced_with(db, (*now.ids, *discarded)),
+        origin_of(item),
+        derived_from=item.derived_from,
+        expires=record.expires,
+        is_by_others=any(one.record.author != me for one in now.versions),
+    )

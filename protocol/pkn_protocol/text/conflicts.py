@@ -1,0 +1,96 @@
+"""The places where a merged text has several wordings between marks, and the text after a choice."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Sequence
+from hashlib import blake2b
+
+from pkn_protocol.values import value_class
+
+BEGIN, MIDDLE, END = "<" * 7, "=" * 7, ">" * 7
+MOST_WORDINGS = 16
+"""Wordings in one place, and places within each other. No merge has more versions."""
+_LINE = re.compile(r"[^\r\n]*(?:\r\n?|\n)|[^\r\n]+")
+_Wordings = list[list[int]]
+
+
+@value_class
+class Dispute:
+    """The lines from `begin` to before `end`, marks included. Each wording is the numbers of its lines."""
+
+    begin: int
+    end: int
+    wordings: Sequence[Sequence[int]]
+
+
+def split_lines(text: str) -> list[str]:
+    """Split a text as Markdown does. The lines keep their ends."""
+    return _LINE.findall(text)
+
+
+def disputes_in(lines: Sequence[str]) -> list[Dispute]:
+    """Find the places with several wordings. The marks of three versions nest, and count as one place."""
+    found: list[Dispute] = []
+    # Each open place has its first line and its sides. A side is one wording, unless it has a place within.
+    opened: list[tuple[int, list[_Wordings]]] = []
+    for number, line in enumerate(lines):
+        mark = line.rstrip("\r\n")
+        if mark == BEGIN and len(opened) < MOST_WORDINGS:
+            opened.append((number, [[[]]]))
+        elif opened and mark == MIDDLE:
+            opened[-1][1].append([[]])
+        elif opened and mark == END:
+            begin, sides = opened.pop()
+            wordings = [one for side in sides for one in side]
+            is_place = len(sides) > 1 and len(wordings) <= MOST_WORDINGS
+            if is_place:
+                while found and found[-1].begin > begin:
+                    found.pop()
+                found.append(Dispute(begin, number + 1, wordings))
+            if opened:
+                _extend(opened[-1][1][-1], wordings if is_place else [list(range(begin, number + 1))])
+        elif opened:
+            _extend(opened[-1][1][-1], [[number]])
+    return found
+
+
+def _extend(side: _Wordings, further: _Wordings) -> None:
+    side += [list(side[-1]) for _ in further[len(side) :]]
+    for at, wording in enumerate(side):
+        wording += further[min(at, len(further) - 1)]
+
+
+def has_disputes(text: str) -> bool:
+    return BEGIN in text and bool(disputes_in(split_lines(text)))
+
+
+def named_disputes(lines: Sequence[str]) -> dict[str, Dispute]:
+    """Name each place by its words and its turn among equal ones, so that a choice finds it after edits."""
+    alike = defaultdict(list)
+    for one in disputes_in(lines):
+        words = "".join(lines[one.begin : one.end]).rstrip().encode(errors="replace")
+        alike[blake2b(words, digest_size=6).hexdigest()].append(one)
+    return {f"{name}-{at}-{len(same)}": one for name, same in alike.items() for at, one in enumerate(same)}
+
+
+def after_choice(text: str, name: str, kept: int | None) -> str | None:
+    """Keep one wording of a place, or with None all of them. Return None if the text lacks it."""
+    lines = split_lines(text)
+    place = named_disputes(lines).get(name)
+    if place is None or not (kept is None or 0 <= kept < len(place.wordings)):
+        return None
+    numbers = sorted({at for one in place.wordings for at in one}) if kept is None else place.wordings[kept]
+    chosen = [lines[at] for at in numbers]
+    if kept is None and _is_paragraph(lines, place):
+        # Otherwise two paragraphs would become one.
+        firsts = {one[0] for one in place.wordings if one} - set(numbers[:1])
+        chosen = ["\n" * (at in firsts) + lines[at] for at in numbers]
+    return "".join((*lines[: place.begin], *chosen, *lines[place.end :]))
+
+
+def _is_paragraph(lines: Sequence[str], place: Dispute) -> bool:
+    around = (*lines[max(place.begin - 1, 0) : place.begin], *lines[place.end : place.end + 1])
+    is_prose = all(lines[at][:1].isalpha() for one in place.wordings for at in one[:1])
+    return is_prose and not "".join(around).strip()

@@ -1,0 +1,241 @@
+"""Conflicts, versions beside a text, and texts that have not arrived, as readers meet them."""
+
+from __future__ import annotations
+
+import io
+import re
+import zipfile
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.discovering import WhoRequest
+from pkn_protocol.control.exporting import ExportRequest, ExportSummary
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.records.ids import did_key, parse_cid
+from pkn_protocol.text.conflicts import after_choice, named_disputes, split_lines
+from pknd.daemon import Daemon
+from pknd.formats.capture.syntax.marks import plain_markdown
+from pknd.formats.html.rendering import markdown_html
+from tests.support.authoring import TEXT, friends, hits, reads, seen
+from tests.support.inside import Inside
+from tests.support.page import Browser, anna, browser, browser_of, published
+from tests.support.settling import settle
+
+__all__ = ["anna", "browser"]
+
+
+def marked(*wordings: str) -> str:
+    return "<<<<<<<\n" + "=======\n".join(wordings) + ">>>>>>>\n"
+
+
+async def fork(daemon: Daemon, item: str, base: str, text: str) -> str:
+    return (await daemon.library.items.edit(item, EditRequest(text=text, base=base))).id
+
+
+async def team_page(ann: Daemon, text: str = TEXT) -> str:
+    await ann.social.circles.new("team", CircleRequest(("Ben",)))
+    page = await ann.library.items.publish(PublishRequest(text=text, audience="team", kind=Kind.PAGE))
+    await settle()
+    return page.item
+
+
+async def exported(daemon: Daemon, folder: Path, *, everybody: bool = False) -> ExportSummary:
+    steps = daemon.transfer.exports.markdown(ExportRequest(str(folder), everybody, timeout_ms=100))
+    [summary] = [one async for one in steps if isinstance(one, ExportSummary)]
+    return summary
+
+
+@pytest.mark.parametrize(
+    ("text", "each"),
+    [
+        ("Top\n" + marked("*hers*\n", "*his*\n") + "End\n", "<p><em>{}</em></p>"),
+        (marked(marked("hers\n", "third\n"), "his\n"), "<p>{}</p>"),
+        ("- Top\n    - a\n" + marked("    - hers\n", "    - his\n") + "- End\n", "<li>{}</li>"),
+        ("> Top\n" + marked("> hers\n", "> his\n") + "> End\n", "<p>{}</p>"),
+        ("| a |\n|---|\n| Top |\n" + marked("| hers |\n", "| his |\n") + "| End |\n", "<td>{}</td>"),
+        ("```\nTop\n" + marked("# hers\n", "# his\n") + "# End\n```\n", "<code># {}\n</code>"),
+        ("1. ```\n   Top\n" + marked("   hers\n", "   his\n") + "   End\n   ```\n", "<code>{}\n</code>"),
+        ("    Top\n" + marked("    hers\n", "    his\n") + "    End\n", "<code>{}\n</code>"),
+        ("<details>\n" + marked("hers\n", "his\n") + "</details>\n", "<p>{}</p>"),
+        ("$$\nx\n" + marked("hers\n", "his\n") + "$$\n", "</math>"),
+        ("Top\n" + marked("      hers\n", "      his\n"), "{}"),
+        (marked("[a]: hers\n", "[a]: his\n"), "[a]: {}"),
+        ((marked("hers\n", "his\n") + "\n>>>>>>>\n").replace("\n", "\r\n"), "<p>{}</p>"),
+    ],
+)
+def test_each_wording_is_rendered_as_a_part_of_its_surroundings(text: str, each: str) -> None:
+    html = markdown_html(text)
+    _, *wordings = html.split('<div class="callout-wording">')
+    assert each.format("hers") in wordings[0] and each.format("his") in wordings[-1]
+    assert all(word in html for word in re.findall("Top|End|third", text))
+    assert "<h1" not in html and "===" not in html and html.count("<blockquote") == text.startswith(">")
+    assert not re.search("<<<|===|>>>", plain_markdown(text))
+
+
+def test_both_paragraphs_stay_paragraphs_and_both_rows_stay_rows() -> None:
+    for text, both in (
+        ("Top\n\n" + marked("Hers.\n", "His.\n"), "Top\n\nHers.\n\nHis.\n"),
+        ("- top\n" + marked("- hers\n", "- his\n"), "- top\n- hers\n- his\n"),
+    ):
+        [name] = named_disputes(split_lines(text))
+        assert after_choice(text, name, None) == both and after_choice(text, name, 2) is None
+
+
+async def test_a_click_settles_one_place_of_a_page_that_has_changed_meanwhile(tmp_path: Path) -> None:
+    text = TEXT + "\n- [ ] weigh\n"
+    async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns:
+        page = await team_page(ann, text)
+        await fork(ann, page, page, text.replace("daily.", "hourly.<!-- ask -->").replace("230", "240"))
+        await fork(ben, page, page, text.replace("daily", "weekly").replace("230", "250"))
+        await settle()
+        _, shown = await anns.get(f"/items/{page}")
+        assert "2 places have more than one wording" in shown and "=======" not in shown
+        assert "delete the marks" in (await anns.get(f"/items/{page}/edit"))[1]
+        assert len(await hits(ann, "bake")) == 1
+        assert {one.matching for one in (await ann.library.discovering.who(WhoRequest("bake"))).experts} == {
+            1
+        }
+        [note] = (await exported(ann, tmp_path / "out")).notes
+        assert "2 places" in note.note and "=======" in (tmp_path / "out" / "Rye.md").read_text()
+
+        buttons = re.findall(r'name="keep" value="([^"]+)"', shown)
+        await anns.send(f"/items/{page}/tasks", done=re.findall(r'name="done" value="([^"]+)"', shown)[0])
+        await settle()
+        now = await seen(ben, page)
+        await ben.library.items.edit(page, EditRequest(text=f"{now.text}\nCool it.\n", shown=now.shown))
+        await settle()
+        await anns.send(f"/items/{page}/merge", keep=buttons[1])
+        assert "changed meanwhile" in (await anns.send(f"/items/{page}/merge", keep=buttons[0]))[1]
+        await anns.send(f"/items/{page}/merge", keep=buttons[5])
+        both = text.replace("daily", "weekly").replace("230", "240 degrees.\n\nBake at 250")
+        await reads(ben, page, both.replace("[ ]", "[x]") + "\nCool it.\n")
+        assert (await seen(ann, page)).hidden_comments == ("<!-- ask -->",)
+        assert "wording" not in (await anns.get(f"/items/{page}"))[1]
+
+
+async def test_a_file_beside_another_is_named_and_discarded(
+    anna: Inside, browser: Browser, tmp_path: Path
+) -> None:
+    items, paths = anna.daemon.library.items, [tmp_path / f"{n}.bin" for n in range(3)]
+    for number, path in enumerate(paths):
+        path.write_bytes(bytes([0, number]))
+    item = (await items.publish(PublishRequest(path=str(paths[0])))).item
+    older, newer = [await items.edit(item, EditRequest(path=str(one), base=item)) for one in paths[1:]]
+    assert "stands beside this one" in (await browser.get(f"/items/{item}"))[1]
+    assert "This version by you stands beside" in (await browser.get(f"/items/{older.id}"))[1]
+    assert "could not be merged" in (await exported(anna.daemon, tmp_path / "out")).notes[0].note
+    assert "changed meanwhile" in (await browser.send(f"/items/{item}/merge", discard=newer.id))[1]
+    assert "stands beside" not in (await browser.send(f"/items/{item}/merge", discard=older.id))[1]
+    assert (await browser.get(f"/items/{item}/content"))[1] == "\0\2"
+
+
+@pytest.mark.parametrize("act", ["take", "discard"])
+async def test_a_text_without_its_base_is_taken_in_or_discarded(
+    anna: Inside, browser: Browser, act: str
+) -> None:
+    item = await published(anna, TEXT)
+    older = await fork(anna.daemon, item, item, TEXT.replace("daily", "hourly"))
+    await fork(anna.daemon, item, item, TEXT.replace("230", "240"))
+    await lose_text(anna.daemon, item)
+    assert "Take it in" in (await browser.get(f"/items/{item}"))[1]
+    _, page = await browser.send(f"/items/{item}/merge", **{act: older})
+    if act == "take":
+        [merged] = re.findall(r'name="merged" value="([^"]+)"', page)
+        await browser.send(f"/items/{item}/merge", merged=merged, **{"place-0": "one", "place-1": "other"})
+    now = await seen(anna.daemon, item)
+    assert (
+        len(now.heads) == 1 and now.text and "240" in now.text and ("hourly" in now.text) == (act == "take")
+    )
+
+
+async def lose_text(daemon: Daemon, version: str) -> None:
+    """Make the store as it is before a version's text has arrived."""
+    row = "(SELECT rowid FROM record WHERE id = ?)"
+    statements = (
+        f"DELETE FROM block_use WHERE record = {row}",
+        f"UPDATE payload SET complete = 0 WHERE record = {row}",
+    )
+    await daemon.storage.env.store.write(
+        lambda db: [db.execute(one, (parse_cid(version),)) for one in statements]
+    )
+
+
+async def test_a_page_is_read_edited_and_exported_while_a_change_is_on_its_way(tmp_path: Path) -> None:
+    async with Inside("Ann", tmp_path).running() as ann, browser_of(ann) as anns:
+        bens_home = Inside("Ben", tmp_path)
+        async with bens_home.running() as ben:
+            for one, other, name in ((ann, ben, "Ben"), (ben, ann, "Ann")):
+                await one.social.people.trust(did_key(other.social.people.view.me), petname=name)
+            await ben.network.channel.dial("127.0.0.1", ann.network.channel.port)
+            page = await team_page(ann)
+            version = await fork(ben, page, page, TEXT.replace("230", "250"))
+            await settle()
+        await lose_text(ann, version)
+        _, shown = await anns.get(f"/items/{page}")
+        assert re.search("A change by <a [^>]*>Ben</a> is on its way", shown) and "230" in shown
+        assert "not the current" not in shown and "Edit this version" not in shown
+        [missing] = (await exported(ann, tmp_path / "out")).missing
+        assert "has not arrived" in missing.note and "230" in (tmp_path / "out" / "Rye.md").read_text()
+        [base] = re.findall(r'name="base" value="(\w+)"', (await anns.get(f"/items/{page}/edit"))[1])
+        await anns.send(f"/items/{page}/edit", title="Rye", text=TEXT.replace("daily", "hourly"), base=base)
+        async with bens_home.running() as ben:
+            await ben.network.channel.dial("127.0.0.1", ann.network.channel.port)
+            await reads(ann, page, TEXT.replace("daily", "hourly").replace("230", "250"))
+
+
+async def test_an_edit_by_a_colleague_leaves_a_page_in_its_owners_export(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben), browser_of(ben) as bens:
+        page = await team_page(ann)
+        await ann.library.items.payload(page, timeout_s=1, hidden=True)
+        await ben.library.items.edit(page, EditRequest(text=TEXT.replace("230", "250"), title="Bread"))
+        await settle()
+        assert (await exported(ann, tmp_path / "anns")).notes == ()
+        file = (tmp_path / "anns" / "Bread.md").read_text()
+        assert "250" in file and "audience: team" in file and "author:" not in file
+
+        await bens.send("/write", title="Mine", text="Oats.", to="private")
+        [token] = set(re.findall(r'name="token" value="([^"]+)"', (await bens.get("/write"))[1]))
+        async with bens.session.post(f"{bens.address}/machine/export", data={"token": token}) as answer:
+            assert b"Bread: another person" in zipfile.ZipFile(io.BytesIO(await answer.read())).read(
+                "NOTES.txt"
+            )
+        await exported(ben, tmp_path / "bens", everybody=True)
+        assert (await exported(ben, tmp_path / "bens")).items == 2
+
+        [warning] = (await ann.library.items.edit(page, EditRequest(text=TEXT))).warnings
+        assert "Ben changed it after you got it" in warning
+        assert not (await ann.library.items.edit(page, EditRequest(text=TEXT + "More.\n"))).warnings
+
+
+async def test_typed_fields_that_are_not_saved_are_quoted(anna: Inside, browser: Browser) -> None:
+    typed = "---\ntitle: Spelt\ntags: [bread]\nOwner: Ada\n# ask Bo\nkind: book\nlang: en\n---\n" + TEXT
+    made = await anna.daemon.library.items.publish(PublishRequest(text=typed))
+    [warning] = made.warnings
+    assert re.findall('"(.*?)"', warning) == ["Owner: Ada", "# ask Bo", "kind: book"]
+    for address in ("/write", f"/items/{made.item}/edit"):
+        _, page = await browser.send(address, title="Rye", text=typed, to="private")
+        assert "Owner: Ada" in page and "title: Spelt" in page and "lang: en" not in page
+        assert ("tags: [bread]" in page) == (address != "/write")
+
+
+async def test_a_newcomer_without_the_past_gets_the_merged_text_in_one_join(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben), Inside("Cai", tmp_path).running() as cai:
+        page = await team_page(ann)
+        await fork(ann, page, page, TEXT.replace("daily.", "hourly.<!-- ask -->"))
+        await fork(ben, page, page, TEXT.replace("warm", "cool"))
+        for one, other, name in ((ann, cai, "Cai"), (cai, ann, "Ann")):
+            await one.social.people.trust(did_key(other.social.people.view.me), petname=name)
+        await cai.network.channel.dial("127.0.0.1", ann.network.channel.port)
+        await ann.social.circles.add("team", CircleRequest(("Cai",)))
+        await settle(seconds=30)
+        assert (await seen(ann, page)).versions == 3 and not await hits(cai, "bake"), "the past stays closed"
+
+        await fork(ann, page, page, TEXT.replace("230", "240"))
+        await settle(seconds=30)
+        merged = TEXT.replace("daily", "hourly").replace("warm", "cool").replace("230", "240")
+        await reads(cai, page, merged)
+        now = await seen(ann, page)
+        assert (now.versions, len(now.heads), now.hidden_comments) == (5, 1, ("<!-- ask -->",))
