@@ -99,7 +99,7 @@ def test_diff_shows_changed_words_on_a_terminal_and_lines_elsewhere(
     daemon.on("GET", "/v1/items/x/changes", Changes(ITEM, old, new, diff, ("rye",), ("oven",)))
     plain = run("diff", "x", "2").stdout
     assert diff in plain and "tags: +rye -oven" in plain and "title: Bread → Rye bread" in plain
-    assert daemon.asked[-1].parameters == [("before", "2")]
+    assert daemon.asked[0].parameters == [("before", "2")]
     _, shown = on_terminal("diff", "x")
     assert "Feed it \x1b[31m\x1b[9mdaily\x1b[0m\x1b[32mweekly\x1b[0m." in shown
     _, shown = on_terminal("diff", "x", NO_COLOR="1")

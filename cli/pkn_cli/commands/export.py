@@ -83,7 +83,8 @@ def export_site(app: App, folder: str, title: str, base: str, **chosen: Any) -> 
     """Export your public items as a static web site.
 
     It has a page for each item, an index, tags, a feed and a search. Open DIR/index.html, or copy DIR to any
-    web server. Items that are not public are never in it.
+    web server. Items that are not public are never in it. If your items have folders or an order, it also
+    has a table of contents with the titles of those folders.
 
     Export to the same folder again to bring it up to date. Pages keep their addresses.
     """

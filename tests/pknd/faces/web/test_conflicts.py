@@ -10,10 +10,12 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.collections import MoveRequest
 from pkn_protocol.control.discovering import WhoRequest
-from pkn_protocol.control.exporting import ExportRequest, ExportSummary
+from pkn_protocol.control.exporting import BundleRequest, ExportRequest, ExportSummary, SiteRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.text.conflicts import after_choice, named_disputes, split_lines
 from pknd.daemon import Daemon
@@ -95,9 +97,7 @@ async def test_a_click_settles_one_place_of_a_page_that_has_changed_meanwhile(tm
         assert "2 places have more than one wording" in shown and "=======" not in shown
         assert "delete the marks" in (await anns.get(f"/items/{page}/edit"))[1]
         assert len(await hits(ann, "bake")) == 1
-        assert {one.matching for one in (await ann.library.discovering.who(WhoRequest("bake"))).experts} == {
-            1
-        }
+        assert {one.matching for one in (await ann.library.discovering.who(WhoRequest("bake"))).people} == {1}
         [note] = (await exported(ann, tmp_path / "out")).notes
         assert "2 places" in note.note and "=======" in (tmp_path / "out" / "Rye.md").read_text()
 
@@ -155,6 +155,7 @@ async def lose_text(daemon: Daemon, version: str) -> None:
     """Make the store as it is before a version's text has arrived."""
     row = "(SELECT rowid FROM record WHERE id = ?)"
     statements = (
+        f"DELETE FROM block WHERE cid IN (SELECT cid FROM block_use WHERE record = {row})",
         f"DELETE FROM block_use WHERE record = {row}",
         f"UPDATE payload SET complete = 0 WHERE record = {row}",
     )
@@ -239,3 +240,30 @@ async def test_a_newcomer_without_the_past_gets_the_merged_text_in_one_join(tmp_
         await reads(cai, page, merged)
         now = await seen(ann, page)
         assert (now.versions, len(now.heads), now.hidden_comments) == (5, 1, ("<!-- ask -->",))
+
+
+async def test_a_site_has_the_order_of_the_tree_and_the_merged_texts(anna: Inside, tmp_path: Path) -> None:
+    daemon = anna.daemon
+    rye, spelt = [await published(anna, text, "public") for text in (TEXT, "# Spelt")]
+    await fork(daemon, rye, rye, TEXT.replace("230", "240").replace("Rye", "Dark rye"))
+    await fork(daemon, rye, rye, TEXT.replace("230", "250"))
+    for move in (
+        MoveRequest("bread", rye),
+        MoveRequest(item=spelt, before=rye),
+        MoveRequest(folder="bread", title="Our loaves"),
+    ):
+        _ = [step async for step in daemon.library.collections.move(move)]
+    _ = [step async for step in daemon.transfer.exports.site(SiteRequest(str(tmp_path / "site")))]
+    contents = (tmp_path / "site" / "contents.html").read_text()
+    assert re.findall("Our loaves|Spelt|Dark rye", contents) == ["Our loaves", "Spelt", "Dark rye"]
+    page = (tmp_path / "site" / re.findall(r'href="([^"]+)">Dark rye', contents)[0]).read_text()
+    assert all(words in page for words in ("Two wordings", "240", "250", "Previous: Spelt"))
+    assert "<input" not in page and "<button" not in page
+
+    bundle = tmp_path / "bread.car"
+    _ = [step async for step in daemon.transfer.exports.bundle(BundleRequest(str(bundle)))]
+    async with Inside("Ben", tmp_path).running() as ben:
+        await ben.social.people.trust(did_key(daemon.social.people.view.me))
+        _ = [step async for step in ben.transfer.work.import_paths(ImportRequest((str(bundle),)))]
+        here, there = await seen(daemon, rye), await seen(ben, rye)
+        assert (there.text, there.title, there.folder) == (here.text, "Dark rye", "/bread")

@@ -85,8 +85,11 @@ async def test_a_followed_file_and_a_colleague_take_turns(tmp_path: Path) -> Non
             text = text.replace("daily", "daily!")
             await until_so("the changed file", lambda: text_of(ben, page), text)
         write(folder, {"rye.md": TEXT.replace("Bake", "Fry")})
-        await until_so("the changed file", lambda: text_of(ben, page), TEXT.replace("Bake", "Fry"))
-        _, choice = await bens.send(f"/items/{page}/merge")
+        both = "<<<<<<<\nBake well well at 230 degrees.\n=======\nFry at 230 degrees.\n>>>>>>>"
+        await until_so(
+            "the changed file", lambda: text_of(ben, page), TEXT.replace("Bake at 230 degrees.", both)
+        )
+        _, choice = await bens.get(f"/items/{page}")
         assert "Fry at 230" in choice and "Bake well well at 230" in choice
 
 

@@ -46,6 +46,7 @@ from pknd.transfer.exporting.folder import ExportFolder, filling
 from pknd.transfer.exporting.last_copies import LastCopies
 from pknd.transfer.exporting.layout import CoWritten, Exported, chosen, described
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, file_path, give_paths
+from pknd.transfer.exporting.site.contents import Chapter, contents_of
 from pknd.transfer.exporting.site.web_pages import Attachment, Entry, WebPages
 
 FEED = "feed.xml"
@@ -130,7 +131,10 @@ class SiteExport:
             for held in linking_by_name(db, cid, most=len(self._entries)):
                 if (source := held.record.item_id) in links and cid not in links[source]:
                     self._backlinks.setdefault(cid, []).append(self._entries[source])
-        return WebPages(self._title, [entry for cid, entry in self._entries.items() if self._is_listed(cid)])
+        listed = {cid: entry for cid, entry in self._entries.items() if self._is_listed(cid)}
+        owners = {self._items[cid][0].owner: entry.author for cid, entry in listed.items()}
+        pages = {cid: Chapter(entry.title, entry.path) for cid, entry in listed.items()}
+        return WebPages(self._title, list(listed.values()), contents_of(db, owners, pages, now=now))
 
     def _entry(self, one: Exported, item: Item, date: int) -> Entry:
         file = None

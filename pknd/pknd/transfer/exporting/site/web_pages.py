@@ -6,6 +6,7 @@ import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from importlib.resources import files
+from itertools import pairwise
 
 from jinja2 import Environment, PackageLoader, StrictUndefined
 
@@ -14,6 +15,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.html.texts import text_style
 from pknd.transfer.exporting.atom import timestamp
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX, Slugs
+from pknd.transfer.exporting.site.contents import Chapter, pages_in
 
 ENTRIES_PER_LIST = 100
 
@@ -47,8 +49,11 @@ class Entry:
 class WebPages:
     """Templates for one site. Links are relative, so it works below any address and from the disk."""
 
-    def __init__(self, title: str, entries: Sequence[Entry]) -> None:
+    def __init__(self, title: str, entries: Sequence[Entry], contents: Sequence[Chapter] = ()) -> None:
         self._entries = entries
+        pages = list(pages_in(contents))
+        self._next = {one.path: other for one, other in pairwise(pages)}
+        self._previous = {other.path: one for one, other in pairwise(pages)}
         self._by_tag: dict[str, list[Entry]] = {}
         for entry in entries:
             for tag in entry.tags:
@@ -62,12 +67,13 @@ class WebPages:
             trim_blocks=True,
             auto_reload=False,
         )
-        self._templates.globals.update(site=title, tags=self._tags)
+        self._templates.globals.update(site=title, tags=self._tags, contents=contents)
         self._templates.filters.update(day=_day, size=amounts.size)
 
     def item(self, entry: Entry, text: str, backlinks: Sequence[Entry]) -> bytes:
+        around = {"previous": self._previous.get(entry.path), "next": self._next.get(entry.path)}
         return self._render(
-            "item", entry.path, title=entry.title, entry=entry, text=text, backlinks=backlinks
+            "item", entry.path, title=entry.title, entry=entry, text=text, backlinks=backlinks, **around
         )
 
     def others(self) -> Iterator[tuple[str, bytes]]:
@@ -76,6 +82,8 @@ class WebPages:
         for tag, stem in self._tags.items():
             yield from self._lists(stem, f"#{tag}", self._by_tag[tag])
         yield "tags/index.html", self._render("tags", "tags/", title="Tags", by_tag=self._by_tag)
+        if self._templates.globals["contents"]:
+            yield "contents.html", self._render("contents", "", title="Contents")
         yield "search.html", self._render("search", "", title="Search")
         # A script, since a web page on the disk may not fetch a file of JSON.
         rows = [(one.path, one.title, one.excerpt, " ".join(one.tags), one.words) for one in self._entries]

@@ -1,0 +1,56 @@
+"""The table of contents of a site: its items in the order of their owners' trees."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator, Mapping, Sequence
+
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.paths import TOP
+from pkn_protocol.values import value_class
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.trees import Folder, TreeReader
+
+
+@value_class
+class Chapter:
+    """A folder with its `parts`, or an item with its `path` in the site."""
+
+    title: str
+    path: str = ""
+    parts: Sequence[Chapter] = ()
+
+
+def contents_of(
+    db: sqlite3.Connection, owners: Mapping[AuthorId, str], pages: Mapping[Cid, Chapter], *, now: int
+) -> list[Chapter]:
+    """Arrange the pages of a site. Return nothing if no folder or order was given to them."""
+    is_arranged = False
+
+    def below(tree: TreeReader, folder: str) -> Iterator[Chapter]:
+        nonlocal is_arranged
+        for one in tree.children(folder):
+            if isinstance(one, Folder):
+                # The title of a front page that is not in the site must not get there.
+                fronts = [each for each in tree.entries(one.path, limit=1) if each.title == one.title]
+                title = one.name if fronts and fronts[0].item not in pages else one.label
+                if parts := list(below(tree, one.path)):
+                    is_arranged = True
+                    yield Chapter(title, parts=parts)
+            elif one.item in pages:
+                is_arranged = is_arranged or one.rank is not None
+                yield pages[one.item]
+
+    trees = [
+        Chapter(name, parts=list(below(TreeReader(db, Filter(audience=PUBLIC, now=now), owner), TOP)))
+        for owner, name in owners.items()
+    ]
+    if not is_arranged:
+        return []
+    return list(trees[0].parts) if len(trees) == 1 else trees
+
+
+def pages_in(chapters: Sequence[Chapter]) -> Iterator[Chapter]:
+    for one in chapters:
+        yield from [one] if one.path else pages_in(one.parts)
