@@ -26,10 +26,11 @@ from pknd.faces.web.trees import tree_around
 from pknd.faces.web.versions import may_edit
 from pknd.faces.web.words import Speaker, measures
 from pknd.formats.html.tasks import with_buttons
-from pknd.formats.html.wordings import with_choices
+from pknd.formats.html.wordings import with_choices, with_remark
 from pknd.library.links.embeds import Text, assembled
 from pknd.library.links.resolved import PICTURES, player_of
 from pknd.library.links.targets import named_item
+from pknd.library.versions.unshown import unshown_in
 
 _FETCH_SECONDS = 5.0
 _CONTENT_SECONDS = 30.0
@@ -117,7 +118,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         near=near,
         tree=await tree_around(face, detail, near),
         by=by,
-        text=await rendered(face, detail),
+        text=await rendered(face, detail, has_byline=True),
         readers=await face.readers(detail, near),
         circles=await face.circles() if detail.audience == "public" and not by.own else (),
         threads=everybody,
@@ -159,7 +160,7 @@ async def _events(request: web.Request) -> web.StreamResponse:
     return await send_changes(request, current)
 
 
-async def rendered(face: Face, item: ItemDetail) -> Markup | None:
+async def rendered(face: Face, item: ItemDetail, *, has_byline: bool = False) -> Markup | None:
     """Render an item's text; None where it is not here, or says no more than the title."""
     if item.text is None or item.text.strip() == item.title:
         return None
@@ -168,6 +169,7 @@ async def rendered(face: Face, item: ItemDetail) -> Markup | None:
     markup = await face.renderer.text(
         item.text, item.media_type, item.title, tasks=mark if may_tick(item) else ""
     )
+    markup = markup if has_byline else with_remark(markup, unshown_in(item))
     text = await with_embeds(face, Text(item.item, item.title, markup, links_of_item(item)), item.audience)
 
     def finished(written: str) -> Markup:

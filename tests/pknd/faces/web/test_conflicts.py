@@ -263,7 +263,7 @@ async def test_a_site_has_the_order_of_the_tree_and_the_merged_texts(anna: Insid
     bundle = tmp_path / "bread.car"
     _ = [step async for step in daemon.transfer.exports.bundle(BundleRequest(str(bundle)))]
     async with Inside("Ben", tmp_path).running() as ben:
-        await ben.social.people.trust(did_key(daemon.social.people.view.me))
+        await ben.social.people.trust(did_key(daemon.social.people.view.me), petname="Anna")
         _ = [step async for step in ben.transfer.work.import_paths(ImportRequest((str(bundle),)))]
         here, there = await seen(daemon, rye), await seen(ben, rye)
         assert (there.text, there.title, there.folder) == (here.text, "Dark rye", "/bread")
