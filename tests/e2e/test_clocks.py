@@ -6,13 +6,21 @@ from pathlib import Path
 
 import pytest
 
-from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key
 from tests.support.inside import Inside
+from tests.support.machines import meet, readable, write
+from tests.support.office import open_office
+from tests.support.page import browser_of
 from tests.support.settling import settle
+from tests.support.sharing import rows
+from tests.support.titles import found_titles
 
 HOURS = 3 * 3_600_000
+YEAR = 365 * 24 * 3_600_000
 
 
 @pytest.mark.parametrize("off", [HOURS, -HOURS])
@@ -40,3 +48,53 @@ async def test_a_wrong_clock_is_told_and_is_no_fault(tmp_path: Path, off: int) -
         assert here.network.clocks.off_ms() is None
         listed = await here.library.items.listed(ListFilter())
         assert {item.title for item in listed.items} == {"Tides", "Diary"}
+
+
+async def test_work_from_a_year_ahead_is_named_and_then_reaches_the_team(tmp_path: Path) -> None:
+    async def seen(person: Inside) -> tuple[str | None, str | None, list[str], int]:
+        items = person.daemon.library.items
+        shown = await items.show(page, fetch=False, timeout_s=1)
+        versions = (await items.history(page)).versions
+        return shown.text, shown.folder, [one.text for one in shown.comments], len(versions)
+
+    async with open_office(tmp_path, admin=False) as office:
+        anna, bruno, chiara, dario = office.people
+        request = PublishRequest(text="# Rota\n\nMonday.\n", audience="aero", kind=Kind.PAGE, folder="ops")
+        page = (await anna.daemon.library.items.publish(request)).item
+        old = await write(bruno, "Old", "aero")
+        await settle()
+        await office.stop(anna, bruno, chiara, dario)
+        bruno.offset = YEAR
+        await office.start(bruno)
+        library = bruno.daemon.library
+        await library.items.edit(page, EditRequest(folder="lab"))
+        await library.items.edit(page, EditRequest(text="# Rota\n\nTuesday.\n"))
+        await library.remarks.comment(page, CommentRequest("Moved."))
+        await library.items.retract(old)
+        await write(bruno, "Nettles", "aero")
+        bruno.offset = 0
+        await library.items.edit(page, EditRequest(text="# Rota\n\nFriday.\n"))
+        await settle()
+        [alert] = await bruno.daemon.faces.report.alerts()
+        assert "“Rota”, a deletion, “Nettles”" in alert.text and "clock" in alert.next
+        async with browser_of(bruno.daemon) as browser:
+            assert "dated over a day ahead" in (await browser.get("/"))[1]
+
+        await office.start(anna)
+        await meet(anna, bruno)
+        await settle()
+        assert not await bruno.daemon.faces.report.alerts()
+        assert readable(anna) == readable(bruno) == {"Handbook", "Rota", "Nettles"}
+        assert await found_titles(bruno.daemon, "nettles", peers=0) == ["Nettles"]
+        assert await seen(anna) == await seen(bruno) == ("# Rota\n\nFriday.\n", "lab", ["Moved."], 4)
+        await anna.daemon.library.items.edit(page, EditRequest(folder="team"))
+        await settle()
+        assert (await seen(bruno))[1] == "team"
+
+        # A clock that is behind makes everything look like the future, and must rewrite nothing.
+        before = await seen(bruno)
+        bruno.offset = -YEAR
+        await settle(61)
+        bruno.offset = 0
+        assert await seen(bruno) == before
+        assert not rows(bruno, f"SELECT id FROM record WHERE time < {bruno.now() - YEAR // 2}")

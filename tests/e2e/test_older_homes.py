@@ -29,7 +29,7 @@ from PIL import Image
 
 from pkn_protocol.control.invitations import JoinRequest
 from tests.support.harness import Node, running, wait_for
-from tests.support.homes import HOMES, anna_and_bruno
+from tests.support.homes import HOMES, anna_and_bruno, damage
 from tests.support.inside import Inside
 from tests.support.machines import meet, until_read
 
@@ -184,12 +184,21 @@ def assert_whole_wiki(node: Node) -> None:
         assert node.titles("hedgehog") == node.titles("guess") == []
 
 
+def erase(admin: Node, title: str, word: str) -> None:
+    """Erase a leaver's page, which takes admin right."""
+    item = admin.pkn("show", title, "--local")["item"]
+    admin.pkn("retract", item, "--erase", "--others", "--yes")
+    versions = admin.pkn("history", item)["versions"]
+    assert [one["title"] for one in versions] == ["Erased"] and admin.titles(word, "--local") == []
+
+
 def test_a_team_of_schema_33_keeps_its_wiki_and_goes_on(tmp_path: Path) -> None:
     anna, bruno = anna_and_bruno(tmp_path, 33)
     with running(anna, bruno):
         assert_whole_wiki(anna)
         assert_whole_wiki(bruno)
         assert "Bruno mentioned you in Expenses" in anna.run("news").stdout
+        erase(bruno, "Paint", "varnish")
         bruno.connect(anna)
         anna.pkn("merge", anna.pkn("show", "Wifi")["comments"][0]["id"])
         bruno.pkn("edit", "Glue", "-", text="# Glue\n\nUse resin.\n")
@@ -204,6 +213,13 @@ def test_a_backup_of_schema_33_restores_the_wiki(tmp_path: Path) -> None:
     anna.pkn("restore", str(HOMES / "schema-33.backup"), "--yes", text="kale and leek")
     with running(anna):
         assert_whole_wiki(anna)
+        erase(anna, "Glue", "epoxy")
+        anna.stop()
+        damage(anna, "admin")
+        anna.pkn("repair", "--yes")
+        anna.pkn("down")
+    with running(anna):
+        erase(anna, "Paint", "varnish")
 
 
 async def test_an_invitation_link_of_schema_33_admits_a_guest_at_the_other_admin(tmp_path: Path) -> None:

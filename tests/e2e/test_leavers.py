@@ -1,0 +1,113 @@
+"""Leaving a circle undoes nothing that was written before, and gives no right afterwards."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.records.drops import drop_fields
+from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.records.model import Item
+from pknd.base.errors import DomainError
+from pknd.library.publishing.publisher import RecordDraft
+from pknd.storage.store.records.lookup import get
+from tests.support.inside import Inside
+from tests.support.machines import key, meet, write
+from tests.support.office import circles, invite, join, open_office
+from tests.support.page import browser_of
+from tests.support.settling import settle
+from tests.support.sharing import rows
+from tests.support.titles import titles
+
+COMMENTS = "SELECT id FROM record WHERE kind = 'comment'"
+
+
+@pytest.mark.parametrize(("is_team", "strict"), [(False, False), (True, False), (True, True)])
+async def test_an_admin_who_was_away_keeps_the_earlier_work_unless_strict(
+    tmp_path: Path, is_team: bool, strict: bool
+) -> None:
+    async with open_office(tmp_path, admin=is_team) as office:
+        anna, bruno, chiara, _ = office.people
+        await office.stop(anna)
+        await write(chiara, "Before", "aero")
+        await settle()
+        await office.stop(bruno, chiara)
+        await office.start(anna)
+        async with browser_of(anna.daemon) as browser:
+            form = {"name": "aero", "person": key(chiara), "strict": "yes" if strict else "no"}
+            _, page = await browser.send("/circles/remove", **form)
+            if strict:
+                assert "may lack work of Chiara" in page and chiara in office.members(anna)
+                _, page = await browser.send("/circles/remove", **form, sure="yes")
+        assert "No member is connected" in page
+        assert ("is hidden until an admin" if strict else "also if it reaches this machine later") in page
+        await office.stop(anna)
+        await office.start(bruno, chiara)
+        await meet(chiara, bruno)
+        await write(chiara, "After", "aero")
+        await settle()
+        await office.start(anna)
+        await meet(anna, bruno)
+        await settle()
+        assert titles(anna) == titles(bruno) == ({"Handbook"} if strict else {"Handbook", "Before"})
+
+
+async def test_a_former_admins_acts_keep_their_force_and_later_ones_gain_none(tmp_path: Path) -> None:
+    async with open_office(tmp_path) as office:
+        anna, bruno, chiara, dario = office.people
+        note = await write(chiara, "Rota", "aero")
+        other = await write(chiara, "Wifi", "aero")
+        await settle()
+        comment = await chiara.daemon.library.remarks.comment(note, CommentRequest("The key is 1234."))
+        await settle()
+        await bruno.daemon.library.items.edit(note, EditRequest(title="Duties"))
+        await bruno.daemon.library.items.retract(comment.id, others=True)
+        await settle()
+
+        def assert_unchanged(*people: Inside) -> None:
+            for one in people:
+                assert titles(one) >= {"Handbook", "Duties", "Wifi"}, one.name
+                assert not rows(one, COMMENTS)
+
+        await circles(anna).remove("aero", CircleRequest(("Bruno",)))
+        await settle()
+        assert_unchanged(anna, chiara)
+        await circles(anna).add("aero", CircleRequest((key(bruno),), past=True))
+        await meet(bruno, anna)
+        await circles(bruno).join("aero")
+        await settle()
+        assert_unchanged(anna, bruno, chiara)
+        with pytest.raises(DomainError):
+            await bruno.daemon.library.items.retract(other, others=True)
+
+        # His program could be altered. The next departure must not list these as an admin's.
+        publisher, [circle] = bruno.daemon.library.publisher, bruno.daemon.social.people.view.circles
+        held = bruno.env.store.read_now(lambda db: get(db, parse_cid(other)))
+        assert held is not None
+        item = held.record.id
+        await publisher.write_record("note", Item("Spoilt"), audience=circle, item=item, replaces=(item,))
+        [(named, fields)] = drop_fields([held.record], item, held.record.author)
+        await publisher.write(
+            [], records=await publisher.sign([RecordDraft("drop", circle, item, named, fields)])
+        )
+        await settle()
+        assert rows(anna, "SELECT id FROM record WHERE kind = 'note' AND NOT shown")
+        await circles(anna).remove("aero", CircleRequest((key(bruno),)))
+        await circles(anna).accept("aero", CircleRequest((key(bruno),)))
+        await settle()
+        assert_unchanged(anna, chiara)
+        assert not await anna.daemon.network.mirror.alerts()
+
+        # The last admin vanishes. A newcomer to the continued circle sees the acts of both.
+        await anna.daemon.library.items.edit(other, EditRequest(folder="lab"))
+        await settle()
+        await office.stop(anna, bruno)
+        await circles(chiara).continue_("aero", CircleRequest(yes=True))
+        await join(dario, await invite(chiara))
+        await settle()
+        assert_unchanged(chiara, dario)
+        assert (await dario.daemon.library.items.show(other, fetch=False, timeout_s=1)).folder == "lab"

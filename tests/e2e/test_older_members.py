@@ -1,0 +1,145 @@
+"""A member on release 0.3.0 stays in step through every newer act, and catches up with an upgrade."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from collections import Counter
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.channel.messages import Message, Same
+from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.records.model import Retraction
+from pknd.network.channel.peer_connection import PeerConnection
+from pknd.network.sync.service import Sync
+from pknd.social.circles import older_members
+from tests.support.harness import AnyNode, Node, running, wait_for
+from tests.support.inside_node import Background, InsideNode
+from tests.support.released import ReleasedNode
+
+KILLED_MIGRATION = """
+import os, pathlib, sys
+from pknd.storage.store.migrations import m34_item_states
+from pknd.storage.store.store import Store
+m34_item_states.apply_drop = lambda *_: os._exit(9)
+Store.open(pathlib.Path(sys.argv[1]))
+"""
+
+
+class Comparisons:
+    """Count of the comparisons with the released peer that found no difference, by the asking daemon."""
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        self._same = Counter[Sync]()
+        receive = Sync.receive
+
+        async def counting(sync: Sync, connection: PeerConnection, message: Message) -> None:
+            self._same[sync] += isinstance(message, Same) and connection.peer.agent == "pkn/0.3.0"
+            await receive(sync, connection, message)
+
+        monkeypatch.setattr(Sync, "receive", counting)
+
+    def come_to_rest(self, node: InsideNode, after: str) -> None:
+        sync = node.inside.daemon.network.sync
+        before = self._same[sync]
+
+        async def compare() -> None:
+            # As the check of each minute would.
+            if sync.is_caught_up(compared=True):
+                sync._do(sync._node.device_removed((), node.inside.now()))
+
+        def is_same() -> bool:
+            Background.current().run(compare())
+            return self._same[sync] > before
+
+        wait_for(f"{node.name}'s comparisons to rest after {after}", is_same)
+
+
+def text(node: AnyNode, item: str) -> str:
+    return str(node.pkn("show", item)["text"])
+
+
+def write(node: AnyNode, item: str, new: str, *readers: AnyNode) -> None:
+    node.pkn("edit", item, "-", text=new)
+    wait_for(f"{new!r} to arrive", lambda: all(text(one, item) == new for one in readers))
+
+
+@pytest.mark.needs("release")
+def test_a_member_on_the_last_release_stays_in_step_and_upgrades(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(older_members, "WARNING_REFUSED", 2)
+    comparisons = Comparisons(monkeypatch)
+    anna, nadia = InsideNode("Anna", tmp_path), InsideNode("Nadia", tmp_path)
+    bruno = ReleasedNode("Bruno", tmp_path)
+    as_page = ("--to", "aero", "--kind", "page")
+
+    def act(*words: str, text: str | None = None) -> None:
+        anna.pkn(*words, text=text)
+        comparisons.come_to_rest(anna, " ".join(words))
+
+    with running(anna, nadia):
+        anna.pkn("circle", "new", "aero")
+        early = anna.publish("# Early\n\nOne.\n", *as_page)
+        with running(bruno):
+            for one in (bruno, nadia):
+                one.trust(anna)
+                anna.trust(one)
+                one.connect(anna)
+            anna.pkn("circle", "add", "aero", "Bruno", "Nadia")
+            wait_for(
+                "the circle", lambda: all(one.pkn("circle", "list")["circles"] for one in (bruno, nadia))
+            )
+            nadia.connect(bruno)
+            shown = anna.run("circle", "show", "aero").stderr
+            assert "before 0.4: Bruno." in shown and "trash" in shown
+
+            fax = anna.publish("# Fax\n\nIn the cellar.\n", *as_page)
+            wifi = bruno.publish("# Wifi\n\nThe key is qqsecret.\n", *as_page)
+            note = bruno.publish("# Rota\n\nMonday.\n", "--to", "aero")
+            bruno.pkn("comment", wifi, "Or qqsecret.")
+            wait_for(
+                "Bruno's work", lambda: bool(anna.pkn("show", wifi)["comments"] and anna.titles("Monday"))
+            )
+            act("edit", wifi, "--folder", "lab")
+            act("edit", "lab/", "--title", "Laboratory", "--circle", "aero")
+            act("retract", fax, "--trash", "--yes")
+            act("edit", note, "-", text="# Rota\n\nFriday.\n")
+            assert not anna.pkn("status")["alerts"]
+            act("retract", "--words", "qqsecret", "--circle", "aero", "--yes")
+            assert "Monday" in text(bruno, note) and bruno.pkn("show", wifi)["comments"]
+            assert [one["code"] for one in anna.pkn("status")["alerts"]] == ["older-members"]
+
+            own = anna.publish("# Own\n\nMine.\n", *as_page)
+            act("edit", own, "--folder", "lab")
+            act("retract", own, "--yes")
+
+            # Bruno and Nadia lack the first version. Only Nadia reads who the owner is.
+            write(anna, early, "# Early\n\nTwo.\n", bruno, nadia)
+            write(bruno, early, "# Early\n\nThree.\n", anna, nadia)
+            daemon = anna.inside.daemon
+            [circle] = daemon.social.people.view.circles
+            Background.current().run(
+                daemon.library.publisher.write_record(
+                    "retraction", Retraction(), audience=circle, item=parse_cid(early)
+                )
+            )
+            wait_for("Nadia to obey", lambda: not nadia.titles("Three", "--local"))
+            for one in (anna, nadia):
+                comparisons.come_to_rest(one, "the owner's retraction")
+            assert "Three" in text(bruno, early)
+            assert "qqsecret" not in text(nadia, wifi) and not nadia.pkn("show", wifi)["comments"]
+            tree = nadia.run("list", "--tree", "--circle", "aero").stdout
+            assert "Laboratory" in tree and "Fax" not in tree
+
+    killed = subprocess.run([sys.executable, "-c", KILLED_MIGRATION, bruno.home], check=False)
+    assert killed.returncode == 9
+    upgraded = Node("Bruno", tmp_path)
+    with running(upgraded):
+        assert upgraded.pkn("verify")["bad"] == []
+        now = upgraded.run("list", "--tree", "--circle", "aero").stdout
+        assert [one for one in now.splitlines() if "Early" not in one][:2] == tree.splitlines()[:2]
+        assert "Fax" not in now and "Friday" in text(upgraded, note)
+        assert "qqsecret" not in text(upgraded, wifi) and not upgraded.pkn("show", wifi)["comments"]
