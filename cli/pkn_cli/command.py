@@ -108,7 +108,8 @@ class PknCommand(click.Command):
         self.prints = prints
         self.examples = tuple(examples)
         for parameter in self.params:
-            parameter.callback = parameter.callback or _REFERENCES.get(parameter.name or "")
+            if not isinstance(parameter.type, click.types.BoolParamType):
+                parameter.callback = parameter.callback or _REFERENCES.get(parameter.name or "")
             if isinstance(parameter.type, click.Path):
                 parameter.callback = parameter.callback or _expanded
             if parameter.type is click.STRING:
