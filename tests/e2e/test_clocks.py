@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.control.collections import MoveRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest
@@ -57,6 +58,9 @@ async def test_work_from_a_year_ahead_is_named_and_then_reaches_the_team(tmp_pat
         versions = (await items.history(page)).versions
         return shown.text, shown.folder, [one.text for one in shown.comments], len(versions)
 
+    async def move(person: Inside, folder: str) -> None:
+        assert [one async for one in person.daemon.library.collections.move(MoveRequest(folder, page))]
+
     async with open_office(tmp_path, admin=False) as office:
         anna, bruno, chiara, dario = office.people
         request = PublishRequest(text="# Rota\n\nMonday.\n", audience="aero", kind=Kind.PAGE, folder="ops")
@@ -67,7 +71,7 @@ async def test_work_from_a_year_ahead_is_named_and_then_reaches_the_team(tmp_pat
         bruno.offset = YEAR
         await office.start(bruno)
         library = bruno.daemon.library
-        await library.items.edit(page, EditRequest(folder="lab"))
+        await move(bruno, "lab")
         await library.items.edit(page, EditRequest(text="# Rota\n\nTuesday.\n"))
         await library.remarks.comment(page, CommentRequest("Moved."))
         await library.items.retract(old)
@@ -86,10 +90,10 @@ async def test_work_from_a_year_ahead_is_named_and_then_reaches_the_team(tmp_pat
         assert not await bruno.daemon.faces.report.alerts()
         assert readable(anna) == readable(bruno) == {"Handbook", "Rota", "Nettles"}
         assert await found_titles(bruno.daemon, "nettles", peers=0) == ["Nettles"]
-        assert await seen(anna) == await seen(bruno) == ("# Rota\n\nFriday.\n", "lab", ["Moved."], 4)
-        await anna.daemon.library.items.edit(page, EditRequest(folder="team"))
+        assert await seen(anna) == await seen(bruno) == ("# Rota\n\nFriday.\n", "/lab", ["Moved."], 4)
+        await move(anna, "team")
         await settle()
-        assert (await seen(bruno))[1] == "team"
+        assert (await seen(bruno))[1] == "/team"
 
         # A clock that is behind makes everything look like the future, and must rewrite nothing.
         before = await seen(bruno)

@@ -110,4 +110,4 @@ async def test_a_former_admins_acts_keep_their_force_and_later_ones_gain_none(tm
         await join(dario, await invite(chiara))
         await settle()
         assert_unchanged(chiara, dario)
-        assert (await dario.daemon.library.items.show(other, fetch=False, timeout_s=1)).folder == "lab"
+        assert (await dario.daemon.library.items.show(other, fetch=False, timeout_s=1)).folder == "/lab"
