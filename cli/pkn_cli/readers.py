@@ -1,28 +1,60 @@
-"""Giving an item other readers, after showing the plan."""
+"""Giving an item or a folder other readers, after showing the plan."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
 from pkn_cli.asking import confirm
+from pkn_cli.client import read
 from pkn_cli.context import App
+from pkn_cli.failures import AlreadyTold, Failure
+from pkn_cli.output.amounts import count
+from pkn_cli.output.foreign import harmless
+from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
+from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import can_ask
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Published
-from pkn_protocol.control.readers import CHANGE_READERS, ReadersRequest
+from pkn_protocol.control.readers import CHANGE_READERS, ReadersChanged, ReadersRequest
 
 
 def change_readers(app: App, item: str, request: ReadersRequest, circle: str | None) -> None:
-    """Give an own item other readers. Print the plan on stderr, and then the new item as any edit does."""
+    """Give an item or a circle's folder other readers. Print the plan on stderr, and then what is new."""
     route, asks = CHANGE_READERS.of(item), not request.confirmed and can_ask()
+    request = replace(request, circle=circle)
     with StatusLine("reading", enabled=not app.json):
-        planned = app.client.call(route, replace(request, dry_run=True))
+        try:
+            # On a terminal the user reads what would be erased, and can say no.
+            planned = app.client.call(route, replace(request, dry_run=True, others=request.others or asks))
+        except Failure as failure:
+            if failure.code != ErrorCode.BAD_REQUEST or "unknown key 'others'" not in str(failure):
+                raise
+            # A daemon from before an update erases nothing.
+            planned = app.client.call(route, replace(request, dry_run=True, others=False))
     if asks or not app.json:
         for line in planned.plan:
-            app.note(f"{line[:1].upper()}{line[1:]}.")
+            app.note(harmless(f"{line[:1].upper()}{line[1:]}."))
     if asks and planned.published is None:
-        confirm("Go on?", otherwise="nothing was changed")
+        question = (
+            "Erase this for good, and go on? (--keep makes a copy instead.)" if planned.erases else "Go on?"
+        )
+        confirm(question, otherwise="nothing was changed")
     with StatusLine("publishing", enabled=not app.json):
-        reply = app.client.json(route, replace(request, confirmed=request.confirmed or asks))
-    print_published(app, app.result(Published, reply["published"] | {"plan": reply["plan"]}))
+        reply = app.client.json(
+            route, replace(request, confirmed=request.confirmed or asks, others=planned.erases)
+        )
+    if circle is None:
+        print_published(app, app.result(Published, reply["published"] | {"plan": reply["plan"]}))
+        return
+    done = read(ReadersChanged, reply)
+    if app.json:
+        app.print_json(reply)
+    else:
+        for published in done.moved:
+            print_published(app, published)
+        for one in done.left:
+            app.note(f"{item_ref(one.id)} {title_of(one.title)} stays: {harmless(one.reason)}")
+    if done.left:
+        raise AlreadyTold(f"{count(len(done.left), 'item')} could not be moved")

@@ -1,9 +1,10 @@
-"""Shapes for giving an own item other readers."""
+"""Shapes for giving an item, or a circle's folder, other readers."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
+from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.items import Published
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.routes import Route
@@ -21,14 +22,24 @@ class ReadersRequest:
     keep: bool = False
     dry_run: bool = False
     confirmed: bool = False
+    others: bool = False
+    """An admin who moves other people's work into another circle agrees to erase it in the old one."""
+    circle: str | None = None
+    """With it, the reference is the path of a folder in this circle."""
 
 
 @dataclass(frozen=True, slots=True)
 class ReadersChanged:
-    """`plan` says in sentences what happens. `published` is null after a dry run."""
+    """`plan` says in sentences what happens. `published` is null after a dry run, and for a folder."""
 
     plan: tuple[str, ...]
     published: Published | None = None
+    erases: bool = False
+    """The plan erases other people's work."""
+    moved: tuple[Published, ...] = ()
+    """The new items of a folder."""
+    left: tuple[UnmovedItem, ...] = ()
+    """The items of a folder that stay where they were."""
 
 
 CHANGE_READERS = Route(

@@ -1,22 +1,29 @@
-"""The view "Share with…": choose other readers for an own item, read what that means, and confirm."""
+"""The view "Share with…": choose other readers for an item or a folder, read what that means, and confirm."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
+from urllib.parse import urlencode
 
 from aiohttp import web
 
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
-from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
+from pkn_protocol.records.paths import TOP, typed_path
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE, digest, field
+from pknd.faces.web.face import FACE, Face, digest, field
 
 
 def routes() -> list[web.RouteDef]:
-    return [web.get("/items/{item}/readers", _show), web.post("/items/{item}/readers", _change)]
+    return [
+        web.get("/items/{item}/readers", _show),
+        web.post("/items/{item}/readers", _change),
+        web.get("/folder/readers", _open_folder),
+        web.post("/folder/readers", _change_folder),
+    ]
 
 
 async def _show(request: web.Request, **told: Any) -> web.StreamResponse:
@@ -27,29 +34,73 @@ async def _show(request: web.Request, **told: Any) -> web.StreamResponse:
     people = {one.id: near.member(one) for circle in circles for one in circle.members} | people
     people.pop(near.me.id if near.me else "", None)
     readers = await face.readers(item, near)
+    is_own = item.trust is Trust.SELF if item.begun_by is None else item.begun_by.own
     return face.render(
-        request, "readers.html", item=item, readers=readers, circles=circles, people=people, **told
+        request,
+        "readers.html",
+        item=item,
+        readers=readers,
+        circles=circles,
+        people=people,
+        is_own=is_own,
+        **told,
     )
 
 
 async def _change(request: web.Request) -> web.StreamResponse:
     face, ref = request.app[FACE], request.match_info["item"]
     fields = await face.form(request)
-    wanted, change = _wanted(fields), face.services.readers.change
+    wanted = _wanted(fields)
     circles = [one.name for one in await face.circles()]
     if field(fields, "kind") == "usual" and field(fields, "to") in circles:
         wanted = replace(wanted, kind=Kind.PAGE)
     try:
-        done = await change(ref, replace(wanted, dry_run=True))
-        # The yes is for the plan that was shown. A comment or a member may have come since.
-        if field(fields, "plan") == digest(done.plan):
-            done = await change(ref, replace(wanted, confirmed=True))
+        done, _ = await _if_confirmed(face, ref, wanted, fields)
     except DomainError as error:
         return await _show(request, status=422, trouble=error, typed=fields)
     if done.published is None:
-        return await _show(request, plan=done.plan, typed=fields)
+        return await _show(request, plan=done.plan, erases=done.erases, typed=fields)
     notes = done.plan if done.published.unchanged else done.published.warnings
     return face.saved(request, f"/items/{done.published.item}", notes)
+
+
+async def _open_folder(request: web.Request) -> web.StreamResponse:
+    return await _show_folder(request, request.query)
+
+
+async def _show_folder(request: web.Request, given: Mapping[str, Any], **told: Any) -> web.StreamResponse:
+    face = request.app[FACE]
+    typed = {name: field(given, name) for name in ("circle", "path", "to", "folder", "keep")}
+    circles = [one for one in await face.circles() if one.name != typed["circle"]]
+    return face.render(request, "folder_readers.html", circles=circles, typed=typed, **told)
+
+
+async def _change_folder(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    path, wanted = field(fields, "path"), replace(_wanted(fields), circle=field(fields, "circle"))
+    try:
+        done, is_done = await _if_confirmed(face, path, wanted, fields)
+    except DomainError as error:
+        return await _show_folder(request, fields, status=422, trouble=error)
+    if not is_done:
+        return await _show_folder(request, fields, done=done)
+    notes = [f'"{one.title}" stays: {one.reason}' for one in done.left]
+    notes += dict.fromkeys(warning for one in done.moved for warning in one.warnings)
+    place = {"circle": wanted.audience, "path": typed_path(wanted.folder or path) if done.moved else TOP}
+    return face.saved(request, f"/folder?{urlencode(place)}", notes)
+
+
+async def _if_confirmed(
+    face: Face, ref: str, wanted: ReadersRequest, fields: Mapping[str, Any]
+) -> tuple[ReadersChanged, bool]:
+    """Plan a change, and carry it out if the form has the user's yes. Also tell whether it had."""
+    change = face.services.readers.change
+    planned = await change(ref, replace(wanted, dry_run=True, others=True))
+    # The yes is for the plan that was shown. A comment or a member may have come since.
+    if field(fields, "plan") != digest(planned.plan):
+        return planned, False
+    return await change(ref, replace(wanted, confirmed=True, others=planned.erases)), True
 
 
 def _wanted(fields: Mapping[str, Any]) -> ReadersRequest:

@@ -10,6 +10,7 @@ from datetime import UTC, datetime
 from pkn_protocol.pages.rules import is_notice
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.suggestions import patch_of
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.library.audience_changes.drafts import body_of
@@ -20,14 +21,20 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import later_items
+from pknd.storage.store.records.item_names import titled
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.records.remarks import remarks_on
-from pknd.storage.store.records.states import current_version
+from pknd.storage.store.records.states import current_version, state_of
 
 
 def past_of(db: sqlite3.Connection, item: Cid, now: int) -> tuple[list[Held], list[Held]]:
     """List the old versions of an item, and the comments on it."""
-    old = [one for one in versions(db, item) if one.shown and not one.head and not is_notice(one.record)]
+    heads = state_of(db, item).heads
+    old = [
+        one
+        for one in versions(db, item)
+        if one.shown and one.record.id not in heads and not is_notice(one.record)
+    ]
     return old, list(remarks_on(db, item, now=now).comments)
 
 
@@ -40,7 +47,7 @@ def history_drafts(
     if new is None or not (old or comments):
         return []
     sections = [
-        _section("Comment", one.record, one.record.body.text, people)
+        _section("Comment", one.record, one.record.body.text + _diff_in(one.record), people)
         for one in comments
         if isinstance(one.record.body, Comment)
     ]
@@ -58,9 +65,19 @@ def history_drafts(
             texts.append(start)
         texts[-1] += section
     title = f"History of {body_of(new).title}"
-    return [
-        Draft(replace(capture_markdown(text, fallback_title=title), title=title), PRIVATE) for text in texts
-    ]
+    # An interrupted change may have written some.
+    saved = {
+        kept.text
+        for one in titled(db, title)
+        if one.record.audience == PRIVATE and (kept := stored_text(db, files, one.record))
+    }
+    captured_texts = (replace(capture_markdown(text, fallback_title=title), title=title) for text in texts)
+    return [Draft(one, PRIVATE) for one in captured_texts if one.text not in saved]
+
+
+def _diff_in(comment: Record) -> str:
+    """Return a suggestion's whole change. Its text describes only the beginning."""
+    return f"\n\n{patch.diff}" if (patch := patch_of(comment)) else ""
 
 
 def _section(what: str, record: Record, text: str, people: PeopleView) -> str:

@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Collection, Sequence
 from enum import Enum, auto
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text, short_id
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.records.targets import ITSELF, NOWHERE, name_key, wanted_target
@@ -16,17 +18,18 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import CaptureError, ItemKind
 from pknd.formats.capture.files.reading import capture_file, shown
+from pknd.library.audience_changes.circle_folders import CircleFolder
 from pknd.library.audience_changes.drafts import body_of, loses_readers
-from pknd.library.editing.erasing_plans import is_joint
+from pknd.library.editing.erasing_plans import ERASED_TITLE, is_joint
 from pknd.library.links.tables import targets_in
 from pknd.library.links.titles import name_in_link, names_file
-from pknd.library.publishing.attachments import MARKUP, attachments_of
+from pknd.library.publishing.attachments import MARKUP, attachments_of, is_only_attached, orphaned_attachments
 from pknd.library.publishing.bookmarks import is_feed_entry
 from pknd.library.publishing.stated_circles import with_circle
-from pknd.library.publishing.typed_folders import given_folder
+from pknd.library.publishing.typed_folders import checked_folder, given_folder
 from pknd.library.references import find_item
 from pknd.library.sources.files import file_of
-from pknd.library.versions.editors import is_own
+from pknd.library.versions.editors import governs, is_admin, is_own
 from pknd.library.versions.item_text import held_versions, merged_text
 from pknd.social.trust.audiences import audience_of, find_audience, readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -34,8 +37,9 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import later_items, present_id
 from pknd.storage.store.records.links import linked_ids
-from pknd.storage.store.records.lookup import Held, get, notices_before
-from pknd.storage.store.records.states import current_version, owner_of, state_of
+from pknd.storage.store.records.lookup import Held, get, notices_before, versions
+from pknd.storage.store.records.places import place_of
+from pknd.storage.store.records.states import current_version, state_of
 
 _EMBEDDED = ("image/", "audio/", "video/")
 _TEXT_KINDS = {ItemKind.NOTE, ItemKind.PAGE}
@@ -47,6 +51,7 @@ class Ending(Enum):
     STAYS = auto()
     NOTICE = auto()  # It becomes a link to the copy.
     RETRACTED = auto()  # It is deleted.
+    ERASED = auto()  # An admin erases it, with the work of other people.
 
 
 @value_class
@@ -56,6 +61,7 @@ class ReplacedItem:
     heads: list[Held]
     ending: Ending
     done: Held | None  # The copy, if an earlier attempt already made it.
+    outdated: Held | None = None  # The copy of an interrupted move, if the item was edited since.
 
     @property
     def held(self) -> Held:
@@ -82,17 +88,20 @@ class AudienceChangePlan:
     targets: dict[str, bytes]  # where each link in the new text leads
     unreadable: list[Held]  # linked items that the new readers cannot open
     retracted: list[Cid]  # items to delete, including those left by earlier audience changes
+    rank: str | None = None
+    erased: tuple[Cid, ...] = ()  # items that an admin erases: attachments first, and the item itself last
 
 
-def own_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Held:
+def changeable_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Held:
     """Find the current version of an item. Raises DomainError unless the user may change its audience."""
     if split_version(ref)[1] is not None:
         raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name the item without the @")
     named = find_item(db, ref)
     held = current_version(db, present_id(db, named.record.item_id)) or named
     state = state_of(db, held.record.item_id)
-    if not is_own(state, people.me):
-        raise DomainError(ErrorCode.NOT_YOURS, "only its first author can change who reads it", "ask them")
+    if not governs(state, people):
+        hint = "ask them, or an admin of its circle" if state.circle else "ask them"
+        raise DomainError(ErrorCode.NOT_YOURS, "only its first author can change who reads it", hint)
     if is_feed_entry(db, held):
         raise DomainError(ErrorCode.NOT_YOURS, "this text is from a feed", "share its address instead")
     if state.is_trashed:
@@ -109,13 +118,15 @@ def plan_audience_change(
     text: str,
     asked: ReadersRequest,
     people: PeopleView,
+    folder: CircleFolder | None = None,
 ) -> AudienceChangePlan:
-    """Work out what must be copied and deleted to give an item new readers."""
+    """Work out what must be copied and deleted to give an item new readers. It may move with a `folder`."""
     old, had, now = held.record.item_id, held.record.audience or PUBLIC, find_audience(people, asked.audience)
     kind, is_wider = ItemKind(asked.kind or held.record.kind), widens(had, now, people)
     if kind != held.record.kind and not {kind, ItemKind(held.record.kind)} <= _TEXT_KINDS:
         raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot become a {kind} here", "edit it")
     state, merged = state_of(db, old), merged_text(db, files, held)
+    by_admin = _is_by_admin(db, state, now, asked, people)
     if state.wording.awaited and state.readable != state.heads:
         raise DomainError(
             ErrorCode.CONFLICT, "its newest text has not arrived", "try again when its writer is connected"
@@ -125,14 +136,20 @@ def plan_audience_change(
         raise DomainError(ErrorCode.CONFLICT, "it has several current versions", step)
     if is_wider:
         _check_origin(db, held, now, people)
-    item = _replaced_item(db, held, now, people, stays=asked.keep)
+    ending = Ending.ERASED if by_admin else _ending(db, held, now, people)
+    item = _replaced_item(db, held, now, Ending.STAYS if asked.keep else ending)
     if item.ending is not Ending.STAYS:
         _check_file(db, old, now, people)
     # `text` is the item's text without the comments that are hidden from readers.
     linked = {
         href: cid for one in reversed(item.heads) for href, cid in targets_in(db, one.record, text).items()
     }
-    attachments = _attachments(db, item, set(linked.values()), now, people)
+    erased = _erased(db, item)
+    attachments = [] if by_admin else _attachments(db, item, set(linked.values()), now, people)
+    if by_admin or folder is not None:
+        others = [cid for cid in linked.values() if cid not in {old, *(one.id for one in attachments)}]
+        attachments += _circle_attachments(db, state, others, now, erased)
+    following = {one.item for one in folder.items} if folder is not None and not asked.keep else set()
     along = {one.id for one in attachments}
     # The others were found by name among the user's items, perhaps for a link that a colleague wrote.
     stated = {cid for one in item.heads for cid in linked_ids(db, one.record)}
@@ -142,20 +159,77 @@ def plan_audience_change(
         targets[href] = ITSELF if cid == old else cid
         if cid == old or cid in along or (cid in stated and not is_wider):
             continue
-        if (target := current_version(db, cid)) is None:
+        if cid in following:
+            targets[href] = short_id(cid)
+        elif (target := current_version(db, cid)) is None:
             targets[href] = _by_name(href)
         elif loses_readers(now, target.record.audience or PUBLIC, people):
             unreadable[cid] = target
             # An own draft may follow later. Of a circle's items the new readers get not even an id.
-            is_own = owner_of(db, cid) == people.me and name_in(target.record.audience or "") is None
-            targets[href] = short_id(cid) if is_own and cid in stated else _by_name(href)
-    # The names of a circle's folders are the circle's.
-    path = None if is_wider and name_in(had) is not None else state_of(db, old).path
-    retracted = [cid for one in (item, *attachments) for cid in _retracted(db, one, now, people)]
-    path = given_folder(asked.folder) or path
-    return AudienceChangePlan(
-        item, now, kind, path, attachments, targets, list(unreadable.values()), retracted
+            is_draft = is_own(other := state_of(db, cid), people.me) and other.circle is None
+            targets[href] = short_id(cid) if is_draft and cid in stated else _by_name(href)
+    # The names of a circle's folders are the circle's, unless an admin takes them along.
+    path = None if is_wider and name_in(had) is not None and not by_admin else state.path
+    path = (
+        (given_folder(asked.folder) or path) if folder is None else checked_folder(folder.moved(state.path))
     )
+    rank = state.position.rank if folder is not None or path == state.path else None
+    retracted = [cid for one in (item, *attachments) for cid in _retracted(db, one, now, people)]
+    return AudienceChangePlan(
+        item, now, kind, path, attachments, targets, list(unreadable.values()), retracted, rank, erased
+    )
+
+
+def _is_by_admin(
+    db: sqlite3.Connection, state: ItemState, now: str, asked: ReadersRequest, people: PeopleView
+) -> bool:
+    """Tell whether the user takes other people's work into another circle, as an admin of the old one."""
+    is_allowed = is_admin(state, people) and now in people.circles and now != state.circle
+    if is_own(state, people.me):
+        # Without `others` the owner of a single item gets what earlier releases did.
+        if not (is_allowed and (asked.others or asked.circle) and is_joint(db, people, state)):
+            return False
+    elif now == state.circle and asked.kind in (None, state.kind):
+        return False  # Nothing changes.
+    elif not is_allowed:
+        raise DomainError(
+            ErrorCode.NOT_YOURS,
+            "only its first author can change who reads it",
+            "as an admin you can move it into another of your circles",
+        )
+    if not (asked.others or asked.keep):
+        raise DomainError(
+            ErrorCode.UNCONFIRMED,
+            f"moving {state.wording.title!r} erases other people's work in its circle",
+            "answer on a terminal, or add --others; --keep makes a copy instead",
+        )
+    return True
+
+
+def _erased(db: sqlite3.Connection, item: ReplacedItem) -> tuple[Cid, ...]:
+    """List the attachments that only an erased item shows, and then that item."""
+    if item.ending is not Ending.ERASED:
+        return ()
+    orphans = orphaned_attachments(db, [one.record for one in versions(db, item.id)])
+    # An interrupted move may have erased some.
+    left = (one for one in orphans if not (one.is_trashed and one.wording.title == ERASED_TITLE))
+    return (*(one.item for one in left if is_only_attached(db, one)), item.id)
+
+
+def _circle_attachments(
+    db: sqlite3.Connection, note: ItemState, linked: Sequence[Cid], now: str, erased: Collection[Cid]
+) -> list[ReplacedItem]:
+    """Choose the files of any member that go along into another circle."""
+    found = []
+    for cid in dict.fromkeys(linked):
+        held, place = current_version(db, cid), place_of(db, cid)
+        if held is None or place is None or not held.head or place.circle != note.circle:
+            continue
+        payload = body_of(held).payload
+        if place.is_attached or (payload is not None and payload.type.startswith(_EMBEDDED)):
+            ending = Ending.ERASED if cid in erased else Ending.STAYS
+            found.append(_replaced_item(db, held, now, ending, is_attachment=True))
+    return found
 
 
 def _by_name(href: str) -> bytes:
@@ -163,21 +237,23 @@ def _by_name(href: str) -> bytes:
 
 
 def _replaced_item(
-    db: sqlite3.Connection, held: Held, now: str, people: PeopleView, *, stays: bool
+    db: sqlite3.Connection, held: Held, now: str, ending: Ending, *, is_attachment: bool = False
 ) -> ReplacedItem:
-    later = (current_version(db, cid) for cid in later_items(db, held.record.item_id))
-    done = next((one for one in later if one and _is_copy(one, held, now)), None)
-    return ReplacedItem(
-        held_versions(db, state_of(db, held.record.item_id).heads) or [held],
-        Ending.STAYS if stays else _ending(db, held, now, people),
-        done,
-    )
-
-
-def _is_copy(later: Held, held: Held, now: str) -> bool:
-    """Tell whether an existing copy of an item can be reused for the new readers."""
-    # The copy must have the audience `now`, and the original must be unedited.
-    return (later.record.audience or PUBLIC) == now and held.record.item is None
+    """Plan an item's replacement. A copy that an earlier attempt made for the same readers is used again."""
+    state = state_of(db, held.record.item_id)
+    heads = held_versions(db, state.heads) or [held]
+    for later in (state_of(db, cid) for cid in later_items(db, state.item)):
+        if (later.audience or PUBLIC) != now or (
+            later.is_attached and not (is_attachment or state.is_attached)
+        ):
+            continue
+        # Rows are numbered in the order of arrival, whatever the clocks say.
+        first = get(db, later.item)
+        if held.record.item is None or (first and all(one.rowid < first.rowid for one in heads)):
+            return ReplacedItem(heads, ending, current_version(db, later.item))
+        if ending is Ending.ERASED and not is_attachment:
+            return ReplacedItem(heads, ending, None, first)
+    return ReplacedItem(heads, ending, None)
 
 
 def _ending(db: sqlite3.Connection, held: Held, now: str, people: PeopleView) -> Ending:
@@ -191,7 +267,12 @@ def _ending(db: sqlite3.Connection, held: Held, now: str, people: PeopleView) ->
 
 def _retracted(db: sqlite3.Connection, one: ReplacedItem, now: str, people: PeopleView) -> list[Cid]:
     found = [] if one.ending is Ending.STAYS else [one.held, *notices_before(db, one.id)]
-    return [held.record.item_id for held in found if _ending(db, held, now, people) is Ending.RETRACTED]
+    return [
+        held.record.item_id
+        for held in found[one.ending is Ending.ERASED :]
+        if is_own(state_of(db, held.record.item_id), people.me)
+        and _ending(db, held, now, people) is Ending.RETRACTED
+    ]
 
 
 def _attachments(
@@ -211,7 +292,8 @@ def _attachments(
         is_needed = one.now is not None and (one.is_standalone or one.audience != PRIVATE)
         stays = note.ending is Ending.STAYS or is_needed
         if not stays or widens(one.audience, now, people):
-            found.append(_replaced_item(db, one.held, now, people, stays=stays))
+            ending = Ending.STAYS if stays else _ending(db, one.held, now, people)
+            found.append(_replaced_item(db, one.held, now, ending, is_attachment=True))
     return found
 
 

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import partial
 
+from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import Published
 from pkn_protocol.control.readers import ReadersChanged, ReadersRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import RetractRequest, RetractSummary
@@ -17,29 +20,37 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import NOWHERE
 from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.secrets.files import secret_copy
 from pknd.formats.capture.syntax.comments import without_comments
+from pknd.library.audience_changes.circle_folders import CircleFolder, find_folder, folder_settings
 from pknd.library.audience_changes.drafts import body_of, new_item_draft, notice_draft, stored, with_ids
+from pknd.library.audience_changes.kept_history import history_drafts
 from pknd.library.audience_changes.plan import (
     AudienceChangePlan,
     Ending,
     ReplacedItem,
-    own_item,
+    changeable_item,
     plan_audience_change,
 )
-from pknd.library.audience_changes.wording import past_in_words, sentences
+from pknd.library.audience_changes.wording import erased_records, folder_sentences, past_in_words, sentences
 from pknd.library.contents.secret_check import check_secret
 from pknd.library.editing.edit import origin_of
+from pknd.library.editing.filing import set_folders
 from pknd.library.editing.item_service import ItemService
 from pknd.library.links.targets import hrefs_of, named_item
 from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.versions.shown_text import fetch_shown
+from pknd.social.circles.older_members import refusal_room
 from pknd.social.trust.audiences import check_widening, readers_in_words, widens
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.states import state_of
 
 _FETCH_SECONDS = 30.0
 _SECRET_BYTES = 8 * 1024 * 1024
@@ -57,31 +68,82 @@ class ItemReaders:
     async def change(self, ref: str, request: ReadersRequest) -> ReadersChanged:
         """Change an item's audience, and describe the consequences. A dry run only describes them."""
         async with self._turn:
+            if request.circle is not None:
+                return await self._change_folder(ref, request)
             store, people, now = self._env.store, self._publisher.people, self._env.now()
-            held = await store.read(lambda db: own_item(db, ref, people))
-            await self._need(held)
-            await fetch_shown(store, self._items.contents, cid_text(held.record.item_id), _FETCH_SECONDS)
-            captured = await asyncio.to_thread(stored, store, held, people)
-            text = await asyncio.to_thread(without_comments, captured.text or "", captured.media_type)
-            plan = await store.read(
-                lambda db: plan_audience_change(db, store.files, held, text, request, people)
-            )
-            if plan.audience == plan.item.audience and plan.kind == held.record.kind:
+            plan, captured = await self._planned(ref, request)
+            if plan.audience == plan.item.audience and plan.kind == plan.item.held.record.kind:
                 said = (f"it is for {readers_in_words(people, plan.audience)} already, so nothing changes",)
-                return ReadersChanged(said, await self._items.told(held.record, (), unchanged=True))
-            lines = await store.read(lambda db: list(sentences(db, plan, people, now)))
-            if widens(plan.item.audience, plan.audience, people):
-                await asyncio.to_thread(_check_secret, text, plan.audience)
-            for one in (plan.item, *plan.attachments):
-                await self._need(one.held)
-                if widens(one.audience, plan.audience, people) and (one is not plan.item or not text):
-                    await store.read(partial(self._check_file, item=body_of(one.held)))
+                return ReadersChanged(said, await self._items.told(plan.item.held.record, (), unchanged=True))
+            await store.read(lambda db: _check_refusals(db, [plan], people))
+            lines = await store.read(lambda db: tuple(sentences(db, plan, people, now)))
             if request.dry_run:
-                return ReadersChanged(tuple(lines))
+                return ReadersChanged(lines, erases=bool(plan.erased))
             if not request.confirmed:
                 await self._check_harmless(plan)
-            record, notes = await self._apply(plan)
-            return ReadersChanged(tuple(lines), await self._items.told(record, (*notes_on(captured), *notes)))
+            return ReadersChanged(lines, await self._published(plan, captured), bool(plan.erased))
+
+    async def _change_folder(self, path: str, request: ReadersRequest) -> ReadersChanged:
+        """Move a folder into another circle, item by item. An item that cannot move stays, and is named."""
+        store, people, now = self._env.store, self._publisher.people, self._env.now()
+        folder = await store.read(lambda db: find_folder(db, path, request, people))
+        plans, moved, left = [], [], []
+
+        @contextmanager
+        def or_leave(item: Cid, title: str) -> Iterator[None]:
+            try:
+                yield
+            except DomainError as error:
+                if error.code in (ErrorCode.UNCONFIRMED, ErrorCode.NO_ROOM):
+                    raise
+                left.append(UnmovedItem(cid_text(item), title, error.message))
+
+        for state in folder.items:
+            with or_leave(state.item, state.wording.title):
+                plans.append((await self._planned(cid_text(state.item), request, folder))[0])
+        await store.read(lambda db: _check_refusals(db, plans, people))
+        lines = await store.read(lambda db: tuple(folder_sentences(db, folder, plans, people, now)))
+        lines += tuple(f'"{one.title}" stays: {one.reason}' for one in left)
+        if not request.dry_run and plans:
+            what = f"the folder {folder.path!r}"
+            check_widening(people, what, folder.source, folder.target, confirmed=request.confirmed)
+            notes = await set_folders(
+                store, self._publisher, await store.read(partial(folder_settings, folder=folder))
+            )
+            lines += tuple(notes)
+            for item in (plan.item for plan in plans):
+                # Each move changes the links and attachments of the next.
+                with or_leave(item.id, body_of(item.held).title):
+                    moved.append(
+                        await self._published(*await self._planned(cid_text(item.id), request, folder))
+                    )
+        erases = any(plan.erased for plan in plans)
+        return ReadersChanged(lines, erases=erases, moved=tuple(moved), left=tuple(left))
+
+    async def _planned(
+        self, ref: str, request: ReadersRequest, folder: CircleFolder | None = None
+    ) -> tuple[AudienceChangePlan, Captured]:
+        """Plan one item's change, fetch what it copies, and check that for secrets."""
+        store, people = self._env.store, self._publisher.people
+        held = await store.read(lambda db: changeable_item(db, ref, people))
+        await self._need(held)
+        await fetch_shown(store, self._items.contents, cid_text(held.record.item_id), _FETCH_SECONDS)
+        captured = await asyncio.to_thread(stored, store, held, people)
+        text = await asyncio.to_thread(without_comments, captured.text or "", captured.media_type)
+        plan = await store.read(
+            lambda db: plan_audience_change(db, store.files, held, text, request, people, folder)
+        )
+        if widens(plan.item.audience, plan.audience, people):
+            await asyncio.to_thread(_check_secret, text, plan.audience)
+        for one in (plan.item, *plan.attachments):
+            await self._need(one.held)
+            if widens(one.audience, plan.audience, people) and (one is not plan.item or not text):
+                await store.read(partial(self._check_file, item=body_of(one.held)))
+        return plan, captured
+
+    async def _published(self, plan: AudienceChangePlan, captured: Captured) -> Published:
+        record, notes = await self._apply(plan)
+        return await self._items.told(record, (*notes_on(captured), *notes))
 
     async def check_not_replaced(self, item: str) -> None:
         """Refuse an item's old id. An item gets a new id when its readers change."""
@@ -119,6 +181,8 @@ class ItemReaders:
                     lambda db: [notice_draft(db, one.heads, new[one.id]) for one in ended]
                 )
             )
+        if plan.erased:
+            await self._erase(plan)
         if plan.retracted:
             request = RetractRequest(tuple(map(cid_text, plan.retracted)), moved=True)
             async for step in self._items.retract_all(request):
@@ -126,6 +190,23 @@ class ItemReaders:
                     names = ", ".join(one.name for one in step.former_readers)
                     notes.append(f"former readers may still have the old item: {names}")
         return record, notes
+
+    async def _erase(self, plan: AudienceChangePlan) -> None:
+        """Keep the old item's past privately, and erase it. It goes last, so a second call finds all."""
+        store, people, item = self._env.store, self._publisher.people, plan.item
+        if drafts := await store.read(
+            lambda db: history_drafts(db, store.files, item.id, people, self._env.now())
+        ):
+            await self._publisher.publish(drafts)
+        for cid in plan.erased:
+            state = await store.read(partial(state_of, item=item.id))
+            if set(state.heads) != {one.record.id for one in item.heads}:
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    "it was edited during the move, and is in both circles now",
+                    "move it again",
+                )
+            await self._items.erasing.item(cid)
 
     def _draft(self, plan: AudienceChangePlan, one: ReplacedItem, new: Mapping[Cid, Cid]) -> Draft:
         store, people = self._env.store, self._publisher.people
@@ -138,7 +219,10 @@ class ItemReaders:
         }
         captured = replace(with_ids(draft.captured, ids), kind=plan.kind)
         targets = {href: targets.get(href) or named_item(href) or NOWHERE for href in hrefs_of(captured)}
-        draft = replace(draft, captured=captured, path=plan.path, targets=targets)
+        draft = replace(draft, captured=captured, path=plan.path, rank=plan.rank, targets=targets)
+        if one.outdated is not None:
+            # It merges with what the new readers have written since.
+            draft = replace(draft, item=one.outdated.record.id, replaces=(one.outdated.record.id,))
         body = body_of(one.held)
         if (source := body.derived_from) is not None:
             origin = store.read_now(lambda db: get(db, source))
@@ -160,7 +244,7 @@ class ItemReaders:
         """Download the old versions of the items that are about to be deleted."""
         # A private note will save their text.
         past = await self._env.store.read(
-            lambda db: [one for cid in plan.retracted for one in versions(db, cid)]
+            lambda db: [one for cid in (*plan.retracted, *plan.erased) for one in versions(db, cid)]
         )
         deadline = self._env.monotonic() + _FETCH_SECONDS
         for one in past:
@@ -171,6 +255,18 @@ class ItemReaders:
     async def _need(self, held: Held) -> None:
         if body_of(held).payload is not None:
             await self._items.contents.need(held, _FETCH_SECONDS)
+
+
+def _check_refusals(db: sqlite3.Connection, plans: Sequence[AudienceChangePlan], people: PeopleView) -> None:
+    """Refuse to erase so much that members on an earlier release could no longer connect."""
+    others = [one for one in erased_records(db, plans) if one.author != people.me]
+    room = refusal_room(db, people, others[0].audience or PUBLIC) if others else None
+    if room is not None and len(others) > room:
+        raise DomainError(
+            ErrorCode.TOO_MANY,
+            "after erasing so much, members with a pkn older than 0.4 could not sync",
+            "have them update first, or share a copy",
+        )
 
 
 def _check_secret(text: str, audience: str) -> None:

@@ -3,37 +3,42 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 from pkn_protocol.amounts import count
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text
+from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import TOP
 from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.files.reading import shown
+from pknd.library.audience_changes.circle_folders import CircleFolder
 from pknd.library.audience_changes.drafts import body_of
 from pknd.library.audience_changes.kept_history import past_of
 from pknd.library.audience_changes.plan import AudienceChangePlan, Ending
-from pknd.library.editing.erasing_plans import is_joint
+from pknd.library.editing.erasing_plans import ERASED_TITLE, described, erase_item, is_joint
 from pknd.library.publishing.attachments import attachments_of
 from pknd.library.sources.files import file_of
+from pknd.library.versions.suggestions import waiting_suggestions
+from pknd.social.circles.older_members import older_members
 from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.lookup import Held, notices_before, versions
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.source_files import came_of_file
 
 _MOST_NAMED = 10
+_REFERENCE_CHARS = 10
 
 
 def sentences(
     db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView, now: int
 ) -> Iterator[str]:
     item = plan.item
-    had, new = readers_in_words(people, item.audience), readers_in_words(people, plan.audience)
+    had = readers_in_words(people, item.audience)
     title, is_copy = _titles([item.held]), item.ending is Ending.STAYS
-    members = _few(sorted(people.name(one)[0] for one in people.readers(plan.audience)))
-    whom = new if members in ("", new) else f"{new} ({members})"
+    whom = _with_members(people, plan.audience)
     if is_copy:
         why = ", since others wrote on it" if is_joint(db, people, state_of(db, item.id)) else ""
         yield f"{title} stays with {had}{why}, and a separate copy is for {whom}"
@@ -41,12 +46,16 @@ def sentences(
         yield f"{title} will be for {whom}, and links to it keep working"
     if plan.kind is ItemKind.PAGE and (plan.audience in (PUBLIC, TRUSTED) or plan.audience in people.circles):
         yield "its readers can edit it"
-    elif plan.kind is ItemKind.PAGE or plan.kind != item.held.record.kind:
-        yield "only you can edit it"
-    yield from _past(db, plan, people, now)
+    elif plan.kind is ItemKind.PAGE or plan.kind != item.held.record.kind or item.ending is Ending.ERASED:
+        yield (
+            "only you and the circle's admins can edit it"
+            if plan.audience in people.circles
+            else "only you can edit it"
+        )
+    yield from _erasure(db, [plan], people) if plan.erased else _past(db, plan, people, now)
+    yield from _suggestions(db, [plan], people, now)
     if others := {one.record.author for one in versions(db, item.id) if one.shown} - {people.me}:
-        names = _few(sorted(people.name(one)[0] for one in others))
-        yield f"the changes by {names} in the current text go along, under your name"
+        yield f"the changes by {_names(people, others)} in the current text go along, under your name"
     yield from _files(db, plan, people)
     if plan.unreadable:
         yield f"the new readers see your links to {_titles(plan.unreadable)}, but cannot open them"
@@ -61,6 +70,109 @@ def sentences(
             yield "with that file's next change the readers get all its text, also what edits have taken out"
             if plan.kind is not ItemKind.PAGE or item.ending is not Ending.NOTICE:
                 yield "copy those edits into the file: its next change is not merged with them"
+
+
+def folder_sentences(
+    db: sqlite3.Connection,
+    folder: CircleFolder,
+    plans: Sequence[AudienceChangePlan],
+    people: PeopleView,
+    now: int,
+) -> Iterator[str]:
+    had, whom = readers_in_words(people, folder.source), _with_members(people, folder.target)
+    items = f'{count(len(plans), "item")} of the folder "{folder.path}"'
+    if folder.copied:
+        yield f"you have copied {count(folder.copied, 'item')} there already"
+    if not plans:
+        yield "nothing is left to move"
+        return
+    if all(plan.item.ending is Ending.STAYS for plan in plans):
+        yield f'{whom} gets separate copies of {items}, in "{folder.new_path}"; {had} keeps the originals'
+    else:
+        yield f'{items} will be for {whom}, in "{folder.new_path}", and links keep working'
+    titles = _titles(plan.item.held for plan in plans)
+    yield f"the current texts go along under your name, with tags, folders and order: {titles}"
+    if files := {one.id: one.held for plan in plans for one in plan.attachments}:
+        yield f"attachments that the new readers get: {_titles(files.values())}"
+    yield from _erasure(db, plans, people)
+    if retracted := [plan.item.held for plan in plans if plan.item.ending is Ending.RETRACTED]:
+        yield f"these items of yours are deleted for {had}: {_titles(retracted)}"
+    if past := past_in_words(db, [cid for plan in plans for cid in plan.retracted], now):
+        yield f"{past} of your items will be deleted for all readers; you keep the wording privately"
+    if noticed := [plan.item.held for plan in plans if plan.item.ending is Ending.NOTICE]:
+        yield f"old versions and comments of these items of yours stay behind, for {had}: {_titles(noticed)}"
+    yield from _suggestions(db, plans, people, now)
+    if unreadable := {
+        one.record.item_id: one
+        for plan in plans
+        for one in plan.unreadable
+        if one.record.item_id not in {state.item for state in folder.items}
+    }:
+        yield f"the new readers see links to {_titles(unreadable.values())}, but cannot open them"
+
+
+def erased_records(db: sqlite3.Connection, plans: Iterable[AudienceChangePlan]) -> list[Record]:
+    """List the versions and remarks that an admin's move erases."""
+    items = dict.fromkeys(cid for plan in plans for cid in plan.erased)
+    return [record for cid in items for record in erase_item(db, state_of(db, cid)).dropped]
+
+
+def _erasure(
+    db: sqlite3.Connection, plans: Sequence[AudienceChangePlan], people: PeopleView
+) -> Iterator[str]:
+    if not (erasing := [plan for plan in plans if plan.erased]):
+        return
+    circle, titles = erasing[0].item.audience, _titles(plan.item.held for plan in erasing)
+    records = [one for plan in erasing for one in erase_item(db, state_of(db, plan.item.id)).dropped]
+    whom = _with_members(people, circle)
+    yield f"this erases {titles} for good, for all of {whom}: {described(records, people)}"
+    shown = {one.id for plan in erasing for one in plan.attachments}
+    files = [held for plan in erasing for cid in plan.erased[:-1] if (held := current_version(db, cid))]
+    if copied := [one for one in files if one.record.item_id in shown]:
+        yield f"attachments that are erased there after they are copied: {_titles(copied)}"
+    if lost := [one for one in files if one.record.item_id not in shown]:
+        yield f"attachments of old versions that are erased without a copy: {_titles(lost)}"
+    yield "you keep the old versions and comments in a private note, and writers keep their own erased words"
+    if losing := people.readers(circle) - people.readers(erasing[0].audience):
+        yield f"these members can no longer read it: {_names(people, losing)}"
+    if older := older_members(db, people, circle):
+        yield (
+            f'members with a pkn older than 0.4 see "{ERASED_TITLE}" in place of a page,'
+            " but keep the versions and notes of others, and old links may not lead on for them;"
+            f" that may be {_names(people, older)}"
+        )
+    if former := people.former_members(circle):
+        yield f"former members may keep a copy: {_names(people, former)}"
+
+
+def _suggestions(
+    db: sqlite3.Connection, plans: Sequence[AudienceChangePlan], people: PeopleView, now: int
+) -> Iterator[str]:
+    """Name the suggestions that wait for a decision."""
+    items = [
+        cid
+        for plan in plans
+        if plan.item.ending is not Ending.STAYS
+        for cid in (plan.item.id, *earlier_items(db, plan.item.id))
+    ]
+    deleted = {cid for plan in plans for cid in (*plan.retracted, *plan.erased)}
+    named: dict[bool, list[str]] = {True: [], False: []}
+    for record in (one.record for one in waiting_suggestions(db, items, now)):
+        reference = cid_text(record.id).removeprefix("bafyrei")[:_REFERENCE_CHARS]
+        named[record.item_id in deleted].append(f"{reference} by {people.name(record.author)[0]}")
+    if named[False]:
+        yield f"waiting suggestions that you can still accept for the new readers: {_few(named[False])}"
+    if named[True]:
+        yield f"waiting suggestions that are deleted, unless you accept them first: {_few(named[True])}"
+
+
+def _with_members(people: PeopleView, audience: str) -> str:
+    name, members = readers_in_words(people, audience), _names(people, people.readers(audience))
+    return name if members in ("", name) else f"{name} ({members})"
+
+
+def _names(people: PeopleView, keys: Iterable[AuthorId]) -> str:
+    return _few(sorted(people.name(one)[0] for one in keys))
 
 
 def past_in_words(db: sqlite3.Connection, items: Iterable[Cid], now: int) -> str:
@@ -86,7 +198,7 @@ def _past(db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView, 
 
 
 def _files(db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView) -> Iterator[str]:
-    if along := [one.held for one in plan.attachments if one.ending is not Ending.STAYS]:
+    if along := [one.held for one in plan.attachments if one.ending in (Ending.NOTICE, Ending.RETRACTED)]:
         yield f"attachments that go along: {_titles(along)}"
     if copied := [one.held for one in plan.attachments if one.ending is Ending.STAYS]:
         yield f"attachments that are copied, since they are still needed where they are: {_titles(copied)}"

@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Sequence
+from itertools import islice
 
 from pkn_protocol.pages.rules import MOVED, is_notice
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
+from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.rows import insert_rows
 
 MAY_BE_NOTICE = f"instr(block, x'65{MOVED.encode().hex()}f5')"
 """SQL that finds the encoded field, so that few records have to be decoded."""
 _CLAIMS = "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
 _ME = "(SELECT value FROM setting WHERE key = 'owner')"
+_MOST_STEPS = 16
+"""Limit on the items without a head through which an old id leads on. Peers can make chains of any length."""
 
 
 def index_audience_changes(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
@@ -47,14 +51,22 @@ def new_item_within(db: sqlite3.Connection, low: bytes, high: bytes) -> Cid | No
 
 
 def later_items(db: sqlite3.Connection, old: Cid) -> list[Cid]:
-    """List the current items in which the owner of an item names it, newest first."""
-    claims = db.execute(
-        f"SELECT item, author FROM {_CLAIMS} AND old = ?"  # noqa: S608
-        " GROUP BY item, author ORDER BY min(time) DESC, item",
-        (old,),
-    ).fetchall()
-    owner = _owner(db, old) if claims else None
-    return [item for item, author in claims if author == owner and has_head(db, item)]
+    """List the current items in which an item's owner, or an admin of its circle, names it. Newest first."""
+    found, passed = [], [old]
+    for earlier in islice(passed, _MOST_STEPS):
+        claims = db.execute(
+            f"SELECT item, author FROM {_CLAIMS} AND old = ?"  # noqa: S608
+            " GROUP BY item, author ORDER BY min(time) DESC, item",
+            (earlier,),
+        ).fetchall()
+        owner = _owner(db, earlier) if claims else None
+        for item, author in claims:
+            if item not in passed and (author == owner or _is_admin_of(db, earlier, author)):
+                # An admin's claim on a still earlier item may not count, so the items between lead on.
+                (found if has_head(db, item) else passed).append(item)
+        if found:
+            break
+    return list(dict.fromkeys(found))
 
 
 def is_private_now(db: sqlite3.Connection, old: Cid) -> bool:
@@ -110,8 +122,19 @@ def return_files(db: sqlite3.Connection, item: Cid, version: Record) -> None:
     )
 
 
+def _is_admin_of(db: sqlite3.Connection, item: Cid, person: bytes) -> bool:
+    """Tell whether a person is an admin of an item's circle, or wrote its last version as one."""
+    row = db.execute(
+        "SELECT lists IS NULL, iif(record.author = ?2, block, NULL) FROM item_state"
+        " CROSS JOIN admin ON admin.circle = item_state.circle AND admin.author = ?2"
+        " CROSS JOIN record ON record.rowid = item_state.record WHERE item_state.item = ?1",
+        (item, person),
+    ).fetchone()
+    return row is not None and bool(row[0] or (row[1] and has_admin_right(db, decode_record(row[1]))))
+
+
 def _owner(db: sqlite3.Connection, item: Cid) -> bytes | None:
-    """Find the one author whose `was` counts for an item."""
+    """Find the owner of an item, whose `was` counts for it."""
     proven = db.execute(
         "SELECT author FROM record WHERE id = ?1"  # noqa: S608
         " UNION ALL SELECT author FROM retracted WHERE item = ?1 AND owner"

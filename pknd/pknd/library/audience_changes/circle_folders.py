@@ -1,0 +1,101 @@
+"""The items and subfolders that an admin moves into another circle with a folder."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections import Counter
+from dataclasses import replace
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.places import Placement
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.library.publishing.typed_folders import checked_folder
+from pknd.social.circles.membership import find_own_circle
+from pknd.social.trust.audiences import find_audience
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.folder_settings import setting_of, split_path
+from pknd.storage.store.records.places import folder_key
+from pknd.storage.store.records.states import state_of
+
+
+@value_class
+class CircleFolder:
+    """A folder of the circle `source`, which becomes `new_path` in the circle `target`."""
+
+    source: str
+    target: str
+    path: str
+    new_path: str
+    items: tuple[ItemState, ...] = ()
+    copied: int = 0
+    """The items that are left out, because an earlier attempt has copied them."""
+
+    def moved(self, path: str | None) -> str:
+        """Return the new path of this folder, or of one below it."""
+        below = folder_key(path or TOP).removeprefix(folder_key(self.path))
+        return (folder_key(self.new_path) + below)[:-1] or TOP
+
+
+def find_folder(db: sqlite3.Connection, typed: str, asked: ReadersRequest, view: PeopleView) -> CircleFolder:
+    """List a folder's items. Raises DomainError unless the user may move it to the audience."""
+    source, target = find_own_circle(view, asked.circle or "").id, find_audience(view, asked.audience)
+    if target not in view.circles or target == source:
+        raise DomainError(
+            ErrorCode.BAD_REQUEST, "a folder can only go to another circle", "name one of yours"
+        )
+    if asked.kind is not None:
+        raise DomainError(
+            ErrorCode.BAD_REQUEST, "the items of a folder keep their kinds", "leave the kind out"
+        )
+    path = checked_folder(typed)
+    folder = CircleFolder(
+        source, target, path, path if asked.folder is None else checked_folder(asked.folder)
+    )
+    found, there = _items_below(db, source, path), _items_below(db, target, folder.new_path)
+    if not found and not there:
+        raise DomainError(ErrorCode.NO_SUCH_ITEM, f'the circle has no folder "{path[1:]}"')
+    # A copy does not name its original, so only its place and title tell that it exists.
+    copies = Counter(
+        (one.path or TOP, one.wording.title) for one in there if asked.keep and one.owner == view.me
+    )
+    items = []
+    for one in found:
+        if copies[key := (folder.moved(one.path), one.wording.title)]:
+            copies[key] -= 1
+        else:
+            items.append(one)
+    # Files go first, so that the texts that show them find them in the new circle.
+    items.sort(key=lambda one: (one.kind != "file", one.begun))
+    return replace(folder, items=tuple(items), copied=len(found) - len(items))
+
+
+def folder_settings(db: sqlite3.Connection, folder: CircleFolder) -> dict[tuple[str, str], Placement]:
+    """Carry the titles and ranks of a folder and its subfolders over. The target's own settings stay."""
+    paths = set[str]()
+    for path in (one.path or TOP for one in folder.items):
+        while path != TOP and folder_key(path).startswith(folder_key(folder.path)):
+            paths.add(path)
+            path = split_path(path)[0]
+    settings = {}
+    for path in sorted(paths):
+        if (new := folder.moved(path)) != TOP:
+            old, there = setting_of(db, folder.source, path), setting_of(db, folder.target, new)
+            # The folder itself gets other neighbours.
+            rank = None if path == folder.path or there.rank else old.rank
+            settings[folder.target, new] = Placement(folder=new, title=there.title or old.title, rank=rank)
+    return settings
+
+
+def _items_below(db: sqlite3.Connection, circle: str, path: str) -> list[ItemState]:
+    key = folder_key(path)
+    rows = db.execute(
+        "SELECT item FROM item_state WHERE circle = ? AND folder >= ? AND folder < ?"
+        " AND live AND NOT attached",
+        (circle, key, key[:-1] + "0"),
+    )
+    return [state_of(db, Cid(item)) for (item,) in rows.fetchall()]

@@ -1,0 +1,167 @@
+"""An admin moves other people's pages and whole folders into another circle."""
+
+from __future__ import annotations
+
+import html
+import re
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.readers import ReadersRequest
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.records.ids import did_key, parse_cid
+from pkn_protocol.records.places import Placement
+from pknd.daemon import Daemon
+from pknd.library.editing.filing import place_items, set_folders
+from pknd.social.trust.audiences import find_audience
+from pknd.storage.store.records.folder_settings import setting_of
+from pknd.storage.store.records.states import state_of
+from tests.support.audience_changes import PICTURE, change_audience, lists, write
+from tests.support.authoring import TEXT, friends, reads, refused, seen, text_of
+from tests.support.inside import Inside
+from tests.support.page import browser_of
+from tests.support.settling import settle
+
+
+@asynccontextmanager
+async def two_circles(folder: Path) -> AsyncIterator[tuple[Daemon, Daemon, Daemon]]:
+    """Ann is the admin of `team` with Ben, and of `board` with Cem."""
+    async with friends(folder) as (ann, ben), Inside("Cem", folder).running() as cem:
+        for one, other, name in ((ann, cem, "Cem"), (cem, ann, "Ann")):
+            await one.social.people.trust(did_key(other.social.people.view.me), petname=name)
+        await cem.network.channel.dial("127.0.0.1", ann.network.channel.port)
+        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        await ann.social.circles.new("board", CircleRequest(("Cem",)))
+        await settle()
+        yield ann, ben, cem
+
+
+async def picture(daemon: Daemon, folder: Path) -> str:
+    (folder / "oven.svg").write_text(PICTURE, "utf-8")
+    request = PublishRequest(path=str(folder / "oven.svg"), audience="team")
+    upload = await daemon.library.items.attaching.upload(request)
+    await upload.publish()
+    return upload.item
+
+
+async def test_an_interrupted_move_of_a_leavers_page_loses_nothing(tmp_path: Path) -> None:
+    async with two_circles(tmp_path) as (ann, ben, cem):
+        text = f"{TEXT}\n![](pkn:{(file := await picture(ben, tmp_path))})\n"
+        old = (await write(ben, text, "team", kind=Kind.PAGE, folder="recipes")).item
+        await ben.library.remarks.comment(old, CommentRequest("Mine is softer."))
+        await settle()
+        await ann.library.items.edit(old, EditRequest(text=text.replace("daily", "weekly"), base=old))
+        await ben.library.items.edit(old, EditRequest(text=text.replace("230", "240"), base=old))
+        index = await write(ann, f"# Index\n\n[It](pkn:{old}) [[Rye]]", "private")
+        await settle()
+        await ann.social.circles.remove("team", CircleRequest(("Ben",), yes=True))
+        readers, asked = ann.library.readers, ReadersRequest("board", confirmed=True, others=True)
+        await refused(readers.change(old, replace(asked, others=False)), "unconfirmed")
+        await refused(readers.change(old, replace(asked, audience="public")), "not-yours")
+        plan = "\n".join((await readers.change(old, replace(asked, dry_run=True))).plan)
+        assert (
+            'erases "Rye" for good, for all of team: 3 versions and 1 comment by you, Ben' in plan
+            and "oven" in plan
+        )
+
+        erasing = ann.library.items.erasing
+        erase = erasing.item
+        for survivor in (file, old):
+
+            async def until(item: bytes, survivor: str = survivor) -> None:
+                if item == parse_cid(survivor):
+                    raise InterruptedError
+                await erase(parse_cid(file))
+
+            with patch.object(erasing, "item", until), pytest.raises(InterruptedError):
+                await readers.change(old, asked)
+        later = (await text_of(ann, old) or "").replace("warm", "hot")
+        await ann.library.items.edit(old, EditRequest(text=later))
+        new = await change_audience(ann, old, "board", others=True)
+        await settle()
+
+        moved = await seen(cem, new.item)
+        assert all(word in (moved.text or "") for word in ("weekly", "hot", "240"))
+        assert (moved.folder, moved.comments, [one.name for one in moved.linked]) == (
+            "/recipes",
+            (),
+            ["oven.svg"],
+        )
+        assert set((await seen(ann, index.item)).targets.values()) == {new.item}
+        assert (await change_audience(ann, old, "board", others=True)).unchanged
+        # The edit between two attempts made a second note necessary.
+        await lists(ann, "Rye:board", "oven.svg:board", "Index:private", *["History of Rye:private"] * 2)
+        await lists(cem, "oven.svg:board", "Rye:board")
+
+
+async def test_a_folder_moves_with_its_links_titles_and_order(tmp_path: Path) -> None:
+    async with two_circles(tmp_path) as (ann, ben, cem):
+        shown = f"![](pkn:{await picture(ben, tmp_path)})"
+        pay = await write(ben, f"# Pay\n\n{shown}", "team", folder="hr/money")
+        await settle()
+        hiring = await write(ann, f"# Hiring\n\n[[Pay]] {shown}", "team", kind=Kind.PAGE, folder="hr")
+        await write(ben, "# Lunch", "team", folder="hrs")
+        await settle()
+        await ben.library.items.edit(hiring.item, EditRequest(tags=("people",)))
+        await ben.library.items.edit(pay.item, EditRequest(text=f"# Pay\n\n[It](pkn:{hiring.item}) {shown}"))
+        store, publisher, view = ann.storage.env.store, ann.library.publisher, ann.social.people.view
+        await set_folders(
+            store, publisher, {(find_audience(view, "team"), "/hr/money"): Placement(title="Money")}
+        )
+        await settle()
+        assert [
+            one
+            async for one in place_items(
+                store, publisher, {parse_cid(hiring.item): Placement(path="/hr", rank="m")}
+            )
+        ]
+
+        asked = ReadersRequest("board", confirmed=True, circle="team")
+        await refused(ann.library.readers.change("hr/", asked), "unconfirmed")
+        async with browser_of(ann) as browser:
+            assert "The circle board" in (await browser.get("/folder/readers?circle=team&path=/hr"))[1]
+            form = {"circle": "team", "path": "/hr", "to": "board", "folder": "staff"}
+            _, page = await browser.send("/folder/readers", **form)
+            assert "for good, for all of team (Ben)" in page
+            [digest] = re.findall('name="plan" value="([^"]+)"', page)
+            assert (await browser.send("/folder/readers", **form, plan=html.unescape(digest)))[0] == 200
+
+        await lists(cem, "oven.svg:board", "Hiring:board", "Pay:board")
+        first, second = await seen(cem, "Hiring"), await seen(cem, "Pay")
+        assert (first.folder, first.tags, second.folder) == ("/staff", ("people",), "/staff/money")
+        files = {*first.targets.values()} & {*second.targets.values()}
+        assert (
+            len(files) == 1
+            and second.item in first.targets.values()
+            and first.item in second.targets.values()
+        )
+        there, board = cem.storage.env.store, find_audience(view, "board")
+        assert there.read_now(lambda db: setting_of(db, board, "/staff/money")).title == "Money"
+        assert there.read_now(lambda db: state_of(db, parse_cid(first.item))).position.rank == "m"
+        assert (await seen(ben, hiring.item)).title == "Erased"
+
+        for _ in range(2):
+            await ann.library.readers.change("hrs/", replace(asked, keep=True))
+        await lists(cem, "oven.svg:board", "Hiring:board", "Pay:board", "Lunch:board")
+        await reads(ben, "Lunch", "# Lunch")
+
+
+async def test_a_script_still_copies_a_page_that_others_wrote_on(tmp_path: Path) -> None:
+    async with two_circles(tmp_path) as (ann, ben, _):
+        page = (await write(ann, TEXT, "team", kind=Kind.PAGE)).item
+        await settle()
+        await ben.library.items.edit(page, EditRequest(text=TEXT + "\nSalt.\n"))
+        await settle()
+        await refused(change_audience(ben, page, "public", others=True), "not-yours")
+        await change_audience(ann, page, "board")
+        await change_audience(ann, page, "private", others=True)
+        await lists(ann, "Rye:team", "Rye:board", "Rye:private")
+        await reads(ben, page, TEXT + "\nSalt.\n")
