@@ -47,8 +47,8 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
     nameless = [state_of(db, item) for item, _, name, live in rows if not (name or live)]
     erased = {(one.path or TOP, former): one.item for one in nameless for former in one.names}
     for number, (folder, name) in files.items() if erased else ():
-        if (item := erased.get((folder, former_name(name_key(name))))) is not None:
-            by_name[hashes[number]].append(item)
+        if (former := (folder, former_name(name_key(name)))) in erased:
+            by_name[hashes[number]].append(erased[former])
     found: dict[int, Cid] = {}
     taken = set[Cid]()
     for index in (by_source, by_name):

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import sqlite3
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
@@ -40,6 +41,9 @@ def may_have_erased_words(
         return True
     if came.record.time < max(times) and may_forget_files(db):
         return True
+    if all(one.about != source.record for one in drops):
+        return False
     # A drop of the file's version points the source at the version that stays.
-    stored = stored_text(db, files, came.record) if any(one.about == source.record for one in drops) else None
-    return stored is not None and digest_of_content(stored.data or b"") != source.file.content
+    stored = stored_text(db, files, came.record)
+    is_other = stored is not None and digest_of_content(stored.data or b"") != source.file.content
+    return is_other or body_of(came.record).source is None

@@ -10,7 +10,6 @@ from pathlib import Path
 
 from pkn_protocol.control.folders import AWAY, PAUSED, SCANNED, STARTING, WATCHED
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.control.steps import joined
 from pkn_protocol.control.work import FailedFile, FileNote, ImportRequest, ImportSummary, PlannedFile
 from pkn_system import system
 from pknd.base import log
@@ -43,6 +42,7 @@ DENIED = "your daemon is not allowed to read the folder; its items stay"
 IDLE_SHARE, BUSY_SHARE = 1 / 200, 1 / 50
 """Most of the time that scans take while nothing changes, and while files change all the time."""
 _MOST_NOTES = 200
+_HELD = f"its change was not published: {ERASED}; {CHECK_FILE}"
 _TOO_MANY = "the system watches no more folders (on Linux: sysctl fs.inotify.max_user_watches)"
 
 
@@ -78,7 +78,11 @@ class Follower:
     @property
     def failed(self) -> list[FailedFile]:
         """Files that could not be imported."""
-        return [FailedFile(shown(Path(path)), error) for path, (_, _, error) in self._failed.items()]
+        return [
+            FailedFile(shown(Path(path)), error)
+            for path, (_, _, error) in self._failed.items()
+            if error != _HELD
+        ]
 
     async def run(self) -> None:
         """Follow the folder."""
@@ -208,6 +212,8 @@ class Follower:
                 failed = dict.fromkeys((shown(Path(path)) for path in paths), error.line())
             else:
                 failed = {one.path: one.error for one in summary.failed}
+                # Such a file is tried again, so its note is back after a restart.
+                failed |= dict.fromkeys(held_files(summary), _HELD)
                 self._note(summary)
         handled = await in_own_thread(
             lambda: [path for path in paths if path not in left and is_still(Path(path), stamps[path])]
@@ -248,9 +254,7 @@ class Follower:
         """Keep what there is to say about single files."""
         for one in summary.unconfirmed:
             self.notes[one.path] = f"the circle already has it from {one.note}, so it is there twice now"
-        held = [
-            FileNote(one.path, joined(ERASED, CHECK_FILE)) for one in summary.skipped if one.note == ERASED
-        ]
+        held = [FileNote(path, _HELD) for path in held_files(summary)]
         for one in (*summary.notes, *summary.cautions, *summary.skipped, *held):
             self.notes.pop(one.path, None)
             self.notes[one.path] = one.note
@@ -294,6 +298,11 @@ class Follower:
             self.note = "" if kind is None else f"a {kind} volume does not tell of all changes"
             # Something may have changed before the watch began.
             self._tell()
+
+
+def held_files(summary: ImportSummary) -> list[str]:
+    """List the files that wait until the user has checked them for erased words."""
+    return [one.path for one in summary.skipped if one.note == ERASED]
 
 
 def _is_denied(folder: Path) -> bool:

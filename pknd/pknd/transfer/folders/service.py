@@ -40,7 +40,7 @@ from pknd.storage.store.sources.folders import (
     unfollow_folder,
 )
 from pknd.storage.store.sources.source_files import places_below
-from pknd.transfer.folders.follower import DENIED, Follower
+from pknd.transfer.folders.follower import DENIED, Follower, held_files
 from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.folders.scan import scan
 from pknd.transfer.importing.file_selection import Chosen, ignored_files
@@ -102,7 +102,7 @@ class Folders:
                     yield step
         if summary is None:
             raise RuntimeError("the import had no summary")
-        failed = {one.path for one in summary.failed}
+        failed = {one.path for one in summary.failed}.union(held_files(summary))
         stamps = [found.stamps[path] for path, one in found.changed.items() if shown(one.path) not in failed]
         await self._env.store.write(partial(follow_folder, folder=folder, stamps=stamps))
         await self._end(folder.path)

@@ -13,15 +13,15 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.pause import RECOVERY, Rollback, last_rollback
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.social.own_settings import shares_state
-from pknd.storage.store.sources.source_files import places_below, was_doubted
+from pknd.storage.store.sources.source_files import SourceFile, places_below, was_doubted
 from pknd.transfer.importing.survey import Survey
 
 DOUBTED = "it may have been retracted or private before (this machine cannot tell)"
 _NEVER = 2**63 - 1
 
 
-def find_doubted(db: sqlite3.Connection, survey: Survey, me: AuthorId) -> None:
-    """Set `is_doubted` for the files of a survey that would be shared as new items; blocking."""
+def find_doubted(db: sqlite3.Connection, survey: Survey, me: AuthorId) -> list[SourceFile]:
+    """Set `is_doubted` for files that would be shared as new items; blocking. Return lasting doubts."""
     new = [
         one
         for one in survey.files.values()
@@ -30,7 +30,7 @@ def find_doubted(db: sqlite3.Connection, survey: Survey, me: AuthorId) -> None:
         and PRIVATE not in (survey.asked or one.readers.stated or survey.default, one.readers.stated)
     ]
     if not new or ((rollback := last_rollback(db)) is None and not shares_state(db)):
-        return
+        return []
     loss = rollback if rollback is not None and _lost_decisions(db, rollback, me) else None
     old_roots = _imported_before(db, survey, loss, me)
     for one in new:
@@ -38,6 +38,18 @@ def find_doubted(db: sqlite3.Connection, survey: Survey, me: AuthorId) -> None:
         is_below = any(place.is_relative_to(root) for root in old_roots for place in (path, one.file.path))
         is_old = is_below or (loss is not None and _is_older(path, loss.time))
         one.is_doubted = is_old or was_doubted(db, one.file)
+    lasting = [one.file for one in new if one.is_doubted]
+    # A follower waits for the review, which lists its files.
+    if rollback is not None and not survey.keeps and _awaits_peers(db, rollback):
+        for one in new:
+            one.is_doubted = one.is_doubted or _is_older(survey.path(one.number), rollback.time)
+    return lasting
+
+
+def _awaits_peers(db: sqlite3.Connection, rollback: Rollback) -> bool:
+    """Tell whether the retractions that a rollback has lost may still be with the peers alone."""
+    met = db.execute("SELECT 1 FROM peer WHERE last_seen > ? LIMIT 1", (rollback.time,))
+    return not rollback.reviewed and met.fetchone() is None
 
 
 def _lost_decisions(db: sqlite3.Connection, rollback: Rollback, me: AuthorId) -> bool:

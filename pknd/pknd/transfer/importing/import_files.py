@@ -37,6 +37,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.source_files import (
+    SourceFile,
     describe_sources,
     move_source,
     note_doubted,
@@ -76,6 +77,7 @@ class _Planned:
     left: dict[int, LeftItem] = field(default_factory=dict)
     elsewhere: set[Path] = field(default_factory=set)
     placing: Placing = field(default_factory=Placing)
+    doubted: list[SourceFile] = field(default_factory=list)
     continued: dict[int, FileNote] = field(default_factory=dict)
     unconfirmed: list[FileNote] = field(default_factory=list)
 
@@ -211,8 +213,8 @@ class Importer:
         replaced = await self._env.store.read(lambda db: replaced_versions(db, planned.new, people))
         if not request.dry_run:
             # First, since the doubt may come from the items that are noted next.
-            if doubted := [one.file for one in survey.files.values() if one.is_doubted]:
-                await self._env.store.write(partial(note_doubted, files=doubted))
+            if planned.doubted:
+                await self._env.store.write(partial(note_doubted, files=planned.doubted))
             if survey.returned is not None and (found_again := survey.returned.found):
                 await self._env.store.write(lambda db: put_sources(db, found_again))
             async for progress in self._move(planned.placing):
@@ -280,7 +282,9 @@ class Importer:
         planned, people = _Planned(), self.people
         self._env.store.read_now(partial(survey.add_published, files=self._env.store.files))
         if not request.again:
-            self._env.store.read_now(partial(find_doubted, survey=survey, me=self.people.me))
+            planned.doubted = self._env.store.read_now(
+                partial(find_doubted, survey=survey, me=self.people.me)
+            )
         survey.resolve()
 
         def add(db: sqlite3.Connection, one: Surveyed) -> Plan:

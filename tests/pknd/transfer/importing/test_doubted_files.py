@@ -143,6 +143,8 @@ async def test_a_restored_home_leaves_out_what_was_taken_back_since_the_backup(t
     anna.folder.joinpath("pkn.db").write_bytes(b"lost with its marks of retracted files")
     go_back(anna)
     async with anna.running():
+        # The retractions are still with Bruno.
+        assert (await imported(anna, garden, audience="trusted"))["imported"] == 0
         await come_back(anna, bruno)
         assert skipped(await imported(anna, garden, audience="trusted")) == ["Diary.md", "Salary.md"]
 

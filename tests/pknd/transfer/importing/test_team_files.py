@@ -9,6 +9,7 @@ import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import MoveRequest, TreeRequest
+from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.records.sources import source_hash
@@ -16,7 +17,7 @@ from tests.support.audience_changes import PICTURE
 from tests.support.authoring import refused, seen
 from tests.support.folders import imported, write
 from tests.support.homes import back_up, go_back
-from tests.support.inside import Inside
+from tests.support.inside import Inside, until_so
 from tests.support.machines import befriend, meet
 from tests.support.page import browser_of
 from tests.support.settling import settle
@@ -67,7 +68,7 @@ async def bring(person, folder, changed=None, **request):
 
 async def edit(person, ref, old, new):
     shown = await seen(person.daemon, ref)
-    assert old in shown.text
+    assert shown.text and old in shown.text
     request = EditRequest(text=shown.text.replace(old, new), shown=shown.shown)
     await person.daemon.library.items.edit(ref, request)
     await settle()
@@ -152,6 +153,34 @@ async def test_a_member_continues_a_colleagues_pages_after_a_yes(ann, ben, tmp_p
     # Ben cannot replace Ann's picture, so the page shows his own.
     await bring(ben, his, {"logo.svg": PICTURE.replace("4", "5")})
     assert (await seen(ann.daemon, "Welcome")).targets["logo.svg"] != logo
+
+
+async def test_an_item_without_a_source_is_found_by_its_folder_and_name(ann, ben, tmp_path):
+    first = write(tmp_path / "his", {"leave.md": LEAVE}) / "leave.md"
+    request = PublishRequest(path=str(first), copy=True, audience="team", kind="page", folder="hr")
+    await ben.daemon.library.items.publish(request)
+    await settle()
+    # The owner's newest version has Ann's words, which the file lacks.
+    await edit(ann, "Leave", "Thirty", "Forty")
+    await edit(ben, "Leave", "Ask first", "Ask me")
+    book = write(tmp_path / "hers", {"leave.md": LEAVE.replace("The end", "Bye")})
+    await done(
+        ann.daemon.transfer.folders.follow(FollowRequest(str(book), "team", 0, folder="hr", continues=True))
+    )
+    merged = LEAVE.replace("The end", "Bye").replace("Thirty", "Forty").replace("Ask first", "Ask me")
+    assert (await tree(ben), await text(ben)) == (["/hr Leave"], merged)
+
+    await done(
+        ann.daemon.library.items.retract_all(RetractRequest(words="Sick days", circle="team", others=True))
+    )
+    write(book, {"leave.md": LEAVE})
+
+    async def notes():
+        [folder] = (await ann.daemon.transfer.folders.listed()).folders
+        return ["--again" in one.note for one in folder.notes], folder.failed
+
+    await until_so("the follower's note", notes, ([True], ()))
+    assert "Sick" not in await text(ann)
 
 
 async def test_a_file_and_a_colleague_change_one_line(ann, ben, tmp_path):
