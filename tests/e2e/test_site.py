@@ -145,5 +145,7 @@ def test_private_notes_are_not_exported_into_a_site(ann: InsideNode, tmp_path: P
 
 
 def test_a_drawing_of_others_does_not_run_however_its_type_is_spelled() -> None:
-    drawing = Exported(1, Cid(b""), AuthorId(b""), 0, "X", None, "image/svg+XML", path="items/x.html")
+    drawing = Exported(
+        1, Cid(b""), AuthorId(b""), AuthorId(b""), 0, "X", None, "image/svg+XML", path="items/x.html"
+    )
     assert file_path(drawing, own=False) == "files/x.bin"

@@ -24,6 +24,7 @@ _ADDED = -1
 _PLACE = re.compile(r"<!--\0([0-9]+)-->")
 """Stand-in for a conflict. The parser has replaced each NUL of the text."""
 _INDENT = re.compile(r"[ \t>]*")
+_BULLET = re.compile(r"[ \t>]*(?:[-*+]|[0-9]+[.)]) +")
 _HEAD_LINES = {"fence": 1, "math_block": 1, "table_open": 2, "code_block": 0}
 """The blocks that a conflict interrupts, and how many of their first lines each part needs."""
 
@@ -86,7 +87,12 @@ def _parted(
             indent = ""
         around += [(lines[at], at) for at in range(done, place.begin)]
         closing = [f"{indent}{before.markup}\n"] if before and before.type in ("fence", "math_block") else []
-        added = (*closing, f"{indent}<!--\0{number}-->\n", *_head(sample, after, end))
+        added = (
+            *closing,
+            f"{indent}<!--\0{number}-->\n",
+            *_items(sample, tokens, begin, end),
+            *_head(sample, after, end),
+        )
         around += [(one, _ADDED) for one in added]
         wordings.append(
             [
@@ -134,6 +140,13 @@ def _head(sample: Sequence[str], token: Token | None, until: int) -> list[str]:
         lead, fence, rest = head[0].partition(token.markup)
         return [re.sub(r"[^\s>]", " ", lead) + fence + rest]
     return head
+
+
+def _items(sample: Sequence[str], tokens: Sequence[Token], begin: int, end: int) -> list[str]:
+    """Return lines that open again the items of lists that begin within a conflict and go on behind it."""
+    spans = (one.map for one in tokens if one.type == "list_item_open" and one.map)
+    firsts = (first for first, last in spans if begin <= first < end and "".join(sample[end:last]).strip())
+    return [f"{found[0]}…\n" for at in firsts if (found := _BULLET.match(sample[at]))]
 
 
 def _indent(line: str) -> str:

@@ -56,6 +56,7 @@ async def exported(daemon: Daemon, folder: Path, *, everybody: bool = False) -> 
         ("Top\n" + marked("*hers*\n", "*his*\n") + "End\n", "<p><em>{}</em></p>"),
         (marked(marked("hers\n", "third\n"), "his\n"), "<p>{}</p>"),
         ("- Top\n    - a\n" + marked("    - hers\n", "    - his\n") + "- End\n", "<li>{}</li>"),
+        (marked("- hers\n", "- his\n") + "    - End\n", "<li>{}</li>"),
         ("> Top\n" + marked("> hers\n", "> his\n") + "> End\n", "<p>{}</p>"),
         ("| a |\n|---|\n| Top |\n" + marked("| hers |\n", "| his |\n") + "| End |\n", "<td>{}</td>"),
         ("```\nTop\n" + marked("# hers\n", "# his\n") + "# End\n```\n", "<code># {}\n</code>"),
@@ -74,6 +75,7 @@ def test_each_wording_is_rendered_as_a_part_of_its_surroundings(text: str, each:
     assert each.format("hers") in wordings[0] and each.format("his") in wordings[-1]
     assert all(word in html for word in re.findall("Top|End|third", text))
     assert "<h1" not in html and "===" not in html and html.count("<blockquote") == text.startswith(">")
+    assert "- End" not in html
     assert not re.search("<<<|===|>>>", plain_markdown(text))
 
 
