@@ -32,6 +32,7 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.places import place_of
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader
 from pknd.storage.store.records.versions import records_of
 from pknd.storage.store.settings import get_setting, put_setting
@@ -272,6 +273,9 @@ class Placer:
             return False
         if now in (None, flat):
             return True
+        if now == TOP and state_of(self._db, item).position.rank and self._folders_of(item) == {TOP}:
+            # A rank needs a path, so an item that had none got the top with it.
+            return True
         if self._into is not None:
             export = None if root is None else self._exports.get(root)
             known = None if root is None else self._known(root if export is None else export.file)
@@ -279,26 +283,22 @@ class Placer:
             if root is None or (known is not None and known.into != self._into):
                 return True
             if known is None:
-                return not self._was_in(item, path)
+                return path not in self._folders_of(item)
         else:
             root = self._top(file.parent, audience, before=True)
         if any(file.is_relative_to(one.place) for one in self._exports.values()):
             # Entries of exports are known by keys, which do not say where they lay.
-            return not self._was_in(item, path)
+            return path not in self._folders_of(item)
         if root is None or not file.is_relative_to(root):
             return self._into is not None
         return file.parent.relative_to(root).parts != below
 
-    def _was_in(self, item: Cid, path: str) -> bool:
-        return any(
-            path
-            == (
-                one.body.path
-                if isinstance(one.body, Item)
-                else one.kind == PLACE and read_placement(one).path
-            )
-            for one in (held.record for held in records_of(self._db, item))
-        )
+    def _folders_of(self, item: Cid) -> set[str]:
+        """List all folders that an item has ever had."""
+        records = [held.record for held in records_of(self._db, item)]
+        stated = (one.body.path for one in records if isinstance(one.body, Item))
+        placed = (read_placement(one).path for one in records if one.kind == PLACE)
+        return {path for path in (*stated, *placed) if path is not None}
 
     def _path_now(self, item: Cid) -> str | None:
         place = self._place_of(item)

@@ -80,7 +80,7 @@ def test_subfolders_are_all_listed_as_people_sort_them(db):
 
 
 def test_a_folder_has_the_newest_settings_that_count(db):
-    circle, epoch = f"{ANNA.author.hex()}/team", EpochKey(bytes(32))
+    circle, epoch = "a" * 26 + "/team", EpochKey(bytes(32))
 
     def put(by, time, audience=circle, **fields):
         inner = by.record("place", Unknown(), time=time, audience=audience, extra={"folder": "/hr", **fields})

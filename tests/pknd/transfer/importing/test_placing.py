@@ -69,6 +69,7 @@ async def test_a_folder_from_before_is_asked_about_once(anna, tmp_path):
     for name in FILES:
         await anna.daemon.library.items.publish(PublishRequest(path=str(book / name)))
     write(book, {"layoffs/plan.md": "# Plan"})
+    await done(anna.daemon.library.collections.move(MoveRequest(item="Leave", after="Tax")))
     assert (await imported(anna, book, folder="a"))["unasked"] == [str(book)]
     await imported(anna, book, folder_names=False)
     assert (await imported(anna, book))["unasked"] == []
