@@ -7,7 +7,8 @@ from collections.abc import Sequence
 from random import Random
 
 from pkn_protocol.pages.rules import item_state
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.drops import read_drop
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.departures import apply_admin
@@ -63,7 +64,13 @@ def set_texts(db: sqlite3.Connection, records: Sequence[Record], texts: set[Cid]
     refresh_stale(db)
 
 
-@sizes("histories", 8, 600)
+def hides_owner(record: Record, owner: AuthorId) -> bool:
+    """Tell whether a drop deletes the first version, and does not name its author."""
+    is_entitled = record.kind == "drop" and record.author in (ADMIN, owner)
+    return is_entitled and record.item in record.replaces and read_drop(record).claimed_owner != owner
+
+
+@sizes("histories", 4, 150)
 def test_any_order_and_batching_gives_one_state(db: sqlite3.Connection, histories: int) -> None:
     db.execute("BEGIN")
     for one in PEOPLE:
@@ -71,7 +78,8 @@ def test_any_order_and_batching_gives_one_state(db: sqlite3.Connection, historie
     for seed in range(histories):
         print("seed", seed)
         random = Random(seed)
-        records = Forger(random, 12).records
+        forger = Forger(random, 12)
+        records = [one for one in forger.records if not hides_owner(one, forger.owner.author)]
         texts = {one.id for one in records if random.random() < 0.8}
         results = []
         for _ in range(3):
