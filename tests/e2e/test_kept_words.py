@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import os
-from collections.abc import AsyncIterator
+import shutil
+from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
@@ -24,9 +25,13 @@ from pkn_protocol.records.places import Placement
 from pknd.library.audience_changes.kept_words import KeptWords
 from pknd.library.editing.placing import place_draft
 from pknd.library.publishing.publisher import RecordDraft
+from pknd.storage.backup.create import make_backup
+from pknd.storage.backup.restore import restore
+from pknd.storage.home import open_home
 from pknd.storage.repair import repair
 from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import get, versions
+from pknd.storage.store.records.removal import drop_payload
 from pknd.storage.store.records.states import state_of
 from tests.support.disk import files_with
 from tests.support.harness import running, wait_for
@@ -196,8 +201,24 @@ async def test_an_admins_drop_leaves_only_the_users_own_lines(office: Office) ->
     assert "Five." in await text_at(bruno, copy.id) and not await traces(bruno, b"Four.")
 
 
-async def test_a_dropped_file_is_kept_across_a_stop_and_a_repair(
-    office: Office, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def repair_damage(who: Inside) -> None:
+    with (who.folder / "pkn.db").open("r+b") as damaged:
+        damaged.write(bytes(100))
+    for backup in (who.folder / "backups").glob("*"):
+        backup.unlink()
+    assert repair(who.folder, now=who.now()).repaired
+
+
+def restore_backup(who: Inside) -> None:
+    home, file, now = open_home(who.folder), who.folder.parent / "backup", who.now()
+    make_backup(home, file, with_files=True, now=now, random_bytes=os.urandom, progress=lambda *_: None)
+    shutil.rmtree(home.blocks)
+    restore(home, file, secret="", replace=True, now=now, progress=lambda *_: None)
+
+
+@pytest.mark.parametrize("recover", [repair_damage, pytest.param(restore_backup, marks=pytest.mark.long)])
+async def test_a_dropped_file_is_kept_although_the_daemon_stops_before_that(
+    office: Office, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, recover: Callable[[Inside], None]
 ) -> None:
     _, bruno, chiara, _ = office.people
     (path := tmp_path / "wing.bin").write_bytes(data := b"\0" + os.urandom(200_000))
@@ -210,11 +231,7 @@ async def test_a_dropped_file_is_kept_across_a_stop_and_a_repair(
         await settle()
         assert await kept(chiara) == []
         await office.stop(chiara)
-    with (chiara.folder / "pkn.db").open("r+b") as damaged:
-        damaged.write(bytes(100))
-    for backup in (chiara.folder / "backups").glob("*"):
-        backup.unlink()
-    assert (await asyncio.to_thread(repair, chiara.folder, now=chiara.now())).repaired
+    await asyncio.to_thread(recover, chiara)
     await office.start(chiara)
     await settle()
     [copy], store = await kept(chiara), chiara.env.store
@@ -293,6 +310,13 @@ async def test_news_count_the_versions_only_of_a_conflict(office: Office) -> Non
         *[(False, 2)] * 2,
         *[(True, 1)] * 2,
     ]
+
+    # A version whose text is on its way is news, and no conflict yet.
+    await change(bruno, clean, "Two.", "Two and more.")
+    await office.stop(bruno, chiara)
+    await anna.env.store.write(lambda db: drop_payload(db, versions(db, parse_cid(clean))[0].rowid))
+    [told] = await news(anna)
+    assert (told.item.author_name, told.item.have_payload, told.heads) == ("Bruno", False, 1)
 
 
 @pytest.mark.long

@@ -7,14 +7,12 @@ import sqlite3
 from collections.abc import Sequence
 from functools import partial
 
-from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Retraction
 from pkn_protocol.values import value_class
 from pknd.base import log
-from pknd.base.errors import DomainError
 from pknd.library.audience_changes.erased_words import ErasedWords
 from pknd.library.audience_changes.kept_drafts import kept_drafts
 from pknd.library.publishing.publisher import Draft, Made, Publisher
@@ -40,6 +38,10 @@ _GATHER_SECONDS = 0.5
 _PATIENCE_SECONDS = 10.0
 """Longest wait for the text that remains. Without it, more of the user's lines are kept than were erased."""
 _RETRY_SECONDS = 60.0
+
+
+class _ErasedMore(Exception):
+    """More of an item was saved while its copies were signed."""
 
 
 @value_class
@@ -79,7 +81,9 @@ class KeptWords:
     async def _try_to_keep(self, item: Cid) -> bool:
         try:
             await self._keep(item)
-        except DomainError as error:
+        except _ErasedMore:
+            return False
+        except Exception as error:
             # The records stay saved, and the other items go on.
             log.failure("items.words_not_kept", error)
             return False
@@ -94,7 +98,7 @@ class KeptWords:
 
         def finish(db: sqlite3.Connection) -> None:
             if saved_records(db, item) != plan.saved:
-                raise DomainError(ErrorCode.CONFLICT, "more of the item was erased meanwhile")
+                raise _ErasedMore
             for one in made:
                 if one.draft.same_as is not None:
                     hand_over_content(db, one.draft.same_as, one.record)
