@@ -14,6 +14,7 @@ import { createRequire } from 'node:module'
 import { blake2b } from '@noble/hashes/blake2b'
 import { ed25519 } from '@noble/curves/ed25519'
 import { checkChannel } from './channel.mjs'
+import { checkPages } from './pages.mjs'
 import { checkReconciliation } from './reconciliation.mjs'
 
 // Its module for import names a file that is not in the package; the one for require is whole.
@@ -161,6 +162,7 @@ for (const seed of [own.author_seed, own.device_seed]) {
   check(dagCbor.decode(state).people[0][2] === own.petname, 'another petname')
 }
 
+checkPages(read('pages.json'), check, { cidOf, verifies })
 checkReconciliation(read('reconciliation.json'), check)
 const holds = (signature, message, key) => isPrimeOrder(key) && sodium.crypto_sign_verify_detached(signature, message, key)
 checkChannel(read('channel.json'), check, { holds, verifies })

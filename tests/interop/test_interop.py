@@ -19,8 +19,8 @@ INSTALL_SECONDS = 110
 
 @pytest.mark.needs("node")
 def test_node_reads_our_records_and_we_read_those_of_node(tmp_path: Path) -> None:
-    for name in ("package.json", "package-lock.json", "check.mjs", "reconciliation.mjs", "channel.mjs"):
-        shutil.copy(HERE / name, tmp_path)
+    for file in (*HERE.glob("package*.json"), *HERE.glob("*.mjs")):
+        shutil.copy(file, tmp_path)
     run(["npm", "ci", "--no-audit", "--no-fund", "--ignore-scripts", "--loglevel=error"], tmp_path)
     output = tmp_path / "records.json"
     said = run(["node", "check.mjs", str(VECTORS), str(output)], tmp_path)

@@ -1,0 +1,79 @@
+// The owner, heads, position and trash of a circle's item, by docs/spec/pages.md. Texts are not merged here.
+
+import * as dagCbor from '@ipld/dag-cbor'
+import { blake2b } from '@noble/hashes/blake2b'
+
+const hex = bytes => Buffer.from(bytes).toString('hex')
+const compare = (a, b) => a.time - b.time || Buffer.compare(a.bytes, b.bytes)
+const greatest = list => list.filter(Boolean).sort(compare).at(-1)
+
+function reached (links, start) {
+  const found = new Set(start)
+  for (const id of found) for (const next of links.get(id) ?? []) found.add(next)
+  return found
+}
+
+function ownerOf (versions, drops) {
+  const first = versions.find(one => !one.item)
+  if (first) return first.author
+  const ofDrop = one => one.replaces.includes(String(one.item)) ? one.author : null
+  const claims = new Set([...versions, ...drops].map(one => one.owner ? hex(one.owner) : one.kind === 'drop' && ofDrop(one)))
+  const named = [...claims].filter(Boolean)
+  return named.length === 1 ? named[0] : null
+}
+
+function linksOf (versions, drops) {
+  const links = new Map(versions.map(one => [one.id, one.replaces]))
+  const added = drops.flatMap(one => [...one.replaces, ...(one.over ?? []).map(String)].map(to => [String(one.about), to]))
+  const add = (map, [from, to]) => map.set(from, [...(map.get(from) ?? []), to])
+  const stated = added.reduce(add, new Map(links))
+  return added.filter(([from, to]) => !reached(stated, [to]).has(from)).reduce(add, links)
+}
+
+function stateOf (records, admin) {
+  const [drops, places] = ['drop', 'place'].map(kind => records.filter(one => one.kind === kind))
+  const versions = records.filter(one => !drops.includes(one) && !places.includes(one))
+  const owner = ownerOf(versions, drops)
+  const governs = one => one.author === owner || one.author === admin
+  const isOpen = versions.some(one => governs(one) && one.kind === 'page') || !versions.some(governs)
+  const counts = one => governs(one) || !owner || (isOpen && ['page', 'drop', 'place'].includes(one.kind))
+  const counting = new Map(versions.filter(counts).map(one => [one.id, one]))
+  const links = linksOf(versions, drops.filter(counts))
+  const replaced = reached(links, [...counting.keys()].flatMap(id => links.get(id)))
+  const heads = [...counting.values()].filter(one => !replaced.has(one.id)).sort(compare).reverse()
+
+  function positionOf (id) {
+    const inherited = greatest((links.get(id) ?? []).map(positionOf))
+    const version = counting.get(id)
+    if (!version?.path || (version.placed === undefined && version.path === inherited?.path)) return inherited
+    const moved = version.replaces.some(one => counting.has(one)) ? Math.max(version.time, (inherited?.time ?? -1) + 1) : 0
+    return greatest([inherited, { ...version, time: version.placed === undefined ? moved : Math.min(version.placed, version.time) }])
+  }
+
+  const position = greatest([...heads.map(one => positionOf(one.id)), ...places.filter(one => one.path && counts(one))])
+  const trash = greatest(places.filter(one => one.trash === false || (one.trash && counts(one))))?.trash || []
+  return {
+    owner,
+    heads: heads.map(one => one.id),
+    path: position?.path ?? null,
+    rank: position?.rank ?? null,
+    trashed: heads.every(one => trash.map(String).includes(one.id))
+  }
+}
+
+export function checkPages (vectors, check, { cidOf, verifies }) {
+  for (const vector of vectors.states) {
+    const records = vector.blocks.map(text => {
+      const block = Buffer.from(text, 'hex')
+      const [fields, cid] = [dagCbor.decode(block), cidOf(block)]
+      check(verifies(fields), `${vector.name}: a signature does not hold`)
+      return { ...fields, id: String(cid), bytes: cid.bytes, author: hex(fields.author), replaces: (fields.replaces ?? []).map(String) }
+    })
+    for (const [name, value] of Object.entries(stateOf(records, vectors.admin))) {
+      check(JSON.stringify(value) === JSON.stringify(vector[name]), `${vector.name}: ${name} differs`)
+    }
+  }
+  const hash = text => hex(blake2b(Buffer.from(text), { dkLen: 8 }))
+  check(hash(vectors.formerly.key) === vectors.formerly.hash, 'another hash of a former name')
+  check(hash(vectors.source.path.normalize('NFC')) === vectors.source.hash, 'another source')
+}

@@ -1,0 +1,203 @@
+"""Vectors of an item's state, of its fields, and of merges. The answers are stated here, not computed."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from pkn_protocol.records.cbor import CidLink, Value
+from pkn_protocol.records.codec import sign_record
+from pkn_protocol.records.ids import AuthorId, cid_text, dag_cbor_cid, raw_cid
+from pkn_protocol.records.model import Body, Item, Payload, Record, Retraction, Unknown
+from pkn_protocol.records.rosters import named_circle
+from pkn_protocol.records.signing import Ed25519Key
+from pkn_protocol.records.sources import source_hash
+from pkn_protocol.records.targets import former_name, name_key
+from tests.vectors.relayed import TIME
+
+ANNA, BEN, CLEO = range(1, 4)
+"""The people, by the byte of their seeds. Anna is the admin."""
+_BASE = "one\ntwo\nthree\n"
+_LINKS: list[Value] = [CidLink(dag_cbor_cid(bytes([number]))) for number in range(65)]
+
+
+def _author(person: int) -> AuthorId:
+    return AuthorId(Ed25519Key.from_seed(bytes([person]) * 32).public)
+
+
+CIRCLE = named_circle(_author(ANNA), "aero")
+
+
+def _signed(person: int, kind: str, body: Body, **fields: Any) -> Record:
+    device = Ed25519Key.from_seed(bytes([person + 16]) * 32)
+    return sign_record(author=_author(person), key=device, kind=kind, body=body, audience=CIRCLE, **fields)
+
+
+class _Story:
+    """The records of an item that Ben begins. A record's number is its place here, and dates it."""
+
+    def __init__(self, kind: str = "page") -> None:
+        self.kind = kind
+        self.records: list[Record] = []
+        self.texts: dict[int, str] = {}
+        self.edit(BEN, _BASE, path="/", tags=("old",))
+
+    def edit(self, person: int, text: str, *replaces: int, title: str = "Handbook", **fields: Any) -> _Story:
+        self.texts[len(self.records)] = text
+        payload = Payload("text/markdown", len(text), raw_cid(text.encode()), bytes(32))
+        fields = {"owner": _author(BEN) if replaces else None} | fields
+        return self._add(person, self.kind, Item(title, payload=payload, **fields), replaces, {})
+
+    def drop(self, person: int, *named: int, about: int, over: tuple[int, ...] = ()) -> _Story:
+        extra: dict[str, Value] = {"about": CidLink(self.records[about].id), "owner": _author(BEN)}
+        return self._add(
+            person, "drop", Unknown(), named, extra | ({"over": self._links(over)} if over else {})
+        )
+
+    def move(self, person: int, path: str, rank: str) -> _Story:
+        return self._add(person, "place", Unknown(), (), {"path": path, "rank": rank})
+
+    def trash(self, person: int, *heads: int) -> _Story:
+        return self._add(person, "place", Unknown(), (), {"trash": self._links(heads) or False})
+
+    def case(
+        self, name: str, *heads: int, gone: tuple[int, ...] = (), late: tuple[int, ...] = (), **answers: Any
+    ) -> dict[str, Any]:
+        """State the answers. The records in `gone` are not held, and those in `late` lack their texts."""
+        ids = [cid_text(one.id) for one in self.records]
+        merged = answers.pop("merged", heads)
+        usual = {
+            "owner": _author(BEN).hex(),
+            "title": "Handbook",
+            "path": "/",
+            "rank": None,
+            "trashed": False,
+        }
+        return {
+            "name": name,
+            "blocks": [one.block.hex() for number, one in enumerate(self.records) if number not in gone],
+            "texts": {ids[number]: text for number, text in self.texts.items() if number not in gone + late},
+            "heads": [ids[number] for number in heads],
+            "merged": [ids[number] for number in merged],
+            "beside": [ids[number] for number in heads if number not in (*merged, *late)],
+            **({"text": self.texts[merged[0]], "tags": []} | usual | answers),
+        }
+
+    def _links(self, numbers: tuple[int, ...]) -> list[Value]:
+        return [CidLink(self.records[number].id) for number in numbers]
+
+    def _add(
+        self, person: int, kind: str, body: Body, named: tuple[int, ...], extra: dict[str, Value]
+    ) -> _Story:
+        item = self.records[0].id if self.records else None
+        replaces, time = tuple(self.records[number].id for number in named), TIME + len(self.records)
+        self.records.append(_signed(person, kind, body, time=time, item=item, replaces=replaces, extra=extra))
+        return self
+
+
+def _edited() -> _Story:
+    return _Story().edit(CLEO, _BASE + "four\n", 0)
+
+
+def _forked() -> _Story:
+    return _edited().edit(BEN, _BASE + "five\n", 0)
+
+
+def _leaked() -> _Story:
+    return _Story().edit(CLEO, _BASE + "secret\n", 0).edit(ANNA, _BASE, 1).drop(ANNA, 1, about=2, over=(0,))
+
+
+def _states() -> list[dict[str, Any]]:
+    both = _BASE + "four\nfive\n"
+    crossed = _forked().edit(CLEO, both, 1, 2, title="Manual", tags=("new",)).edit(BEN, both, 1, 2)
+    return [
+        _Story().case("a first version", 0, tags=["old"]),
+        _forked().case("two insertions at one place", 2, 1, text=both),
+        crossed.case("a new title outlasts two merges", 4, 3, title="Manual", tags=["new"]),
+        _forked().case("a missing base", 2, 1, gone=(0,), merged=(2,), path=None),
+        _edited().case("a head without its text", 1, late=(1,), merged=(0,), tags=["old"]),
+        _edited().case("the owner by a claim", 1, gone=(0,), path=None),
+        _edited()
+        .edit(CLEO, "mine\n", 1, owner=_author(CLEO))
+        .case("claims that differ", 2, gone=(0,), owner=None, path=None),
+        _Story("note")
+        .edit(CLEO, "no\n", 0)
+        .trash(CLEO, 0)
+        .case("a member on another's note", 0, tags=["old"]),
+        _Story("note").edit(ANNA, "yes\n", 0).case("an admin on another's note", 1),
+        _leaked().case("over bridges a dropped version", 2, gone=(1,)),
+        _leaked().edit(BEN, "secret\n", 1).case("a late version stands beside", 4, 2, gone=(1,), merged=(2,)),
+        _edited().drop(CLEO, about=0, over=(1,)).case("a drop's link on a cycle is ignored", 1),
+        _Story()
+        .move(CLEO, "/hr", "i")
+        .edit(BEN, "later\n", 0, path="/", placed=0)
+        .case("an edit does not undo a move", 2, path="/hr", rank="i"),
+        _Story()
+        .move(CLEO, "/hr", "i")
+        .edit(BEN, "later\n", 0, path="/it")
+        .case("a move by release 0.3", 2, path="/it"),
+        _Story()
+        .edit(BEN, "later\n", 0, path="/it", placed=TIME + 9)
+        .move(CLEO, "/hr", "i")
+        .case("placed is at most the version's time", 1, path="/hr", rank="i"),
+        _edited().trash(BEN, 1).case("in the trash", 1, trashed=True),
+        _edited().trash(BEN, 0).case("a concurrent edit leaves the trash", 1),
+        _Story("note").trash(BEN, 0).trash(CLEO).case("any member restores", 0, tags=["old"]),
+    ]
+
+
+FIELDS: list[tuple[str, str, list[Value], list[Value]]] = [
+    ("page", "owner", [bytes(32)], [bytes(31), "Ben"]),
+    ("page", "formerly", [bytes(8), bytes(64)], [b"", bytes(9), bytes(72), ["Handbook"]]),
+    ("page", "rank", ["01", "z" * 64], ["", "10", "A", "z" * 65, 1]),
+    ("page", "placed", [0, 2**48], [-1, 2**48 + 1, True]),
+    ("page", "source", [bytes(8)], [bytes(7)]),
+    ("page", "joined", [True], [False, 1]),
+    ("drop", "owner", [bytes(32)], [bytes(33)]),
+    ("drop", "over", [_LINKS[:16]], [[], _LINKS[:17], _LINKS[:1] * 2, [CidLink(raw_cid(b""))]]),
+    ("place", "trash", [False, _LINKS[:64]], [True, [], _LINKS]),
+    ("place", "path", ["/"], ["hr", "/hr/"]),
+    ("place", "folder", ["/hr"], ["/.."]),
+    ("place", "rank", ["i"], ["0"]),
+    ("place", "title", ["", "People"], ["t" * 513, 1]),
+    ("retraction", "seen", [_LINKS[:1]], [_LINKS[:17], _LINKS[0]]),
+]
+"""A kind and a field, with valid and malformed values."""
+
+
+def with_field(kind: str, field: str, value: Value) -> Record:
+    body = Item("Handbook") if kind == "page" else Retraction() if kind == "retraction" else Unknown()
+    item = None if kind == "page" else dag_cbor_cid(b"")
+    return _signed(BEN, kind, body, time=TIME, item=item, extra={field: value})
+
+
+_MERGES = [
+    ("two paragraphs at one place", "A\n\nZ\n", "A\n\nB\n\nZ\n", "A\n\nC\n\nZ\n", "A\n\nB\n\nC\n\nZ\n"),
+    ("one insertion has the other", "A\nZ\n", "A\nC\nZ\n", "A\nB\nC\nD\nZ\n", "A\nB\nC\nD\nZ\n"),
+    ("a part of a line is not that line", "A\nZ\n", "A\nB\nZ\n", "A\nB C\nZ\n", "A\nB\nB C\nZ\n"),
+    ("a shared entry of a list", "- a\n", "- a\n- b\n- c\n", "- a\n- d\n- b\n", "- a\n- b\n- c\n- d\n"),
+    ("a line that both moved", "M\nA\nB\nC\nD\n", "A\nB\nM\nC\nD\n", "A\nB\nC\nD\nM\n", "A\nB\nC\nD\nM\n"),
+    ("a conflict", "A\nB\nZ\n", "A\nC\nZ\n", "A\nD\nZ\n", "A\n<<<<<<<\nC\n=======\nD\n>>>>>>>\nZ\n"),
+]
+
+
+def files() -> dict[str, Any]:
+    return {
+        "circle": CIRCLE,
+        "admin": _author(ANNA).hex(),
+        "states": _states(),
+        "fields": [
+            {"field": field, "block": with_field(kind, field, value).block.hex(), "valid": values is valid}
+            for kind, field, valid, malformed in FIELDS
+            for values in (valid, malformed)
+            for value in values
+        ],
+        "merges": [
+            dict(zip(("name", "base", "older", "newer", "text"), one, strict=True)) for one in _MERGES
+        ],
+        "formerly": {
+            "name": "On_Call.md",
+            "key": "on call",
+            "hash": former_name(name_key("On_Call.md")).hex(),
+        },
+        "source": {"path": "/hr/cafe\u0301.md", "hash": source_hash("/hr", "cafe\u0301.md").hex()},
+    }
