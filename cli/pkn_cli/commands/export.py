@@ -83,8 +83,8 @@ def export_site(app: App, folder: str, title: str, base: str, **chosen: Any) -> 
     """Export your public items as a static web site.
 
     It has a page for each item, an index, tags, a feed and a search. Open DIR/index.html, or copy DIR to any
-    web server. Items that are not public are never in it. If your items have folders or an order, it also
-    has a table of contents with the titles of those folders.
+    web server. Items that are not public are never in it. If your items have an order or titled folders,
+    it also has a table of contents. The names of untitled folders are not shown.
 
     Export to the same folder again to bring it up to date. Pages keep their addresses.
     """

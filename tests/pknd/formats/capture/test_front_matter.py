@@ -202,7 +202,7 @@ def test_a_file_of_fields_that_is_no_markdown_is_left_alone(tmp_path: Path) -> N
 
 def told(fields: str) -> tuple[Captured, str]:
     """A note with these fields, and its warnings."""
-    captured = capture_markdown(f"---\n{fields}\n---\n", fallback_title="file")
+    captured = capture_markdown(f"---\n{fields}\n---\n", fallback_title="file", is_typed=False)
     return captured, " ".join(captured.warnings)
 
 

@@ -25,7 +25,7 @@ class Chapter:
 def contents_of(
     db: sqlite3.Connection, owners: Mapping[AuthorId, str], pages: Mapping[Cid, Chapter], *, now: int
 ) -> list[Chapter]:
-    """Arrange the pages of a site. Return nothing if no folder or order was given to them."""
+    """Arrange the pages of a site. Return nothing if they have neither titled folders nor an order."""
     is_arranged = False
 
     def below(tree: TreeReader, folder: str) -> Iterator[Chapter]:
@@ -34,10 +34,11 @@ def contents_of(
             if isinstance(one, Folder):
                 # The title of a front page that is not in the site must not get there.
                 fronts = [each for each in tree.entries(one.path, limit=1) if each.title == one.title]
-                title = one.name if fronts and fronts[0].item not in pages else one.label
-                if parts := list(below(tree, one.path)):
-                    is_arranged = True
-                    yield Chapter(title, parts=parts)
+                title = "" if fronts and fronts[0].item not in pages else one.title
+                parts = list(below(tree, one.path))
+                is_arranged = is_arranged or bool(parts and (title or one.rank))
+                # The name of an untitled folder comes from the user's disk, and was not written for visitors.
+                yield from [Chapter(title, parts=parts)] if title and parts else parts
             elif one.item in pages:
                 is_arranged = is_arranged or one.rank is not None
                 yield pages[one.item]
