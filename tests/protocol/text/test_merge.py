@@ -101,6 +101,22 @@ def test_any_two_versions_give_the_same_text_on_two_machines_and_lose_no_line(
             assert set(texts[mine].split("\n")) - known <= lines
 
 
+def test_moved_lines_are_never_lost_and_hardly_ever_doubled() -> None:
+    doubled = 0
+    for random in map(Random, range(500)):
+        base, gap = [f"line {number}" for number in range(random.randint(3, 9))], "\n" * random.randint(1, 2)
+        one, other = list(base), list(base)
+        for number, side in enumerate((one, one, other, other)):
+            at = random.choice([0, random.randrange(len(side))])
+            line = side.pop(at) if random.random() < 0.7 else f"line {number + 10}"
+            side.insert(random.randint(0, len(side)), line)
+        merged = merge_texts(gap.join(base), gap.join(one), gap.join(other))
+        lines = [line for line in merged.text.split("\n") if line.startswith("line")]
+        assert set(lines) == {*one, *other}
+        doubled += not merged.conflicts and len(lines) > len(set(lines))
+    assert doubled <= 1
+
+
 def test_two_people_change_different_sentences_of_one_paragraph() -> None:
     one, other = BASE.replace("daily", "twice a day"), BASE.replace("rye", "spelt")
     merged = merge_texts(BASE, one, other)

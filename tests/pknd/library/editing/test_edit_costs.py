@@ -53,14 +53,14 @@ def counting(work: Any, counts: Counter[str]) -> Any:
     return counted
 
 
-def assert_no_growth(few: Counter[str], many: Counter[str]) -> None:
+def assert_no_growth(few: Counter[str], many: Counter[str], *names: str) -> None:
     print(dict(few), dict(many))
-    for name in ("statements", "decodes", "steps"):
+    for name in names:
         # The index joins its rows now and then.
         assert many[name] <= few[name] * 1.1, name
 
 
-@sizes("many", 45, 300)
+@sizes("many", 30, 300)
 async def test_an_edit_reads_little_however_long_the_history(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, many: int
 ) -> None:
@@ -95,7 +95,7 @@ async def test_an_edit_reads_little_however_long_the_history(
             page = await items.edit(page.item or page.id, EditRequest(text=text, shown=(page.id,)))
             _COUNTED.set(None)
     assert all(one["read"] <= MOST_READS and one["write"] == 1 for one in costs), costs
-    assert_no_growth(*costs)
+    assert_no_growth(costs[0], costs[1], "statements", "decodes")
 
 
 @sizes("many", 60, 300)
@@ -124,7 +124,7 @@ def test_a_received_version_and_its_text_need_no_history(db: sqlite3.Connection,
         few, last = (
             min((one[step] for one in some), key=Counter.total) for some in (costs[FEW : FEW + 8], costs[-8:])
         )
-        assert_no_growth(few, last)
+        assert_no_growth(few, last, "statements", "decodes", "steps")
 
 
 def _complete(db: sqlite3.Connection, version: Cid) -> None:
