@@ -11,6 +11,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import MoveRequest, TreeRequest
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.records.sources import source_hash
 from tests.support.audience_changes import PICTURE
@@ -157,7 +158,7 @@ async def test_a_member_continues_a_colleagues_pages_after_a_yes(ann, ben, tmp_p
 
 async def test_an_item_without_a_source_is_found_by_its_folder_and_name(ann, ben, tmp_path):
     first = write(tmp_path / "his", {"leave.md": LEAVE}) / "leave.md"
-    request = PublishRequest(path=str(first), copy=True, audience="team", kind="page", folder="hr")
+    request = PublishRequest(path=str(first), copy=True, audience="team", kind=Kind.PAGE, folder="hr")
     await ben.daemon.library.items.publish(request)
     await settle()
     # The owner's newest version has Ann's words, which the file lacks.
