@@ -46,9 +46,13 @@ class Comparisons:
         before = self._same[sync]
 
         async def compare() -> None:
-            # As the check of each minute would.
+            # As a minute later, when the records that came lately may be fetched again.
             if sync.is_caught_up(compared=True):
-                sync._do(sync._node.device_removed((), node.inside.now()))
+                sync._do(
+                    sync._node.device_removed(
+                        node.inside.daemon.social.people.view.neighbours, node.inside.now()
+                    )
+                )
 
         def is_same() -> bool:
             Background.current().run(compare())
