@@ -29,7 +29,7 @@ from PIL import Image
 
 from pkn_protocol.control.invitations import JoinRequest
 from tests.support.harness import Node, running, wait_for
-from tests.support.homes import HOMES, anna_and_bruno, damage
+from tests.support.homes import HOMES, anna_and_bruno, damage, kill_in_migration
 from tests.support.inside import Inside
 from tests.support.machines import meet, until_read
 
@@ -100,6 +100,7 @@ def test_two_friends_of_schema_5_keep_all_they_had_and_go_on(tmp_path: Path) -> 
         assert anna.titles("safe") == ["Ledger"]
         assert bruno.titles("frost") == ["Garlic"]
         assert bruno.titles("walrus") == []
+        assert "Garlic" in anna.run("list", "--tree").stdout
         bruno.connect(anna)
         anna.publish("Sow the medlar pips in autumn.")
         wait_for("the new note to reach the old friend", lambda: bruno.titles("pips") != [])
@@ -114,6 +115,7 @@ def test_a_circle_of_schema_20_keeps_all_it_had_and_goes_on(tmp_path: Path) -> N
             assert node.titles("frost") == ["Leek"]
             assert node.titles("Thursdays") == node.titles("madrigals") == ["Rehearsals"]
             assert node.titles("walrus") == []
+            assert "Rehearsals" in node.run("list", "--tree", "--circle", "choir").stdout
         bruno.connect(anna)
         bruno.publish("The concert is in the orangery.", "--to", "choir")
         wait_for("the new note to reach the circle", lambda: anna.titles("orangery") != [])
@@ -130,7 +132,8 @@ def assert_whole_wiki(node: Node) -> None:
 
     def history(item: str) -> list[tuple[str, str]]:
         versions = node.pkn("history", item)["versions"]
-        return [(name(one), node.run("get", one["ref"]).stdout) for one in reversed(versions)]
+        refs = {f"{one['id']}@{one['number']}": name(one) for one in reversed(versions)}
+        return [(who, node.run("get", ref).stdout) for ref, who in refs.items()]
 
     assert node.pkn("verify")["bad"] == []
     team = node.pkn("circle", "show", "aero")
@@ -194,11 +197,15 @@ def erase(admin: Node, title: str, word: str) -> None:
 
 def test_a_team_of_schema_33_keeps_its_wiki_and_goes_on(tmp_path: Path) -> None:
     anna, bruno = anna_and_bruno(tmp_path, 33)
+    kill_in_migration(bruno.home)
     with running(anna, bruno):
         assert_whole_wiki(anna)
         assert_whole_wiki(bruno)
         assert "Bruno mentioned you in Expenses" in anna.run("news").stdout
         erase(bruno, "Paint", "varnish")
+        # The notice of an archived page is an ordinary version.
+        bruno.pkn("edit", bruno.pkn("show", "Fax (archived)")["item"] + "@2")
+        assert bruno.titles("attic", "--local") == ["Fax"]
         bruno.connect(anna)
         anna.pkn("merge", anna.pkn("show", "Wifi")["comments"][0]["id"])
         bruno.pkn("edit", "Glue", "-", text="# Glue\n\nUse resin.\n")

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
-import sys
 from collections import Counter
 from pathlib import Path
 
@@ -16,16 +14,9 @@ from pknd.network.channel.peer_connection import PeerConnection
 from pknd.network.sync.service import Sync
 from pknd.social.circles import older_members
 from tests.support.harness import AnyNode, Node, running, wait_for
+from tests.support.homes import kill_in_migration
 from tests.support.inside_node import Background, InsideNode
 from tests.support.released import ReleasedNode
-
-KILLED_MIGRATION = """
-import os, pathlib, sys
-from pknd.storage.store.migrations import m34_item_states
-from pknd.storage.store.store import Store
-m34_item_states.apply_drop = lambda *_: os._exit(9)
-Store.open(pathlib.Path(sys.argv[1]))
-"""
 
 
 class Comparisons:
@@ -138,12 +129,14 @@ def test_a_member_on_the_last_release_stays_in_step_and_upgrades(
             tree = nadia.run("list", "--tree", "--circle", "aero").stdout
             assert "Laboratory" in tree and "Fax" not in tree
 
-    killed = subprocess.run([sys.executable, "-c", KILLED_MIGRATION, bruno.home], check=False)
-    assert killed.returncode == 9
-    upgraded = Node("Bruno", tmp_path)
-    with running(upgraded):
-        assert upgraded.pkn("verify")["bad"] == []
-        now = upgraded.run("list", "--tree", "--circle", "aero").stdout
-        assert [one for one in now.splitlines() if "Early" not in one][:2] == tree.splitlines()[:2]
-        assert "Fax" not in now and "Friday" in text(upgraded, note)
-        assert "qqsecret" not in text(upgraded, wifi) and not upgraded.pkn("show", wifi)["comments"]
+        kill_in_migration(bruno.home)
+        upgraded = Node("Bruno", tmp_path)
+        with running(upgraded):
+            assert upgraded.pkn("verify")["bad"] == []
+            tree = upgraded.run("list", "--tree", "--circle", "aero").stdout
+            assert "Laboratory" in tree and "Wifi" in tree and "Fax" not in tree
+            assert "qqsecret" not in text(upgraded, wifi) and not upgraded.pkn("show", wifi)["comments"]
+            # The release fetched no text for a version that it hid.
+            upgraded.connect(anna)
+            wait_for("the admin's edit", lambda: "Friday" in text(upgraded, note))
+            assert not anna.pkn("status")["alerts"] and not anna.pkn("circle", "show", "aero")["older"]

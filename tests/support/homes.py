@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import os
 import sqlite3
+import subprocess
+import sys
 import tarfile
 from pathlib import Path
 
@@ -43,6 +45,19 @@ def anna_and_bruno(tmp_path: Path, schema: int) -> tuple[Node, Node]:
     for name in ("anna", "bruno"):
         (tmp_path / name).chmod(0o700)
     return Node("Anna", tmp_path), Node("Bruno", tmp_path)
+
+
+def kill_in_migration(home: Path) -> None:
+    """Begin to upgrade a home, and die without clean-up when the states of its items are half written."""
+    program = (
+        "import os, pathlib, sys\n"
+        "from pknd.storage.store.migrations import m34_item_states as migration\n"
+        "from pknd.storage.store.store import Store\n"
+        "refresh = migration.refresh_stale\n"
+        "migration.refresh_stale = lambda db: (refresh(db), os._exit(9))\n"
+        "Store.open(pathlib.Path(sys.argv[1]))"
+    )
+    assert subprocess.run([sys.executable, "-c", program, home], check=False).returncode == 9
 
 
 async def filled_home(home: Path, person: Person, *, notes: int = 60) -> None:
