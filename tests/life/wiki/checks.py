@@ -1,0 +1,102 @@
+"""The promises of a team's wiki, checked when all members are connected."""
+
+from __future__ import annotations
+
+from pkn_cli.client import path_of
+from tests.life.wiki.team import BOARD, CIRCLE, MARKER, Team, ask, is_member, is_released, show
+from tests.support.harness import wait_for
+
+_SAME = ("title", "text", "folder", "heads", "shown", "trashed", "tags")
+
+
+def meet(team: Team) -> None:
+    """Start everybody, and wait until no promise is broken."""
+    for one in team.members:
+        team.start(one)
+    broken = []
+
+    def holds() -> bool:
+        broken[:] = [*_differences(team), *_lost_lines(team)]
+        return not broken
+
+    try:
+        wait_for("the wiki to agree", holds)
+    except AssertionError:
+        raise AssertionError(broken) from None
+
+
+def check_secrecy(team: Team) -> None:
+    """Look into the members' files for erased words, and for texts that are not theirs."""
+    for node in team.members:
+        unwanted = {
+            word for word, one in team.secrets.items() if one.is_erased and node.name not in one.keepers
+        }
+        unwanted = set() if is_released(node) else unwanted
+        joined = team.without_past.get(node.name, -1)
+        unwanted |= {line for page in team.pages if page.written_at < joined for line in page.lines}
+        if not is_member(node, BOARD):
+            unwanted |= {
+                line
+                for page in team.pages
+                if page.circle == BOARD
+                for line in page.lines
+                if not any(line in other.lines for other in team.pages if other.circle == CIRCLE)
+            }
+        for word in unwanted:
+            wait_for(f"{word} to leave the files of {node.name}", lambda: _is_absent(node, word))  # noqa: B023
+
+
+def all_words(node, seen) -> str:
+    """Join a page's text and the heads beside it."""
+    beside = [one for one in seen["heads"] if one not in seen["shown"]]
+    texts = (show(node, f"{one}@1" if one == seen["item"] else one) for one in beside)
+    return "\n".join([seen["text"] or "", *((one and one["text"]) or "" for one in texts)])
+
+
+def _is_absent(node, word: str) -> bool:
+    return not _finds(node, word) and not node.files_with(word.encode())
+
+
+def _finds(node, word: str) -> bool:
+    return bool(ask(node, "POST", "query", query=word, scope="local", each=True)["result"]["hits"])
+
+
+def _differences(team: Team):
+    alike = [one for one in team.members if not is_released(one) and one.name not in team.without_past]
+    views = {one.name: _view(team, one) for one in alike}
+    for name, view in views.items():
+        for key, value in view.items():
+            if value != views["Ann"][key]:
+                yield f"{name} sees {key} as {value}, and Ann as {views['Ann'][key]}"
+
+
+def _view(team: Team, node) -> dict:
+    tree = node.control.get(path_of("tree"), (("circle", CIRCLE),))
+    view = {"tree": (tree["folders"], [(one["id"], one["title"], one["folder"]) for one in tree["entries"]])}
+    for page in team.pages:
+        if page.circle == CIRCLE and page.deleted_by is None:
+            seen = show(node, page.id)
+            said = seen and [one["text"] for one in seen["comments"]]
+            view[page.id] = seen and ([seen.get(key) for key in _SAME], said, seen.get("awaited"))
+    return view
+
+
+def _lost_lines(team: Team):
+    members = {one.name: one for one in team.members if not is_released(one)}
+    for page in team.pages:
+        seen = show(team.admin, page.id)
+        words = "" if seen is None else all_words(team.admin, seen)
+        found = MARKER.findall((seen and seen["text"]) or "")
+        yield from (f"{line} stands twice in {seen['text']}" for line in set(found) if found.count(line) > 1)
+        for line, writer in page.lines.items():
+            if line in words:
+                continue
+            if page.deleted_by is None:
+                yield f"{line} by {writer} has left {page.id}: {words}"
+            elif writer != page.deleted_by and writer in members and not _keeps(members[writer], page, line):
+                yield f"{writer} has no copy of {line}, which {page.deleted_by} erased"
+
+
+def _keeps(node, page, line: str) -> bool:
+    # A late version brings an erased page back, or follows its old id into the trash.
+    return _finds(node, line) or ((seen := show(node, page.id)) is not None and line in all_words(node, seen))

@@ -1,0 +1,333 @@
+"""The acts of a wiki's members. Each updates the model with what was acknowledged."""
+
+from __future__ import annotations
+
+import threading
+from contextlib import contextmanager, suppress
+
+import pkn_client
+from tests.life.wiki.checks import all_words, meet
+from tests.life.wiki.team import (
+    BOARD,
+    CIRCLE,
+    MARKER,
+    NothingToDo,
+    Page,
+    Secret,
+    Team,
+    ask,
+    is_member,
+    is_released,
+    show,
+)
+from tests.support.harness import Node, wait_for
+
+_FOLDERS = ("/", "/ops", "/ops/night", "/lab")
+
+
+def begin_page(team: Team, at: Node) -> None:
+    line = team.marker()
+    text = f"# Page {len(team.pages)}\n\nStatus: new\n\n## Notes\n\nFirst {line}\n\n## Later\n\nNothing.\n"
+    made = ask(at, "POST", "items", text=text, audience=CIRCLE, kind="page", folder=team.one_of(_FOLDERS))
+    team.tell(at, f"begins {made['item']}")
+    team.pages.append(Page(made["item"], CIRCLE, {line: at.name}, written_at=team.step))
+
+
+def add_line(team: Team, at: Node, *, is_secret: bool = False) -> None:
+    page, seen = team.page_at(at, trashed=None, circle=CIRCLE if is_secret else None)
+    line, lines = team.marker(), seen["text"].split("\n")
+    lines.insert(team.chance.randrange(2, len(lines)), f"Line {line}")
+    if is_secret:
+        team.secrets[line] = Secret(page, {at.name})
+    team.tell(at, f"adds {'the secret ' * is_secret}{line} to {page.id}")
+    _save(team, at, page, seen, "\n".join(lines))
+    if not is_secret:
+        page.lines[line] = at.name
+
+
+def paste_secret(team: Team, at: Node) -> None:
+    add_line(team, at, is_secret=True)
+
+
+def reword(team: Team, at: Node) -> None:
+    """Change the line that everybody changes, so that edits conflict."""
+    page, seen = team.page_at(at)
+    line, lines = team.marker(), seen["text"].split("\n")
+    old = team.one_of(one for one in lines if one.startswith("Status"))
+    team.tell(at, f"rewords {old!r} of {page.id} as {line}")
+    for gone in MARKER.findall(old):
+        page.lines.pop(gone, None)
+    _save(team, at, page, seen, "\n".join(f"Status: {line}" if one == old else one for one in lines))
+    page.lines[line] = at.name
+
+
+def edit_at_once(team: Team, at: Node) -> None:
+    for one in (at, team.one_of(one for one in team.members if one is not at)):
+        team.start(one)
+    for one in [one for one in team.members if one.process is not None]:
+        with team.alone(one), suppress(NothingToDo):
+            team.one_of([add_line, add_line, reword])(team, one)
+
+
+def comment(team: Team, at: Node) -> None:
+    page, seen = team.page_at(at)
+    secrets = [one for one in team.secrets if one in seen["text"]]
+    for one in secrets:
+        team.secrets[one].keepers.add(at.name)
+    team.tell(at, f"comments on {page.id}")
+    ask(at, "POST", "items", page.id, "comments", text=" ".join(["Is this right?", *secrets]))
+
+
+def move(team: Team, at: Node) -> None:
+    page, seen = team.page_at(at, circle=CIRCLE)
+    to = team.one_of(_FOLDERS)
+    team.tell(at, f"moves {page.id} to {to}")
+    if is_released(at):
+        page.written_at = team.step
+    if team.chance.random() < 0.3 and seen["folder"] != "/" and not is_released(at):
+        ask(at, "POST", "tree", "move", folder=seen["folder"], circle=CIRCLE, to=f"/renamed{team.step}")
+    else:
+        ask(at, "POST", "tree", "move", item=page.id, to=to)
+
+
+def trash(team: Team, at: Node) -> None:
+    _need(not is_released(at))
+    page, _ = team.page_at(at)
+    team.tell(at, f"trashes {page.id}")
+    ask(at, "POST", "retract", items=[page.id], trash=True)
+
+
+def bring_back(team: Team, at: Node) -> None:
+    page, _ = team.page_at(at, trashed=True)
+    team.tell(at, f"brings {page.id} back")
+    # A colleague's edit may bring it back first. Then this writes a version, or is refused.
+    page.written_at = team.step
+    with team.alone(at), _refusable("conflict"):
+        _need(show(at, page.id).get("trashed"))
+        ask(at, "PUT", "items", page.id, restore=True)
+
+
+def drop_old(team: Team, at: Node) -> None:
+    page, _ = team.page_at(at, trashed=None)
+    team.tell(at, f"drops old versions of {page.id}")
+    _note_rewrite(team, at, page)
+    with _refusable("conflict", "not-yours", "unreachable"):
+        ask(at, "DELETE", "items", page.id, "history")
+
+
+def retract(team: Team, at: Node) -> None:
+    """Delete a page that looks like the member's alone, whatever the others have written meanwhile."""
+    page, seen = team.page_at(at)
+    _need(len(team.pages) > 2 and page not in team.pages[:2] and not is_released(at))
+    _need(all(one["own"] for one in seen["contributors"]) and seen["decides"])
+    team.tell(at, f"retracts {page.id}")
+    if not ask(at, "POST", "retract", items=[page.id], archive=True)["items"][0].get("archived"):
+        _deleted(team, page, at)
+
+
+def erase_words(team: Team, at: Node) -> None:
+    word = team.one_of(word for word, one in team.secrets.items() if not one.is_erased)
+    team.start(team.admin)
+    _erase(team, word)
+
+
+def erase_page(team: Team, at: Node) -> None:
+    team.start(team.admin)
+    page, _ = team.page_at(team.admin, trashed=None, circle=CIRCLE)
+    _need(page not in team.pages[:2])
+    team.tell(team.admin, f"erases {page.id}")
+    _deleted(team, page, team.admin)
+    ask(team.admin, "POST", "retract", items=[page.id], others=True)
+
+
+def move_to_board(team: Team, at: Node) -> None:
+    team.start(admin := team.admin)
+    page, _ = team.page_at(admin, circle=CIRCLE)
+    _need(page not in team.pages[:2])
+    team.tell(admin, f"moves {page.id} to the board")
+    with team.alone(admin), _refusable("conflict"):
+        words = show(admin, page.id)["text"]
+        moved = ask(admin, "POST", "items", page.id, "readers", audience=BOARD, confirmed=True, others=True)
+        lines = {line: writer for line, writer in page.lines.items() if line in words}
+        team.pages.append(Page(moved["published"]["item"], BOARD, lines, written_at=team.step))
+        _deleted(team, page, admin)
+
+
+def stop(team: Team, at: Node) -> None:
+    team.tell(at, "is switched off")
+    team.one_of([at.stop, at.kill])()
+
+
+def die_in_an_act(team: Team, at: Node) -> None:
+    team.tell(at, "is killed in the middle of the next act")
+    act, process = team.one_of([add_line, move, trash, drop_old]), at.process
+    killer = threading.Timer(team.chance.uniform(0.02, 0.2), process.kill)
+    killer.start()
+    try:
+        with suppress(NothingToDo):
+            for _ in range(3):
+                act(team, at)
+    except pkn_client.Error:
+        killer.join()
+        assert process.wait(10), "the act failed before the kill"
+    finally:
+        killer.join()
+        at.kill()
+
+
+def leave(team: Team, at: Node) -> None:
+    """Remove Cy. What any remaining member has read of Cy's must stay."""
+    leaver = team.one_of(one for one in team.members if one.name == "Cy")
+    leaver.kill()
+    team.members.remove(leaver)
+    team.tell(leaver, "is removed")
+    readers = [one for one in team.members if one.process is not None and not is_released(one)]
+    for page in team.pages:
+        read = "".join(all_words(one, seen) for one in readers if (seen := show(one, page.id)))
+        page.lines = {line: who for line, who in page.lines.items() if who != "Cy" or line in read}
+    team.start(team.admin)
+    ask(team.admin, "POST", "circles", CIRCLE, "remove", people=[_key_of(team, "Cy")])
+
+
+def join_with_past(team: Team, at: Node) -> None:
+    _admit(team, "Dee", past=True)
+
+
+def join_without_past(team: Team, at: Node) -> None:
+    _admit(team, "Fay", past=False)
+
+
+def back_up(team: Team, at: Node) -> None:
+    _need(not is_released(at))
+    team.tell(at, "makes a backup")
+    team.backups[at.name] = team.folder / f"{at.name}-{team.step}.backup"
+    at.pkn("backup", str(team.backups[at.name]))
+
+
+def restore(team: Team, at: Node) -> None:
+    at = team.one_of(one for one in team.members if one.name in team.backups)
+    # Only what has reached a colleague can come back. Kept words are private, and go with the home.
+    meet(team)
+    team.tell(at, "restores the backup")
+    for page in team.pages:
+        if page.deleted_by is not None or page.circle == BOARD:
+            page.lines = {line: who for line, who in page.lines.items() if who != at.name}
+    at.stop()
+    at.pkn("restore", str(team.backups.pop(at.name)), "--yes")
+    # The restore keeps the home that it replaces, and the backup may have had fewer drops.
+    for one in team.secrets.values():
+        one.keepers.add(at.name)
+    team.start(at)
+    at.pkn("status", "--review", "--yes")
+    meet(team)
+
+
+def erase_all_secrets(team: Team) -> None:
+    """Erase again what late versions have brought back, as the admin is told to."""
+    for word in team.secrets:
+        _erase(team, word)
+
+
+def _erase(team: Team, word: str) -> None:
+    secret, admin = team.secrets[word], team.admin
+    team.tell(admin, f"erases {word}")
+    with team.alone(admin):
+        if not secret.is_erased:
+            known = show(admin, secret.page.id) and ask(admin, "GET", "items", secret.page.id, "history")
+            held = (
+                {one["id"] for one in known["versions"] if show(admin, one["ref"])["text"]} if known else ()
+            )
+            secret.keepers |= {who for version, who in secret.versions.items() if version not in held}
+        secret.is_erased, secret.page.written_at = True, team.step
+        ask(admin, "POST", "retract", words=word, circle=CIRCLE)
+
+
+def _save(team: Team, at: Node, page: Page, seen: dict, text: str) -> None:
+    page.written_at = team.step
+    secrets = [one for one in team.secrets.values() if one.page is page]
+    # The daemon may merge in what has arrived since, and may be killed before it answers.
+    for one in secrets:
+        one.versions[unanswered := f"step {team.step}"] = at.name
+        one.keepers |= {at.name} if one.is_erased else set()
+    try:
+        written = ask(at, "PUT", "items", page.id, text=text, shown=seen["shown"])
+    except pkn_client.Error as failure:
+        if failure.code not in ("no-such-item", "retracted", "conflict"):
+            raise
+        raise NothingToDo from None
+    for one in secrets:
+        one.versions[written["id"]] = one.versions.pop(unanswered)
+
+
+def _note_rewrite(team: Team, at: Node, page: Page) -> None:
+    page.written_at = team.step
+    for one in team.secrets.values():
+        one.keepers |= {at.name} if one.page is page else set()
+
+
+def _deleted(team: Team, page: Page, by: Node) -> None:
+    page.deleted_by, page.written_at = by.name, team.step
+    # Co-writers keep the whole text, and an admin the history of a moved page.
+    for one in team.secrets.values():
+        one.keepers |= {member.name for member in team.everybody} if one.page is page else set()
+
+
+def _admit(team: Team, name: str, *, past: bool) -> None:
+    _need(all(one.name != name for one in team.everybody))
+    if not past:
+        # An edit that arrives later could be merged, and so be written again for the newcomer.
+        meet(team)
+        team.without_past[name] = team.step
+    team.start(team.admin)
+    team.everybody.append(new := Node(name, team.folder))
+    team.start(new)
+    team.members.append(new)
+    team.tell(new, f"joins {'with' if past else 'without'} the past")
+    team.befriend(new)
+    ask(team.admin, "POST", "circles", CIRCLE, "add", people=[new.id], past=past)
+    wait_for(f"{name} to be a member", lambda: is_member(new))
+
+
+def _key_of(team: Team, name: str) -> str:
+    return next(one["id"] for one in ask(team.admin, "GET", "people")["people"] if one["petname"] == name)
+
+
+def _need(condition: object) -> None:
+    if not condition:
+        raise NothingToDo
+
+
+@contextmanager
+def _refusable(*codes: str):
+    """Take the daemon's refusals with these codes as an answer that the user can act on."""
+    try:
+        yield
+    except pkn_client.Error as failure:
+        if failure.code not in codes:
+            raise
+
+
+STEPS = {
+    begin_page: 3,
+    add_line: 6,
+    edit_at_once: 5,
+    reword: 2,
+    paste_secret: 2,
+    comment: 1,
+    move: 2,
+    trash: 2,
+    bring_back: 1,
+    drop_old: 2,
+    retract: 1,
+    erase_words: 2,
+    erase_page: 1,
+    move_to_board: 1,
+    stop: 3,
+    die_in_an_act: 2,
+    leave: 1,
+    join_with_past: 1,
+    join_without_past: 1,
+    back_up: 1,
+    restore: 1,
+}
+"""Each step with its share of a life."""

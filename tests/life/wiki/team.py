@@ -1,0 +1,160 @@
+"""A team of real daemons with a wiki, and the plain model of what its members wrote."""
+
+from __future__ import annotations
+
+import random
+import re
+import signal
+from contextlib import contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+
+import pkn_client
+from pkn_cli.client import path_of
+from tests.support.harness import Node, wait_for
+from tests.support.released import ReleasedNode
+
+CIRCLE, BOARD = "aero", "board"
+_LETTERS = "bcdfghklmnp"
+MARKER = re.compile(f"qz[{_LETTERS}]{{10}}")
+_ABSENT = ("no-such-item", "retracted")
+
+
+class NothingToDo(Exception):
+    """The step finds nothing to act on at this member."""
+
+
+def ask(node, method, *route, **body):
+    """Return the reply, or the summary of a stream."""
+    last = list(node.control.stream(method, path_of(*route), body=body or None))[-1]
+    return last.get("summary", last) if "event" in last else last
+
+
+def show(node, ref):
+    """Return what a member sees of an item without asking peers; None if they lack it."""
+    try:
+        return node.control.get(path_of("items", ref), (("fetch", "0"), ("hidden", "0")))
+    except pkn_client.Error as failure:
+        if failure.code not in _ABSENT:
+            raise
+        return None
+
+
+@dataclass
+class Page:
+    id: str
+    circle: str
+    lines: dict[str, str] = field(default_factory=dict)
+    """The marker of each acknowledged line that must stay, with its writer."""
+    deleted_by: str | None = None
+    written_at: int = 0
+    """The last step that wrote, or may have written, a version."""
+
+
+@dataclass
+class Secret:
+    page: Page
+    keepers: set[str]
+    """The members who may keep it by the stated exceptions: its writer, and those of late versions."""
+    versions: dict[str, str] = field(default_factory=dict)
+    """The versions that have it, with their writers."""
+    is_erased: bool = False
+
+
+class Team:
+    """Ann is the admin. The seed fixes all choices, but neither keys nor timing."""
+
+    def __init__(self, folder: Path, seed: int, *, with_release: bool) -> None:
+        self.folder, self.chance, self.step = folder, random.Random(seed), 0
+        self.members = [Node(name, folder) for name in ("Ann", "Ben", "Cy")]
+        self.members += [ReleasedNode("Old", folder)] * with_release
+        self.admin, self.everybody = self.members[0], list(self.members)
+        self.pages: list[Page] = []
+        self.secrets: dict[str, Secret] = {}
+        self.without_past: dict[str, int] = {}
+        """The step at which each such member joined."""
+        self.backups: dict[str, Path] = {}
+
+    def begin(self) -> None:
+        for one in self.members:
+            self.start(one)
+        for one in self.members[1:]:
+            self.befriend(one)
+        for circle, people in ((CIRCLE, self.members[1:]), (BOARD, self.members[1:2])):
+            ask(self.admin, "POST", "circles", circle, "new", people=[one.id for one in people])
+        for one in self.members:
+            wait_for(f"{one.name} to be a member", lambda one=one: is_member(one))
+
+    def close(self) -> None:
+        for one in self.everybody:
+            one.kill()
+
+    def befriend(self, one: Node) -> None:
+        for me, other in ((one, self.admin), (self.admin, one)):
+            ask(me, "POST", "people", other.id, "trust", petname=other.name)
+
+    def start(self, node: Node) -> None:
+        if node.process is None:
+            others = [one for one in self.members if one.process is not None]
+            node.start()
+            for other in others:
+                wait_for(f"{node.name} to reach {other.name}", lambda other=other: _connects(node, other))
+
+    @contextmanager
+    def alone(self, node: Node):
+        """Freeze the others, so that a member works without hearing of them."""
+        others = [one.process for one in self.members if one is not node and one.process is not None]
+        for process in others:
+            process.send_signal(signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            for process in others:
+                process.send_signal(signal.SIGCONT)
+
+    def one_of(self, choices):
+        if not (listed := list(choices)):
+            raise NothingToDo
+        return self.chance.choice(listed)
+
+    def page_at(self, node: Node, *, trashed: bool | None = False, circle: str | None = None):
+        """Choose a page that a member can read, mostly one of the first two. Return it with their view."""
+        pages = sorted(
+            self.pages, key=lambda one: self.chance.random() * (1 + 2 * (one not in self.pages[:2]))
+        )
+        for page in pages:
+            seen = show(node, page.id) if circle in (None, page.circle) else None
+            if (
+                seen is not None
+                and seen["item"] == page.id
+                and seen["text"] is not None
+                and trashed in (None, bool(seen.get("trashed")))
+                and seen["title"] != "Erased"
+            ):
+                return page, seen
+        raise NothingToDo
+
+    def marker(self) -> str:
+        return "qz" + "".join(self.chance.choices(_LETTERS, k=10))
+
+    def tell(self, node: Node, event: str) -> None:
+        """Add to the story that pytest prints after a failure."""
+        print(f"step {self.step}: {node.name} {event}")
+
+
+def is_released(node: Node) -> bool:
+    return isinstance(node, ReleasedNode)
+
+
+def is_member(node: Node, circle: str = CIRCLE) -> bool:
+    return any(one["name"] == circle and one["joined"] for one in ask(node, "GET", "circles")["circles"])
+
+
+def _connects(node: Node, other: Node) -> bool:
+    try:
+        ask(node, "POST", "peers", "connect", address=ask(other, "GET", "status")["listen"][0])
+    except pkn_client.Error as failure:
+        if failure.code != "unreachable":
+            raise
+        return False
+    return True

@@ -1,0 +1,51 @@
+"""A team edits, moves, trashes and erases at random. No line is lost or doubled, and all see one wiki."""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from contextlib import closing, suppress
+from pathlib import Path
+
+import pytest
+
+from tests.life.wiki.checks import check_secrecy, meet
+from tests.life.wiki.steps import STEPS, begin_page, erase_all_secrets
+from tests.life.wiki.team import NothingToDo, Team
+
+pytestmark = pytest.mark.needs("posix")
+
+STEPS_BETWEEN_MEETINGS = 20
+LONG_SEEDS = [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", "1 2 3 4").split()]
+
+
+def live(folder: Path, seed: int, steps: list, *, with_release: bool) -> None:
+    with closing(Team(folder, seed, with_release=with_release)) as team:
+        team.begin()
+        for one in team.members * 2:
+            begin_page(team, one)
+        meet(team)
+        team.chance.shuffle(steps)
+        for team.step, step in enumerate(steps, 1):
+            # Members who are off tend to stay so.
+            at = min(team.members, key=lambda one: team.chance.random() + 0.3 * (one.process is None))
+            team.start(at)
+            with suppress(NothingToDo):
+                step(team, at)
+            if team.step % STEPS_BETWEEN_MEETINGS == 0:
+                meet(team)
+        meet(team)
+        erase_all_secrets(team)
+        meet(team)
+        check_secrecy(team)
+
+
+def test_a_short_life_of_a_wiki(tmp_path: Path) -> None:
+    live(tmp_path, 1, list(STEPS), with_release=False)
+
+
+@pytest.mark.long
+@pytest.mark.needs("release")
+@pytest.mark.parametrize("seed", LONG_SEEDS)
+def test_a_long_life_of_a_wiki(tmp_path: Path, seed: int) -> None:
+    live(tmp_path, seed, list(Counter(STEPS).elements()) * 3, with_release=seed % 2 == 0)
