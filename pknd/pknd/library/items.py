@@ -58,7 +58,7 @@ from pknd.library.links.service import Linking
 from pknd.library.publishing.attachments import MARKUP
 from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.publisher import Draft, Publisher, RecordDraft
-from pknd.library.publishing.typed_folders import given_folder
+from pknd.library.publishing.typed_folders import checked_folder, given_folder
 from pknd.library.publishing.web_pages import WebPage, WebPageFetcher
 from pknd.library.reading.bookmarks import BookmarkList
 from pknd.library.reading.detail import detail_of
@@ -71,7 +71,7 @@ from pknd.library.remarks.views import comments_of, with_marks
 from pknd.library.sources.files import file_of, note_on_edit
 from pknd.library.sources.publish import Unchanged, prepare
 from pknd.library.versions.author_view import own_payload, with_hidden
-from pknd.library.versions.editors import way_to_edit
+from pknd.library.versions.editors import check_may_edit, way_to_edit
 from pknd.library.versions.history import history_of
 from pknd.library.versions.shown_text import fetch_shown, joined_payload, with_joined
 from pknd.library.versions.successors import note_on_others, notes_on_past
@@ -200,6 +200,9 @@ class Items:
                 return named, asked, None
             if state.is_trashed and asked == EditRequest(restore=True) and named.record.id in state.heads:
                 return named, asked, place_draft(db, state, Placement(trash=()))
+            if asked.folder is not None and asked == EditRequest(folder=asked.folder):
+                check_may_edit(state, view)
+                return named, asked, place_draft(db, state, Placement(path=checked_folder(asked.folder)))
             return named, asked, plan_edit(db, store.files, named, state, asked, view)
 
         named, asked, planned = await store.read(plan)
@@ -207,7 +210,7 @@ class Items:
             return await self._write_edit(planned, file, is_suggested=is_suggested)
         if planned is not None:
             await self._publisher.write([], records=await self._publisher.sign([planned]))
-            return await self.told(named.record, ("it is out of the trash",))
+            return await self.told(named.record, ("it is out of the trash",) if asked.restore else ())
         if isinstance(named.record.body, Comment):
             return await self._remarks.edit(named, asked)
         sent = await suggest(self._env, self._publisher, self.contents, named, asked)
