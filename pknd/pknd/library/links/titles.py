@@ -244,7 +244,8 @@ def linking_by_name(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Hel
     keys = sorted({key for path in paths for key in _endings(path)})
     hashes = {row[0] for row in rows if isinstance(row[0], bytes)}.difference(map(former_name, keys))
     found: dict[Cid, Held] = {}
-    for key in (*keys, *sorted(hashes)):
+    wanted: list[str | bytes] = [*keys, *sorted(hashes)]
+    for key in wanted:
         target = wanted_target(key) if isinstance(key, str) else key
         linking = db.execute(
             f"SELECT {COLUMNS} FROM link CROSS JOIN record ON record.rowid = link.record"  # noqa: S608

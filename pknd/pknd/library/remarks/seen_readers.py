@@ -32,7 +32,8 @@ class ReadersChangedError(DomainError):
             code,
             f"it has other readers now, so nothing was sent: it is for {readers}",
             Notice(
-                "to reach them, send it to the new reference", NextStep(Step.SHOW_ITEM, {"item": self.item})
+                "to reach them, send it again with the new reference",
+                NextStep(Step.SHOW_ITEM, {"item": self.item}),
             ),
         )
 

@@ -52,7 +52,7 @@ def new_item_within(db: sqlite3.Connection, low: bytes, high: bytes) -> Cid | No
 
 def later_items(db: sqlite3.Connection, old: Cid) -> list[Cid]:
     """List the current items in which an item's owner, or an admin of its circle, names it. Newest first."""
-    found, passed = [], [old]
+    found, passed = list[Cid](), [old]
     for earlier in islice(passed, _MOST_STEPS):
         claims = db.execute(
             f"SELECT item, author FROM {_CLAIMS} AND old = ?"  # noqa: S608
