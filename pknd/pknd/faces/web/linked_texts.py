@@ -65,7 +65,7 @@ def new_pages(missing: Iterable[str], audience: str, folder: str) -> dict[str, s
 
 
 def links_of_item(item: ItemDetail) -> Links:
-    return Links(item.linked, item.targets, _new_beside(item, item.missing_links))
+    return Links(item.linked, item.targets, _new_beside(item, item.missing_links), item.item)
 
 
 def _new_beside(item: ItemDetail, missing: Iterable[str]) -> dict[str, str]:

@@ -30,8 +30,13 @@ class Links:
     """Map from each link in a text to the item that it leads to. Used to render the text."""
 
     def __init__(
-        self, linked: Sequence[Linked], targets: Mapping[str, str], missing: Mapping[str, str] | None = None
+        self,
+        linked: Sequence[Linked],
+        targets: Mapping[str, str],
+        missing: Mapping[str, str] | None = None,
+        own: str = "",
     ) -> None:
+        self._own = own  # The text's item, which is not among `linked`.
         self._explains = missing is not None
         # Links to pages that do not exist yet, each with a URL to create the page, or "".
         self._missing = {link_key(href): address for href, address in (missing or {}).items()}
@@ -83,7 +88,7 @@ class Links:
 
     def _is_trashed(self, href: str) -> bool:
         item = self._targets.get(link_key(href.strip()))
-        return item is not None and item not in self._linked
+        return item not in (None, self._own) and item not in self._linked
 
     def _embedded(self, picture: re.Match[str]) -> str:
         source, words = picture.groups()

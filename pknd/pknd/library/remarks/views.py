@@ -81,8 +81,9 @@ def with_marks(
     """
     state = state_of(db, shown[0].record.item_id)
     if state.was and governs(state, view):
-        latest = max(one.received for one in shown)
-        for one in waiting_suggestions(db, earlier_items(db, state.item), latest):
+        # The newest arrival stands in for the clock.
+        [now] = db.execute("SELECT received FROM record ORDER BY rowid DESC LIMIT 1").fetchone()
+        for one in waiting_suggestions(db, earlier_items(db, state.item), now):
             added = comments_of(db, held_versions(db, [one.record.id]), view, versions=one.base)
             detail = replace(detail, comments=tuple(dict.fromkeys((*added, *detail.comments))))
     keys = {

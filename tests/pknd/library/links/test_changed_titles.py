@@ -64,10 +64,13 @@ async def test_links_follow_a_move_and_name_the_trash(tmp_path: Path) -> None:
         ]
 
         index = await page(ann, "Index", "[[Rules]]")
+        itself = await page(ann, "Loop")
+        await ann.library.items.edit(itself, EditRequest(text="[[Loop]]"))
         await place(ann, rules)
         async with browser_of(ann) as browser:
             for item in (start, index):
                 assert "This page is in the trash." in (await browser.get(f"/items/{item}"))[1]
+            assert "This page is in the trash." not in (await browser.get(f"/items/{itself}"))[1]
         draft = await ann.library.items.links.draft("[[Rules]]", to="team")
         assert draft.warnings == ('it links to "Rules" in the trash',)
         newer = await page(ann, "Rules")
