@@ -305,10 +305,10 @@ class NamedCircles:
                 f"no other admin takes over {circle.name}: they have not joined it, or are leaving too",
                 "name another admin first",
             )
-        said = ["what you wrote until now stays in the circle"]
+        notes = ["what you wrote until now stays in the circle"]
         if state is JoinState.NOT_NOW:
-            said.append("no admin is connected; you leave its list when this machine reaches one")
-        return _with_warnings(await self._present(circle), *said)
+            notes.append("no admin is connected; you leave its list when this machine reaches one")
+        return _with_warnings(await self._present(circle), *notes)
 
     async def join(self, ref: str) -> Circle:
         """Join or rejoin a circle, or accept a member's offer to become the circle's new admin."""

@@ -98,7 +98,7 @@ class People:
                     lambda db: read_view(db, me, max_disk=ceiling, now=self._env.now())
                 )
             # First, so that no command finds the user an admin while the store would ignore their drop.
-            if bool(view.circles) and await self._env.store.read(lambda db: new_admins(db, view)):
+            if bool(view.circles) and await self._env.store.read(lambda db: bool(new_admins(db, view))):
                 with suppress(DiskFull):
                     await self._env.store.write(lambda db: grant_admins(db, view))
             self.view = view
