@@ -171,7 +171,7 @@ def assert_whole_wiki(node: Node) -> None:
         assert picture.getcolors() == [(24 * 16, (0, 128, 128))]
 
     wifi = node.run("show", "Wifi").stdout
-    assert "waiting for the author" in wifi and "+The password is on the fridge." in wifi
+    assert "waiting for a decision" in wifi and "+The password is on the fridge." in wifi
     assert [text.split()[-1] for _, text in history("Fax (archived)")[:2]] == ["cellar.", "attic."]
     for title, author, words in (("Glue", "Chiara", "Use epoxy"), ("Paint", "Dario", "varnish dries")):
         shown = node.run("show", title).stdout

@@ -64,6 +64,9 @@ from pkn_protocol.control.references import split_version
 @click.option("--message", default="", metavar="TEXT", help="With --suggest: the reason for the change.")
 @options.audience("New readers of your own item, or another circle if you are an admin.")
 @click.option("--keep", is_flag=True, help="With --to: share a copy, and leave the item with its readers.")
+@click.option(
+    "--others", is_flag=True, help="With --to, as an admin: erase other people's work in the old circle."
+)
 @options.yes("With --to: do it without asking, also for more readers.")
 def edit(
     app: App,
@@ -83,6 +86,7 @@ def edit(
     message: str,
     audience: str | None,
     keep: bool,
+    others: bool,
     yes: bool,
 ) -> None:
     """Edit an item, a comment or a folder.
@@ -114,13 +118,14 @@ def edit(
         raise click.UsageError("give only one of --before, --after and --first")
     if circle is not None and not item.endswith("/"):
         raise click.UsageError("--circle needs a folder, with a slash at its end: hr/")
-    if keep and audience is None:
-        raise click.UsageError("--keep needs --to")
+    if (keep or others) and audience is None:
+        raise click.UsageError(f"--{'keep' if keep else 'others'} needs --to")
     if audience is not None:
         if source or title or tags or no_tags or lang or suggest or message or positions:
             raise click.UsageError("--to goes only with --kind and --folder: edit the item first")
         new_kind = None if kind is None else Kind(kind)
-        change_readers(app, item, ReadersRequest(audience, new_kind, folder, keep, confirmed=yes), circle)
+        request = ReadersRequest(audience, new_kind, folder, keep, confirmed=yes, others=others)
+        change_readers(app, item, request, circle)
         return
     if message and not suggest:
         raise click.UsageError("--message needs --suggest")

@@ -19,7 +19,7 @@ _MOST_WORDS = 4_000
 
 def suggestion_lines(change: SuggestedChange, *, whole: bool = True) -> Iterator[str]:
     """Yield the state of a suggestion and its message; with `whole`, the change too."""
-    state = "waiting for the author" if change.state == "open" else harmless(change.state)
+    state = "waiting for a decision" if change.state == "open" else harmless(change.state)
     yield dim(f"{'an edit' if change.is_edit else 'a suggested change'}, {state}")
     if change.message:
         yield harmless(change.message)

@@ -40,7 +40,8 @@ def wanted_target(key: str) -> bytes:
 
 def former_name(key: str) -> bytes:
     """Hash a `name_key` for the field `formerly`. So a title that was dropped or erased is not repeated."""
-    return blake2b(key.encode(), digest_size=HANDLE_BYTES).digest()
+    # Equal to the target of a link by that name, so that backlinks need no plain name.
+    return wanted_target(key)
 
 
 def former_names(formerly: bytes | None) -> list[bytes]:

@@ -160,7 +160,7 @@ def _items(router: Router, to: Services) -> None:
     bind(pages.DROP_HISTORY, to.editing.drop_old)
     bind(comments.COMMENT, to.items.comment)
     bind(remarks.ADD_COMMENT, to.remarks.comment)
-    bind(remarks.RATE, lambda ref, asked: to.remarks.rate(ref, asked.value))
+    bind(remarks.RATE, lambda ref, asked: to.remarks.rate(ref, asked.value, asked.shown))
     bind(remarks.UNRATE, lambda ref: to.remarks.rate(ref, None))
     bind(remarks.TAG, to.remarks.tag)
     bind(remarks.SHARE, to.remarks.share)

@@ -44,6 +44,9 @@ async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: i
     entries = tree.folder.entries
     titles = Counter(one.title for one in entries)
     context: dict[str, Any] = {"tree": tree, "skip": skip, "titles": titles, "front": None, "text": None}
+    context["may_share"] = bool(tree.circle) and any(
+        one.admin and one.name == tree.circle for one in await face.circles()
+    )
     if tree.folder.path == TOP:
         context["recent"] = (await _changes(face, wanted, _RECENT)).items
     if entries and entries[0].is_front:

@@ -19,10 +19,15 @@ from pknd.faces.web.writing import as_new
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.html.tasks import ticked
 from pknd.library.contents.hidden_comments import with_comments_of
+from pknd.library.links.targets import named_item
 from pknd.library.versions.editors import refusal
 
 _FETCH_SECONDS = 10.0
 _CHOICES: dict[str, int | None] = {"all": None, **{str(at): at for at in range(MOST_WORDINGS)}}
+_READERS_CHANGED = (
+    "It got other readers while you wrote, so nothing was saved. "
+    "Publishing again gives your text to the new readers, and replaces the current one."
+)
 _BASE_GONE = (
     "The version that you began with is gone, so your changes cannot be merged with later ones. "
     "Compare your text with the current one: publishing again replaces that."
@@ -78,7 +83,8 @@ async def _edit(request: web.Request) -> web.StreamResponse:
             if error.code != ErrorCode.NO_SUCH_ITEM:
                 raise
             sheet.values["base"] = values_of(item)["base"]
-            raise DomainError(ErrorCode.CONFLICT, _BASE_GONE) from error
+            has_moved = named_item(f"pkn:{ref}") is not None and ref not in (item.id, item.item)
+            raise DomainError(ErrorCode.CONFLICT, _READERS_CHANGED if has_moved else _BASE_GONE) from error
         return f"/items/{published.item}", published.warnings
 
     return await submitted(request, save, "edit.html", **await context_of(face, item))

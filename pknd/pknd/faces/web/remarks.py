@@ -15,6 +15,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pknd.base.errors import DomainError
 from pknd.faces.web.editor import typed_tags
 from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.library.remarks.seen_readers import ReadersChangedError
 from pknd.library.remarks.service import PASSES_ON
 
 
@@ -38,8 +39,6 @@ def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
     async def handle(request: web.Request) -> web.StreamResponse:
         face, ref = request.app[FACE], request.match_info["item"]
         fields = await face.form(request)
-        # The form has promised the readers of the item that it names.
-        await face.services.readers.check_not_replaced(ref)
         part = await act(face, ref, fields)
         return go_to(f"/items/{ref}#{part}")
 
@@ -53,9 +52,12 @@ async def _comment(sent: web.Request) -> web.StreamResponse:
         changed = await face.services.items.edit(edited, EditRequest(text=field(fields, "text")))
         name, warnings = edited, changed.warnings
     else:
-        await face.services.readers.check_not_replaced(ref)
-        request = CommentRequest(field(fields, "text"), reply_to=field(fields, "reply_to") or None)
-        written = await face.services.remarks.comment(ref, request)
+        # The form has promised the readers of the item that it names. An item's id is its first version's.
+        request = CommentRequest(field(fields, "text"), field(fields, "reply_to") or None, base=(ref,))
+        try:
+            written = await face.services.remarks.comment(ref, request)
+        except ReadersChangedError as error:
+            return face.render(sent, "unsent.html", status=409, refusal=error, text=request.text)
         name, warnings = written.id, written.warnings
     # The form has said who reads the comment. Other warnings stand at the top of the view.
     warnings = tuple(one for one in warnings if not one.endswith(PASSES_ON))
@@ -66,13 +68,15 @@ async def _rate(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
     value = field(fields, "value")
     if value not in {"", "1", "2", "3", "4", "5"}:
         raise DomainError(ErrorCode.BAD_REQUEST, "a rating is a number from 1 to 5")
-    await face.services.remarks.rate(ref, int(value) if value else None)
+    await face.services.remarks.rate(ref, int(value) if value else None, (ref,))
     return "useful"
 
 
 async def _tag(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
     remove = field(fields, "remove")
-    request = TagRequest(add=typed_tags(field(fields, "tag")), remove=(remove,) if remove else ())
+    request = TagRequest(
+        add=typed_tags(field(fields, "tag")), remove=(remove,) if remove else (), shown=(ref,)
+    )
     await face.services.remarks.tag(ref, request)
     return "tags"
 
@@ -95,7 +99,12 @@ async def _verdict(request: web.Request) -> web.StreamResponse:
         mark=field(fields, "mark"),
         base=tuple(field(fields, "base").split()),
     )
-    written = await face.services.remarks.comment(request.match_info["item"], wanted)
+    try:
+        written = await face.services.remarks.comment(request.match_info["item"], wanted)
+    except ReadersChangedError as error:
+        if not wanted.text:
+            raise
+        return face.render(request, "unsent.html", status=409, refusal=error, text=wanted.text)
     return go_to(f"/items/{written.item}")
 
 

@@ -48,7 +48,6 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_whole
-from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.records.states import state_of
 
@@ -144,13 +143,6 @@ class ItemReaders:
     async def _published(self, plan: AudienceChangePlan, captured: Captured) -> Published:
         record, notes = await self._apply(plan)
         return await self._items.told(record, (*notes_on(captured), *notes))
-
-    async def check_not_replaced(self, item: str) -> None:
-        """Refuse an item's old id. An item gets a new id when its readers change."""
-        old = named_item(f"pkn:{item}")
-        if old is not None and await self._env.store.read(lambda db: new_item_of(db, old) is not None):
-            step = NextStep(Step.SHOW_ITEM, {"item": item})
-            raise DomainError(ErrorCode.CONFLICT, "it has other readers now, so nothing was sent", step)
 
     async def _check_harmless(self, plan: AudienceChangePlan) -> None:
         for one in (plan.item, *plan.attachments):

@@ -47,6 +47,7 @@ from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.audience_changes import present_id
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.records.states import state_of
 
@@ -87,7 +88,10 @@ class Editing:
             lambda db: {one: find_record(db, one).record for one in (ref, *request.others)}
         )
         comments = [one for one, record in named.items() if record.kind == "comment"]
-        if len({named[one].id for one in comments}) == 1 and named[comments[0]].item_id == named[ref].item_id:
+        # A suggestion outlasts a change of readers.
+        if len({named[one].id for one in comments}) == 1 and await store.read(
+            lambda db: present_id(db, named[comments[0]].item_id) == present_id(db, named[ref].item_id)
+        ):
             rest = replace(request, others=tuple(one for one in request.others if one not in comments))
             return await self.accepting.accept(comments[0], rest, timeout_s=timeout_s)
         merging, texts, merged = await self._planned(ref, request.others, timeout_s)

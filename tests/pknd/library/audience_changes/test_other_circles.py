@@ -24,9 +24,12 @@ from pknd.library.editing.filing import place_items, set_folders
 from pknd.social.trust.audiences import find_audience
 from pknd.storage.store.records.folder_settings import setting_of
 from pknd.storage.store.records.states import state_of
+from tests.support import inside_node
 from tests.support.audience_changes import PICTURE, change_audience, lists, write
 from tests.support.authoring import TEXT, friends, reads, refused, seen, text_of
+from tests.support.harness import running
 from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode
 from tests.support.page import browser_of
 from tests.support.settling import settle
 
@@ -127,6 +130,7 @@ async def test_a_folder_moves_with_its_links_titles_and_order(tmp_path: Path) ->
         asked = ReadersRequest("board", confirmed=True, circle="team")
         await refused(ann.library.readers.change("hr/", asked), "unconfirmed")
         async with browser_of(ann) as browser:
+            assert "/folder/readers?circle=team" in (await browser.get("/folder?circle=team&path=/hr"))[1]
             assert "The circle board" in (await browser.get("/folder/readers?circle=team&path=/hr"))[1]
             form = {"circle": "team", "path": "/hr", "to": "board", "folder": "staff"}
             _, page = await browser.send("/folder/readers", **form)
@@ -165,3 +169,20 @@ async def test_a_script_still_copies_a_page_that_others_wrote_on(tmp_path: Path)
         await change_audience(ann, page, "private", others=True)
         await lists(ann, "Rye:team", "Rye:board", "Rye:private")
         await reads(ben, page, TEXT + "\nSalt.\n")
+
+
+def test_a_script_erases_the_work_of_others_only_with_a_flag(tmp_path: Path) -> None:
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
+    with running(ann, ben):
+        for name in ("team", "board"):
+            ann.pkn("circle", "new", name)
+        ben.pkn("join", ann.pkn("invite", "--circle", "team")["invitation"])
+        note = ben.publish("# Pay", "--to", "team", "--folder", "hr")
+        inside_node.settle()
+        move = ("edit", "hr/", "--circle", "team", "--to", "board", "--yes")
+        assert "--others" in ann.run(*move).stderr
+        assert ann.pkn("show", note)["audience"] == "team"
+        done = ann.run(*move, "--others")
+        assert "can no longer read it: Ben" in done.stderr and "Pay" in done.stdout
+        assert ann.pkn("show", note)["audience"] == "board"
+        assert ann.pkn(*move, "--others")["moved"] == []

@@ -48,7 +48,8 @@ async def test_a_link_outlasts_a_rename_and_a_drop_also_for_a_newcomer(tmp_path:
         await settle()
         for one in (ann, ben):
             assert (await seen(one, travel)).targets == {"[[Expenses]]": costs, "[[Visa]]": visa}
-            assert [link.title for link in (await seen(one, costs)).backlinks] == ["Travel"]
+            for item in (costs, visa):
+                assert [link.title for link in (await seen(one, item)).backlinks] == ["Travel"]
         assert await ann.library.items.links.complete("visa", to="team") == []
 
 

@@ -19,6 +19,7 @@ from pknd.social.trust.audiences import find_audience
 from tests.support.audience_changes import change_audience, write
 from tests.support.authoring import TEXT, friends, has_states, reads, refused, seen
 from tests.support.inside import Inside
+from tests.support.page import browser_of
 from tests.support.settling import settle
 
 
@@ -50,12 +51,18 @@ async def test_remarks_go_only_to_the_readers_that_their_writer_saw(tmp_path: Pa
         for ref in (old, "Rye"):
             await refused(remarks.comment(ref, CommentRequest("Secret.")), "widens")
         assert (await ben.library.items.edit(first.id, EditRequest(text="Secret."))).audience == "team"
+        async with browser_of(ben) as browser:
+            status, page = await browser.send(f"/items/{old}/comments", text="Secret.")
+            assert status == 409 and "Secret.</textarea>" in page and f"/items/{new}/comments" in page
+            _, page = await browser.send(f"/items/{old}/suggest", text="Secret.", base=shown[0])
+            assert "it is for everybody" in page and "Secret.</textarea>" in page
         assert (await seen(ben, new)).comments == ()
         assert (await remarks.comment(new[7:15], CommentRequest("Open."))).audience == "public"
 
         await ann.library.items.edit(new, EditRequest(text=TEXT.replace("230", "240")))
         await has_states(ann, new, "open")
-        await ann.library.editing.merge(suggestion.id, MergeRequest(), timeout_s=5)
+        async with browser_of(ann) as browser:
+            await browser.send(f"/items/{new}/merge", suggestion=suggestion.id)
         await reads(ben, new, TEXT.replace("230", "240").replace("warm", "hot"))
         await has_states(ann, new)
         await has_states(ben, shown[0], "accepted")

@@ -8,6 +8,7 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.model import Item
 from pknd.storage.store.records.drops import apply_drop
 from pknd.storage.store.records.ingest import take_waiting
+from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.places import put_new_items
 from pknd.storage.store.records.versions import STATE_KINDS, refresh_stale
 
@@ -56,6 +57,9 @@ def item_states(db: Database) -> None:
         records = ((row, decode_record(block)) for row, block in rows)
         put_new_items(conn, [(row, one, one.body) for row, one in records if isinstance(one.body, Item)])
     refresh_stale(conn)
+    renamed = "SELECT rowid, block FROM record WHERE item <> id AND instr(block, CAST('hformerly' AS BLOB))"
+    bodies = ((row, decode_record(block).body) for row, block in conn.execute(renamed).fetchall())
+    index_names(conn, [(row, body) for row, body in bodies if isinstance(body, Item)])
     for (block,) in conn.execute("SELECT block FROM record WHERE kind = 'drop' AND understood").fetchall():
         apply_drop(conn, decode_record(block))
     waiting = "SELECT item, max(received) FROM record WHERE kind = 'relayed' AND inner IS NULL GROUP BY item"
