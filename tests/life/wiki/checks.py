@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 from pkn_cli.client import path_of
 from tests.life.wiki.team import BOARD, CIRCLE, MARKER, Team, ask, is_member, is_released, show
 from tests.support.harness import wait_for
@@ -13,7 +15,7 @@ def meet(team: Team) -> None:
     """Start everybody, and wait until no promise is broken."""
     for one in team.members:
         team.start(one)
-    broken = []
+    broken: list[str] = []
 
     def holds() -> bool:
         broken[:] = [*_differences(team), *_lost_lines(team)]
@@ -43,7 +45,7 @@ def check_secrecy(team: Team) -> None:
                 if not any(line in other.lines for other in team.pages if other.circle == CIRCLE)
             }
         for word in unwanted:
-            wait_for(f"{word} to leave the files of {node.name}", lambda: _is_absent(node, word))  # noqa: B023
+            wait_for(f"{word} to leave the files of {node.name}", partial(_is_absent, node, word))
 
 
 def all_words(node, seen) -> str:
@@ -70,9 +72,11 @@ def _differences(team: Team):
                 yield f"{name} sees {key} as {value}, and Ann as {views['Ann'][key]}"
 
 
-def _view(team: Team, node) -> dict:
+def _view(team: Team, node):
     tree = node.control.get(path_of("tree"), (("circle", CIRCLE),))
-    view = {"tree": (tree["folders"], [(one["id"], one["title"], one["folder"]) for one in tree["entries"]])}
+    view: dict[str, object] = {
+        "tree": (tree["folders"], [(one["id"], one["title"], one["folder"]) for one in tree["entries"]])
+    }
     for page in team.pages:
         if page.circle == CIRCLE and page.deleted_by is None:
             seen = show(node, page.id)

@@ -161,6 +161,7 @@ def stop(team: Team, at: Node) -> None:
 def die_in_an_act(team: Team, at: Node) -> None:
     team.tell(at, "is killed in the middle of the next act")
     act, process = team.one_of([add_line, move, trash, drop_old]), at.process
+    assert process is not None
     killer = threading.Timer(team.chance.uniform(0.02, 0.2), process.kill)
     killer.start()
     try:
@@ -242,7 +243,7 @@ def _erase(team: Team, word: str) -> None:
         ask(admin, "POST", "retract", words=word, circle=CIRCLE)
 
 
-def _save(team: Team, at: Node, page: Page, seen: dict, text: str) -> None:
+def _save(team: Team, at: Node, page: Page, seen, text: str) -> None:
     page.written_at = team.step
     secrets = [one for one in team.secrets.values() if one.page is page]
     # The daemon may merge in what has arrived since, and may be killed before it answers.
@@ -288,7 +289,7 @@ def _admit(team: Team, name: str, *, past: bool) -> None:
     wait_for(f"{name} to be a member", lambda: is_member(new))
 
 
-def _key_of(team: Team, name: str) -> str:
+def _key_of(team: Team, name: str):
     return next(one["id"] for one in ask(team.admin, "GET", "people")["people"] if one["petname"] == name)
 
 

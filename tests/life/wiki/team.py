@@ -7,6 +7,7 @@ import re
 import signal
 from contextlib import contextmanager
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 
 import pkn_client
@@ -83,7 +84,7 @@ class Team:
         for circle, people in ((CIRCLE, self.members[1:]), (BOARD, self.members[1:2])):
             ask(self.admin, "POST", "circles", circle, "new", people=[one.id for one in people])
         for one in self.members:
-            wait_for(f"{one.name} to be a member", lambda one=one: is_member(one))
+            wait_for(f"{one.name} to be a member", partial(is_member, one))
 
     def close(self) -> None:
         for one in self.everybody:
@@ -98,7 +99,7 @@ class Team:
             others = [one for one in self.members if one.process is not None]
             node.start()
             for other in others:
-                wait_for(f"{node.name} to reach {other.name}", lambda other=other: _connects(node, other))
+                wait_for(f"{node.name} to reach {other.name}", partial(_connects, node, other))
 
     @contextmanager
     def alone(self, node: Node):

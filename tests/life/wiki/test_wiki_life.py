@@ -19,7 +19,7 @@ STEPS_BETWEEN_MEETINGS = 20
 LONG_SEEDS = [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", "1 2 3 4").split()]
 
 
-def live(folder: Path, seed: int, steps: list, *, with_release: bool) -> None:
+def live(folder: Path, seed: int, steps, *, with_release: bool) -> None:
     with closing(Team(folder, seed, with_release=with_release)) as team:
         team.begin()
         for one in team.members * 2:
