@@ -96,7 +96,8 @@ class ErasedWords:
                     found.append(line)
                 elif found[-1]:
                     found.append("")
-            known |= _stripped(lines)
+            # A line that came back through a colleague's version may be the user's in an earlier one.
+            known |= _stripped(lines) - foreign
         return "\n".join(found).strip("\n")
 
     def comments(self) -> list[str]:
