@@ -79,11 +79,14 @@ def continued_source(
 
 
 def _last_by_owner(state: ItemState, held: list[Record]) -> Record | None:
-    """Find the owner's newest version. One that took in colleagues' edits would lose them to the file."""
+    """Find the owner's newest version. One that took in colleagues' edits would lose them to the file.
+
+    A newcomer cannot tell who wrote the versions that they lack.
+    """
     history = History(held)
-    own = [one for one in held if one.author == state.owner]
-    others = {one.id for one in held if one.author != state.owner}
-    return next((one for one in own if others.isdisjoint(history.upto([one.id]))), own[0] if own else None)
+    own = {one.id: one for one in held if one.author == state.owner}
+    plain = {cid for cid, one in own.items() if own.keys() >= set(one.replaces)}
+    return next((one for one in own.values() if plain.issuperset(history.upto([one.id]))), None)
 
 
 def _sources_in(

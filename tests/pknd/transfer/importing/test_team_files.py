@@ -184,6 +184,19 @@ async def test_an_item_without_a_source_is_found_by_its_folder_and_name(ann, ben
     assert "Sick" not in await text(ann)
 
 
+async def test_a_newcomer_without_the_past_loses_no_edit_to_a_file(ann, ben, tmp_path):
+    await bring(ann, tmp_path / "hers", {"leave.md": LEAVE}, pages=True)
+    await edit(ben, "Leave", "Thirty", "Forty")
+    newcomer = Inside("Cyril", tmp_path)
+    async with newcomer.running():
+        await befriend(ann, newcomer)
+        await ann.daemon.social.circles.add("team", CircleRequest(("Cyril",)))
+        await edit(ann, "Leave", "Ask first", "Ask Ann")
+        changed = LEAVE.replace("The end", "Bye")
+        await bring(newcomer, tmp_path / "his", {"leave.md": changed}, continues=True)
+        assert await text(ben) == changed.replace("Thirty", "Forty").replace("Ask first", "Ask Ann")
+
+
 async def test_a_file_and_a_colleague_change_one_line(ann, ben, tmp_path):
     book = tmp_path / "book"
     await bring(ann, book, {"leave.md": LEAVE}, pages=True)
