@@ -8,7 +8,7 @@ from collections.abc import Iterable, Sequence
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.pages.state import PAGE, ItemState
-from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Record
 from pkn_protocol.text.ancestry import Ancestry
@@ -18,7 +18,7 @@ from pknd.library.versions.item_text import held_versions, read_wording
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import new_item_of, new_item_within
-from pknd.storage.store.records.lookup import Held, get, versions
+from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import state_of
 
 
@@ -63,12 +63,6 @@ def replaced_with(db: sqlite3.Connection, bases: Iterable[Cid]) -> tuple[Cid, ..
     own = [one for one in (*held, *older) if one.record.item_id == held[0].record.item_id]
     own.sort(key=lambda one: (one.record.time, one.record.id), reverse=True)
     return replaced_by(own, [one.record.id for one in held])
-
-
-def replaced_by_next(db: sqlite3.Connection, item: Cid, author: AuthorId) -> tuple[Cid, ...]:
-    """List the versions of an item that an author's next version will replace."""
-    found = versions(db, item)
-    return replaced_by(found, [one.record.id for one in found if one.record.author == author])
 
 
 def replaced_by(held: Sequence[Held], bases: Iterable[Cid]) -> tuple[Cid, ...]:

@@ -17,11 +17,12 @@ from pknd.formats.capture.syntax.html_markdown import link_target, literal
 from pknd.formats.capture.syntax.marks import plain_inline
 from pknd.formats.media.feed_facts import Enclosure, FeedEntry, FeedFacts
 from pknd.library.publishing.publisher import Draft, Made
-from pknd.library.versions.successors import replaced_by_next
+from pknd.library.versions.successors import replaced_with
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.feeds import (
     StoredEnclosure,
     StoredEntry,
@@ -89,12 +90,11 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
         if last is None:
             draft = Draft(one.captured, PRIVATE, expires=stored.expires)
         elif _is_worth_a_version(last, digest, now=now, keep=keep) and _is_untouched(db, last):
-            author = versions(db, last.item)[0].record.author
             draft = Draft(
                 one.captured,
                 PRIVATE,
                 item=last.item,
-                replaces=replaced_by_next(db, last.item, author),
+                replaces=replaced_with(db, [last.record]),
                 expires=None if last.expires is None else stored.expires,
             )
         else:
@@ -191,7 +191,7 @@ def kept_on(db: sqlite3.Connection, files: BlockFiles, entry: StoredEntry) -> Dr
             _captured_again(db, files, held, item),
             PRIVATE,
             item=entry.item,
-            replaces=replaced_by_next(db, entry.item, held.record.author),
+            replaces=replaced_with(db, {held.record.id, *state_of(db, entry.item).heads}),
             links=item.links,
         )
     return None

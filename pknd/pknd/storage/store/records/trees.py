@@ -90,13 +90,6 @@ class TreeReader:
             f" WHERE live AND NOT attached AND {clause}{self._is_member}"
         )
 
-    def walk(self, folder: str = TOP) -> Iterator[tuple[str, Child]]:
-        """Yield all below a folder in reading order, each with its parent. Contents follow their folder."""
-        for one in self.children(folder):
-            yield folder, one
-            if isinstance(one, Folder):
-                yield from self.walk(one.path)
-
     def children(self, folder: str, *, limit: int = -1, skip: int = 0) -> list[Child]:
         """List a folder's own items and subfolders in their order."""
         end = None if limit < 0 else skip + limit
