@@ -20,7 +20,7 @@ from pknd.storage.store.records.lookup import decoded, get
 from pknd.storage.store.sources.source_files import Source
 
 ERASED = "an admin erased text from its item, and the file may still have that text"
-CHECK_FILE = "check the file, then import it with --again"
+CHECK_FILE = "check the file, then use import with --again on this file alone"
 
 
 def may_have_erased_words(
