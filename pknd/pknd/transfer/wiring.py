@@ -21,7 +21,7 @@ from pknd.transfer.feeds.enclosures import Enclosures
 from pknd.transfer.feeds.refresher import Refresher
 from pknd.transfer.feeds.service import FeedService
 from pknd.transfer.folders.service import Folders
-from pknd.transfer.importing.ordering import OrderingImporter
+from pknd.transfer.importing.import_files import Importer
 from pknd.transfer.work import LongWork
 
 
@@ -46,7 +46,7 @@ class TransferWing:
             library.items.deleting,
             Enclosures(env, publisher, library.http),
         )
-        importer = OrderingImporter(env, publisher, config)
+        importer = Importer(env, publisher, config)
         self.folders = Folders(env, importer, config)
         bundles = BundleImport(
             env,

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 
 from pkn_protocol.control.collections import MoveRequest
@@ -22,7 +23,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, split_path
 from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import Entry, TreeReader, whole_tree
+from pknd.storage.store.records.trees import Child, Entry, TreeReader, in_order, whole_tree
 
 
 @dataclass(slots=True)
@@ -171,25 +172,60 @@ class _Planner:
             at = order.index(neighbour) + (self._request.after is not None)
         order.insert(at, moved)
 
+        self._rank(reader, parent, children, order, moved)
+
+    def _rank(
+        self, reader: TreeReader, parent: str, children: Sequence[Child], order: Sequence[Key], moved: Key
+    ) -> None:
+        neighbour, view = self._neighbour, self._view
+
+        def is_shared(key: Key) -> bool:
+            """An item has one rank, so a new one in the user's own tree changes its circle's order too."""
+            if isinstance(key, str) or reader.tree != OWN_TREE:
+                return False
+            return state_of(self._db, key).circle is not None
+
         def may_rank(key: Key) -> bool:
             if isinstance(key, str):
                 return reader.tree is not None
-            return obstacle(state_of(self._db, key), self._view) is None
+            is_meant = key in (moved, neighbour) or not is_shared(key)
+            return is_meant and obstacle(state_of(self._db, key), view) is None
 
         ranks: dict[Key, str | None] = {one.key: one.rank for one in children}
-        found = new_ranks(order, ranks | {moved: None}, {moved}, may_rank)
-        overtaken = [key for key in order[:at] if not (ranks[key] or key in (found or ()))]
-        if found is None or (self._request.after is not None and neighbour in overtaken):
+        if (found := new_ranks(order, ranks | {moved: None}, {moved}, may_rank)) is None:
             raise DomainError(
                 ErrorCode.NOT_YOURS,
                 "this position needs a change to a neighbour that you cannot move",
                 "choose another position, or ask the neighbour's author or an admin",
             )
+        overtaken = [key for key in order[: order.index(moved)] if not (ranks[key] or key in found)]
+        if self._request.after is not None and neighbour in overtaken:
+            self._follow_by_name(parent, children, order, moved)
+            return
         if overtaken:
-            self.move.notes.append(
-                "items without a position now come after it; only their authors or an admin can give them one"
-            )
+            self.move.notes.append("other people's and circles' items without a position now come after it")
+        if any(map(is_shared, found)):
+            self.move.notes.append("this changed the order in a circle's tree too")
         self.move.set_ranks(reader.tree, parent, found)
+
+    def _follow_by_name(
+        self, parent: str, children: Sequence[Child], order: Sequence[Key], moved: Key
+    ) -> None:
+        """Put an item after a neighbour that the user cannot rank. Only the unranked come after that one."""
+        listed = set(order) - {moved}
+        others = [one for one in children if one.key in listed]
+        if not isinstance(moved, str):
+            unranked = Entry(
+                moved, state_of(self._db, moved).wording.title, "", None, 0, self._view.me, None, False
+            )
+            if [one.key for one in in_order([*others, unranked])] == order:
+                self.move.items[moved] = Placement(path=parent)
+                return
+        raise DomainError(
+            ErrorCode.NOT_YOURS,
+            "the neighbour has no position yet, so it is sorted last, and you cannot give it one",
+            "choose an earlier position, or ask its author or an admin to move it once",
+        )
 
     def _note_circles(self, path: str) -> None:
         """Warn a user who may have meant a circle's folder of the same name."""

@@ -29,7 +29,7 @@ from pknd.formats.capture.files.reading import shown
 from pknd.library.editing.filing import file_items
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.sources.erased_words import ERASED
-from pknd.library.sources.places import canonical
+from pknd.library.sources.places import ZIPPED_FOLDERS, canonical
 from pknd.library.sources.planning import Plan, as_page, plan_file
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PRIVATE
@@ -54,6 +54,7 @@ from pknd.transfer.importing.file_selection import Chosen, ignored_files, walk_o
 from pknd.transfer.importing.left_behind import leave_notices, left_for, replaced_versions
 from pknd.transfer.importing.missing_files import gone_from
 from pknd.transfer.importing.older_sources import renew_sources
+from pknd.transfer.importing.ordering import order_tree
 from pknd.transfer.importing.placing import Placer, Placing
 from pknd.transfer.importing.relinking import dead_links, may_lack_links, relink
 from pknd.transfer.importing.survey import Survey, Surveyed, begin_survey, failure
@@ -209,7 +210,7 @@ class Importer:
             planned.placing,
             traces=request.keep_metadata,
         )
-        done, linked = writer.done, 0
+        done, linked, since = writer.done, 0, self._env.now()
         replaced = await self._env.store.read(lambda db: replaced_versions(db, planned.new, people))
         if not request.dry_run:
             # First, since the doubt may come from the items that are noted next.
@@ -233,6 +234,13 @@ class Importer:
             pairs = [(planned.new[number], old) for number, old in replaced.items() if number in done.stored]
             async for progress in leave_notices(self._env.store, self._publisher, pairs):
                 yield progress
+            books = [] if done.is_volume_full else [*named, *(ZIPPED_FOLDERS if unfolded.exports else ())]
+            async with aclosing(order_tree(self._env, self._publisher, books, since)) as ordering:
+                async for said in ordering:
+                    if isinstance(said, Progress):
+                        yield said
+                    else:
+                        done.notes.append(said)
         gone, more = await asyncio.to_thread(
             gone_from,
             self._env,

@@ -1,7 +1,8 @@
 """The ranks and folder titles that an import takes from `SUMMARY.md`.
 
 This machine notes the contents that it last applied. It reads the old and the new ones against the present
-tree, and writes only their difference. So the order and titles that people have set since then stay.
+tree, and writes only their difference. A colleague's import of the file counts as applied too.
+So the order and titles that people have set since then stay.
 """
 
 from __future__ import annotations
@@ -11,24 +12,25 @@ import os
 import sqlite3
 from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
-from dataclasses import replace
 from difflib import SequenceMatcher
 from functools import cache, partial
 from hashlib import blake2b
 from pathlib import Path
 from urllib.parse import unquote
 
-from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, Progress
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.control.work import FileNote, Progress
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.targets import name_key
 from pknd.library.editing.filing import Filing, obstacle, place_items, set_folders
 from pknd.library.editing.ranks import Key, new_ranks
 from pknd.library.links.tables import targets_in
-from pknd.library.sources.places import ZIPPED_FOLDERS, canonical
-from pknd.library.versions.item_text import text_of
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.versions.item_text import held_versions, text_of
 from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
 from pknd.storage.store.records.item_names import NAMED
@@ -38,54 +40,43 @@ from pknd.storage.store.records.trees import Entry, TreeReader, whole_tree
 from pknd.storage.store.settings import get_setting, put_setting
 from pknd.storage.store.sources.source_files import path_of, source_at
 from pknd.transfer.importing.book_outline import Chapter, Spot, orders, read_chapters, titles
-from pknd.transfer.importing.file_selection import Chosen
-from pknd.transfer.importing.import_files import Importer
 
 _CONTENTS = "SUMMARY.md"
 
 
-class OrderingImporter(Importer):
-    """Importer that orders the tree when the files have become items."""
+async def order_tree(
+    env: Environment, publisher: Publisher, roots: Sequence[Path], since: int
+) -> AsyncGenerator[Progress | FileNote, None]:
+    """Apply the tables of contents below `roots`, after an import that began at `since`."""
+    store, people = env.store, publisher.people
 
-    async def run(
-        self, request: ImportRequest, chosen: Chosen | None = None
-    ) -> AsyncGenerator[Progress | ImportSummary, None]:
-        async with aclosing(super().run(request, chosen)) as steps:
-            async for step in steps:
-                if isinstance(step, Progress) or request.dry_run:
-                    yield step
-                    continue
-                notes: list[FileNote] = []
-                zipped = ZIPPED_FOLDERS if step.exports else ()
-                for file, held in await self._env.store.read(
-                    partial(_contents_in, paths=(*request.paths, *zipped))
-                ):
-                    async with aclosing(self._order(file, held, notes)) as writing:
-                        async for progress in writing:
-                            yield progress
-                yield replace(step, notes=(*step.notes, *notes))
+    def is_new(db: sqlite3.Connection, item: Cid | None) -> bool:
+        return item is not None and (state := state_of(db, item)).owner == people.me and state.begun >= since
 
-    async def _order(self, file: Path, held: Held, notes: list[FileNote]) -> AsyncGenerator[Progress, None]:
-        store, key = self._env.store, f"contents:{held.record.item_id.hex()}"
+    def plan(db: sqlite3.Connection, file: Path, held: Held, key: str) -> tuple[Filing, bytes] | None:
+        new, noted = _chapters(db, store.files, file, held), get_setting(db, key)
+        if not new or (packed := _packed(new)) == noted:
+            return None
+        if (theirs := _colleagues_version(db, held, people.me, since)) is not None:
+            # Their import has applied it, except to the items that this one has made.
+            listed = _chapters(db, store.files, file, theirs)
+            noted = _packed([one._replace(item=None) if is_new(db, one.item) else one for one in listed])
+        old = None if noted is None else _unpacked(noted)
+        return _Planner(db, people, env.now()).plan(held, old, new), packed
 
-        def plan(db: sqlite3.Connection) -> tuple[Filing, bytes] | None:
-            new, noted = _chapters(db, store.files, file, held), get_setting(db, key)
-            if not new or _packed(new) == noted:
-                return None
-            planner = _Planner(db, self.people, self._env.now())
-            return planner.plan(held, None if noted is None else _unpacked(noted), new), _packed(new)
-
-        if (planned := await store.read(plan)) is None:
-            return
+    for file, held in await store.read(partial(_contents_in, roots=roots)):
+        key = f"contents:{held.record.item_id.hex()}"
+        if (planned := await store.read(partial(plan, file=file, held=held, key=key))) is None:
+            continue
         filing, applied = planned
-        said = await set_folders(store, self._publisher, filing.folders)
-        async with aclosing(place_items(store, self._publisher, filing.items)) as steps:
+        for said in await set_folders(store, publisher, filing.folders):
+            yield FileNote(_CONTENTS, said)
+        async with aclosing(place_items(store, publisher, filing.items)) as steps:
             async for step in steps:
                 if isinstance(step, Progress):
                     yield step
                 else:
-                    said.append(f'"{step.title}" keeps its position: {step.reason}')
-        notes += [FileNote(_CONTENTS, one) for one in said]
+                    yield FileNote(_CONTENTS, f'"{step.title}" keeps its position: {step.reason}')
         await store.write(partial(put_setting, key=key, value=applied))
 
 
@@ -140,14 +131,14 @@ class _Planner:
         listed = [key for key in new if key in ranks]
         moved = {key for key in listed if key not in same and self._may_rank(key)}
         staying = [key for key in ranks if key not in moved]
-        # A new book goes after the pages that were ordered before it.
-        is_new = not any(ranks[key] for key in listed if key not in moved)
+        # A new book goes after the pages that were ordered before it, and its own pages may be among them.
+        is_new = old is None or not any(ranks[key] for key in listed if key not in moved)
         predecessor = next((key for key in reversed(staying) if is_new and ranks[key]), None)
         following: dict[Key | None, list[Key]] = {}
         for key in listed:
             if key in moved:
                 following.setdefault(predecessor, []).append(key)
-            elif ranks[key]:
+            elif ranks[key] and not is_new:
                 predecessor = key
         order = following.get(None, []) + [one for key in staying for one in (key, *following.get(key, ()))]
         self._filing.set_ranks(tree, parent, new_ranks(order, ranks, moved, self._may_rank) or {})
@@ -162,21 +153,29 @@ class _Planner:
         return whole_tree(self._db, tree, self._view.me, self._now)
 
 
-def _contents_in(db: sqlite3.Connection, paths: Sequence[str | Path]) -> list[tuple[Path, Held]]:
+def _contents_in(db: sqlite3.Connection, roots: Sequence[Path]) -> list[tuple[Path, Held]]:
     """Find the tables of contents below some paths, each in the version that its file has."""
     rows = db.execute(
         f"SELECT DISTINCT source.path, source.record FROM {NAMED}"  # noqa: S608
         " CROSS JOIN source ON source.item = record.item WHERE item_name.name = ? AND head ORDER BY 1",
         (name_key(_CONTENTS),),
     ).fetchall()
-    roots = {canonical(Path(path)) for path in paths} if rows else set()
     found = []
     for path, version in rows:
         file, held = Path(os.fsdecode(path)), get(db, version)
         is_contents = held and isinstance(held.record.body, Item) and held.record.body.name == _CONTENTS
-        if held and is_contents and not roots.isdisjoint((file, *file.parents)):
+        if held and is_contents and not {file, *file.parents}.isdisjoint(roots):
             found.append((file, held))
     return found
+
+
+def _colleagues_version(db: sqlite3.Connection, held: Held, me: AuthorId, since: int) -> Held | None:
+    """Find the version that the file had before this import, if a colleague imported it."""
+    line = (held, *held_versions(db, held.record.replaces))
+    earlier = (one for one in line if one.record.author != me or one.record.time < since)
+    imported = (one for one in earlier if body_of(one.record).source)
+    last = max(imported, key=lambda one: one.record.time, default=None)
+    return None if last is None or last.record.author == me else last
 
 
 def _chapters(db: sqlite3.Connection, files: BlockFiles, file: Path, held: Held) -> list[Chapter]:

@@ -107,7 +107,10 @@ async def test_a_team_orders_titles_and_renames_its_tree(anna, tmp_path):
         await page(ann, "Memo", "", kind=Kind.NOTE)
         await settle()
         await page(ben, "Zoo", "", kind=Kind.NOTE)
-        await refused(move(ben, "Zoo", after="Memo"), ErrorCode.NOT_YOURS)
+        await move(ben, "Zoo", first=True)
+        await move(ben, "Zoo", after="Memo")
+        assert (await outline(ben, "team")).endswith("], Memo, Zoo")
+        await refused(move(ben, "Leave", after="Memo"), ErrorCode.NOT_YOURS)
         await refused(move(ben, "Memo", first=True), ErrorCode.NOT_YOURS)
         await refused(move(ben, "hr/", circle="team", before="Tax"), ErrorCode.BAD_REQUEST)
         await move(ben, "hr/us/", circle="team", first=True, title="States")
@@ -126,6 +129,13 @@ async def test_a_team_orders_titles_and_renames_its_tree(anna, tmp_path):
         await settle()
         expected = "Zoo, staff=People[us=States[Tax], Old, Pay, Leave], hr[New], Memo"
         assert await outline(ann, "team") == await outline(ben, "team") == expected
+        # The order of one's own tree is not the team's.
+        for title in ("Diary", "Wishes"):
+            await page(ann, title, "hr", "private")
+        await page(ben, "Alpha", "hr")
+        await settle()
+        assert "come after it" in (await move(ann, "Diary", after="Wishes")).notes[0]
+        assert await outline(ann, "team") == expected.replace("[New]", "[Alpha, New]")
         assert (await seen(ben, "Pay")).id == (await seen(ben, "Pay")).item
 
 
@@ -178,6 +188,41 @@ async def test_an_import_takes_the_books_order_and_later_only_its_changes(anna, 
         "b=Start[Welcome, About, staff=Staff[Leave, Travel, us=America[States, Tax]], It,"
         " it=Access[Wifi, VPN, Values], Old, Table of contents]"
     )
+
+
+async def test_a_successors_import_keeps_the_teams_order_and_adds_its_own_changes(anna, tmp_path):
+    ann, member = anna.daemon, Inside("Ben", tmp_path)
+    async with member.running() as ben:
+        await befriend(anna, member)
+        await ann.social.circles.new("team", CircleRequest(("Ben",)))
+        hers = write(tmp_path / "hers", BOOK)
+        await imported(anna, hers, audience="team", pages=True)
+        await move(ann, "Values", "it")
+        await move(ann, "hr/", circle="team", title="")
+        await settle()
+        changed = CONTENTS.replace("In the US", "America").replace("* [Leave](hr/leave.md)\n", "")
+        changed = changed.replace("* [Travel]", "* [Leave](hr/leave.md)\n* [Pay](hr/pay.md)\n* [Travel]")
+        files = {"SUMMARY.md": changed, "hr/pay.md": "# Pay"}
+        await imported(member, write(tmp_path / "his", BOOK | files), audience="team", continues=True)
+        expected = (
+            "Welcome, hr[Leave, Pay, Travel, us=America[States, Tax]], It, it=Access[VPN, Values], About,"
+            " Old, Table of contents"
+        )
+        assert await outline(ben, "team") == expected
+
+        # Ann's folder gets Ben's change, as from git, after the team has undone a part of it.
+        await move(ben, "hr/us/", circle="team", title="Abroad")
+        await settle()
+        await imported(anna, write(hers, files), audience="team", continues=True)
+        assert await outline(ann, "team") == expected.replace("America", "Abroad")
+
+
+async def test_contents_that_come_late_keep_what_people_have_ordered(anna, tmp_path):
+    book = write(tmp_path / "book", {name: text for name, text in BOOK.items() if name != "SUMMARY.md"})
+    await imported(anna, book)
+    await move(anna.daemon, "About", first=True)
+    await imported(anna, write(book, BOOK))
+    assert await outline(anna.daemon) == ORDERED.replace(" About,", "").replace("Values", "About, Values")
 
 
 async def test_a_zip_and_a_followed_folder_are_ordered_too(anna, tmp_path):
