@@ -208,7 +208,7 @@ async def test_a_cut_is_told_and_the_rest_comes_with_more_room(
         assert not await alerts(anna)
 
 
-async def test_a_page_that_others_wrote_on_is_archived_unless_one_insists(
+async def test_a_page_that_others_wrote_on_goes_into_the_trash_unless_an_admin_insists(
     anna: Inside, browser: Browser, tmp_path: Path
 ) -> None:
     bruno = Inside("Bruno", tmp_path)
@@ -220,14 +220,15 @@ async def test_a_page_that_others_wrote_on_is_archived_unless_one_insists(
         his = await b.library.items.edit(item, EditRequest(text="# Rules\n\nWear goggles."))
         await settle()
         assert titles(anna) == {"Rules"}
-        assert "Archive it" in (await browser.get(f"/items/{item}"))[1]
-        assert "This page is archived" in (await browser.send(f"/items/{item}/retract", sure="yes"))[1]
+        assert "Move to the trash" in (await browser.get(f"/items/{item}"))[1]
+        await browser.send(f"/items/{item}/retract", sure="yes")
         await settle()
-        assert titles(anna) == titles(bruno) == {"Rules (archived)"}
+        assert titles(anna) == titles(bruno) == set()
         assert await found_titles(b, "goggles", peers=0) == []
         await b.library.items.edit(his.id, EditRequest(restore=True))
         await settle()
         assert titles(anna) == titles(bruno) == {"Rules"}
-        await browser.send(f"/items/{item}/retract", sure="yes", erase="yes")
+        await browser.send(f"/items/{item}/erase", sure="yes")
         await settle()
-        assert titles(anna) == titles(bruno) == set()
+        assert [one.title for one in (await b.library.items.history(item)).versions] == ["Erased"]
+        assert titles(anna) == set()

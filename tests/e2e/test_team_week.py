@@ -151,10 +151,9 @@ def share_and_delete(chiara: Page, dario: Page) -> None:
     visit(dario, "/inbox")
     assert "flock" not in dario.inner_text("main")
 
-    for summary in ("More", "Delete"):
-        chiara.locator(f"summary:text-is('{summary}')").click()
-    chiara.get_by_label("Delete it here and for everybody").check()
-    press(chiara, "Delete")
+    chiara.locator("summary:text-is('More')").click()
+    follow(chiara, "Erase for good")
+    press(chiara, "Erase, without undo")
     settle()
     assert not dario.request.get(picture).ok
     visit(chiara, "/write")
