@@ -69,7 +69,8 @@ class Life:
         for _ in range(STEPS):
             self.now += 1000
             if random.random() < 0.42:
-                self._meet(*random.sample(self.members, 2), share=random.choice([1, 1, 0.6]))
+                one, other = random.sample(self.members, 2)
+                self._meet(one, other, share=random.choice([1, 1, 0.6]))
             elif (member := random.choice(self.members)).text is not None:
                 [act] = random.choices(list(_ACTS), list(_ACTS.values()))
                 self.seen[act] += bool(getattr(self, f"_{act}")(member))

@@ -31,7 +31,7 @@ def knowledge(random: Random, first: Record | None, texts: set[Cid]) -> Knowledg
     near = {one.author for one in random.sample(PEOPLE, 3)}
     return Knowledge(
         random.choice(PEOPLE).author,
-        first and first.author,
+        None if first is None else first.author,
         near.__contains__,
         lambda record: (record.author, record.audience) == (ADMIN, CIRCLE),
         lambda record: record.id in texts or record.kind == "file",
