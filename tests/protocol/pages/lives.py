@@ -100,8 +100,8 @@ class Life:
         records = [one for one in self.log[receiver.since :] if one.id in sender.held and chance() < share]
         texts = {cid: text for cid, text in sender.texts.items() if chance() < share}
         receiver.take(records, texts, sender.departure)
-        if sender is not receiver:
-            self.arrived.update(one.id for one in records if not one.is_item or one.id in receiver.texts)
+        others = (one for one in records if one.author != receiver.author)
+        self.arrived.update(one.id for one in others if not one.is_item or one.id in receiver.texts)
 
     def _write(self, member: Member, kind: str, body: Body, text: str | None = None, **fields: Any) -> Record:
         fields.setdefault("time", self.now + member.clock_offset)
@@ -246,8 +246,9 @@ class Life:
         return True
 
     def _check_doubles(self, member: Member) -> None:
-        lines = lines_in(member.text)
-        if not (member.is_old or count_conflicts(member.text or "")) and len(set(lines)) < len(lines):
+        texts = [member.text, *map(member.texts.get, member.state.wording.merged)]
+        is_doubled, *were_doubled = (len(set(lines)) < len(lines) for lines in map(lines_in, texts))
+        if is_doubled and not (member.is_old or any(were_doubled) or count_conflicts(member.text or "")):
             assert member.since, "a line is doubled"
             self.seen["limit: a line is doubled without the past"] = 1
 
