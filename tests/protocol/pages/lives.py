@@ -13,6 +13,7 @@ from pkn_protocol.pages.history import History
 from pkn_protocol.pages.rules import after_version
 from pkn_protocol.records.drops import drop_fields
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Body, Item, Record, Unknown
 from pkn_protocol.records.places import Placement, placement_fields, read_placement
 from pkn_protocol.text.ancestry import versions_in
@@ -46,11 +47,14 @@ class Life:
         self.members += [Member("Dario", is_old=True)] * self.has_old
         for one in self.members if self.has_wrong_clocks else ():
             one.clock_offset = random.randint(-_CLOCK_ERROR_MS, _CLOCK_ERROR_MS)
+        # Few links stand for a long history, whose early versions no longer fit into `replaces`.
+        self.most_links = REPLACES if self.has_old or seed % 2 else 2
         self.now = NOW
         self.log: list[Record] = []
         self.written: dict[str, Cid] = {}
         self.removed = set[str]()
         self.erased = set[str]()
+        self.clean_versions = set[Cid]()
         self.all_texts: dict[Cid, str] = {}
         self.seen_by_eraser: dict[str, set[Cid]] = {}
         self.moves: dict[Cid, tuple[str | None, str | None]] = {}
@@ -118,6 +122,7 @@ class Life:
         near = {cid for base in bases for cid in (base, *member.held[base].replaces)} & member.held.keys()
         older = sorted((member.held[cid] for cid in near), key=lambda one: (one.time, one.id), reverse=True)
         replaces = replaced_by([Held(0, one, 0, False, True, b"") for one in older], bases)
+        replaces = replaces[: max(self.most_links, len(bases))]
         others = [member.held[cid].time for cid in state.heads if cid not in replaces]
         time = time_after(self.now + member.clock_offset, [*others, state.position.time])
         body = Item(state.wording.title, payload=payload_of(text, self.kind), path=path or state.path)
@@ -211,7 +216,9 @@ class Life:
         lines = dict.fromkeys(line for text in texts for line in (text or "").splitlines())
         clean = "".join(f"{line}\n" for line in lines if line[-1:].isdigit() and line not in secrets)
         named = [one for one in member.versions if secrets.intersection(lines_in(member.texts.get(one.id)))]
-        self._write_drops(member, named, self._version(member, clean, member.state.heads).id)
+        about = self._version(member, clean, member.state.heads).id
+        self._write_drops(member, named, about)
+        self.clean_versions.add(about)
         for secret in secrets:
             self.seen_by_eraser.setdefault(secret, set()).update(one.id for one in named)
         self.erased |= secrets
@@ -281,7 +288,9 @@ class Life:
         self._check_doubles(admin)
         assert not any(line.startswith("intruder") for line in there), "a version without right counts"
         due = {line for line, cid in self.written.items() if self._counts_at(admin, cid)}
-        assert not due - there - self.removed - self.erased, "a line vanished"
+        # No earlier version stands in for a file whose content has left with its author.
+        lacks_file = self.kind == "file" and not admin.texts.keys() >= set(state.heads)
+        assert lacks_file or not due - there - self.removed - self.erased, "a line vanished"
         for secret in self.erased:
             holders = {cid for cid, one in self.all_texts.items() if secret in lines_in(one)}
             assert not self.seen_by_eraser[secret] & admin.held.keys(), "an erased version is held"
@@ -294,6 +303,7 @@ class Life:
             )
             self.seen["ends with a head beside"] += 1
         truth = History(one for one in self.log if one.is_item)
+        assert truth.upto(state.wording.merged) >= self.clean_versions, "the text has missed an erasure"
         if len(truth.newest(state.heads)) < len(state.heads):
             assert self.has_old or self.leaver, "a replaced version is a head again"
             self.seen["limit: a replaced version is a head again"] += 1
