@@ -107,9 +107,10 @@ def _discard(app: App, item: str, others: tuple[str, ...]) -> None:
     if detail.text_state is TextState.WHOLE:
         merged = app.client.call(MERGE.of(detail.item), MergeRequest(tuple(refs), detail.text))
     else:
-        # Restoring a file discards all files beside it.
-        restored = app.client.call(EDIT.of(refs[0]), EditRequest(restore=True))
-        merged = Merged(detail.item, detail.heads, published=restored)
+        # An edit of several files starts from the newest. A restore discards all files beside one.
+        shown = (*detail.shown, *sorted(named)) if detail.heads[0] == detail.id else ()
+        restored = app.client.call(EDIT.of(refs[0]), EditRequest(restore=True, shown=shown))
+        merged = Merged(detail.item, shown or detail.heads, published=restored)
     if app.json:
         app.print_json(to_json(merged))
     elif merged.published is not None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
+from itertools import pairwise
 from urllib.parse import unquote
 
 from markdown_it import MarkdownIt
@@ -24,6 +25,7 @@ from pkn_cli.output.inline import QUIET, formula, inline_text
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import coloured
 from pkn_cli.output.wrapping import line_starts
+from pkn_protocol.text.conflicts import BEGIN, disputes_in, split_lines
 
 _WIKI = re.compile(r"\[\[([^\[\]\n]+)\]\]")
 _READING_COLUMNS = 96
@@ -50,7 +52,7 @@ def rendered(
 
     Returns None for a text without Markdown, and for one that is nested too deep or has too many cells.
     """
-    tokens = _parser().parse(harmless(text, lines=True))
+    tokens = _parse(harmless(text, lines=True))
     if any(token.level >= _MOST_NESTING - 1 for token in tokens) or not (
         tokens and (targets or any(map(_is_markup, tokens)))
     ):
@@ -62,6 +64,30 @@ def rendered(
     if nodes[0].type == "heading" and inline_text(nodes[0], styled=True).plain == title:
         nodes = nodes[1:]
     return _Page(columns).lines(nodes)
+
+
+def _parse(text: str) -> list[Token]:
+    """Parse a text. A block with a conflict stays as typed, or its marks would be headings and quotations."""
+    lines = split_lines(text)
+    places = disputes_in(lines) if BEGIN in text else []
+    if not places:
+        return _parser().parse(text)
+    # The blocks are found with the first wording in each place, and with a word for each other line.
+    sample = list(lines)
+    for place in places:
+        for at in set(range(place.begin, place.end)).difference(place.wordings[0]):
+            sample[at] = "x\n"
+    env: dict[str, object] = {}
+    starts = {one.map[0] for one in _parser().parse("".join(sample), env) if one.map and not one.level}
+    disputed = {at for place in places for at in range(place.begin, place.end)}
+    tokens = list[Token]()
+    for begin, end in pairwise(sorted({0, len(lines), *(at for at in starts if at - 1 not in disputed)})):
+        part = "".join(lines[begin:end])
+        if disputed.isdisjoint(range(begin, end)):
+            tokens += _parser().parse(part, env)
+        else:
+            tokens.append(Token("conflict", "", 0, content=part.strip("\n").expandtabs(4), block=True))
+    return tokens
 
 
 @cache

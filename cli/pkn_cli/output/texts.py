@@ -12,7 +12,6 @@ from pkn_cli.output.wrapping import wrap
 _MOST_RENDERED = 100_000
 """Characters. The parser would take a second for a longer text."""
 _FENCES = ("---", "+++")
-_CONFLICT = re.compile(r"^(?:<{7}|>{7})$", re.MULTILINE)
 _FIELD = re.compile(r"[\w\"'-][^:=]*[:=]")
 
 
@@ -28,8 +27,7 @@ def text_lines(
         text = _without_fields(text)
     if text.strip() in ("", title):
         return ()
-    # Markdown would make headings and quotations of the marks of a conflict.
-    if markdown and len(text) <= _MOST_RENDERED and not _CONFLICT.search(text):
+    if markdown and len(text) <= _MOST_RENDERED:
         from pkn_cli.output.markdown import rendered
 
         lines = rendered(text, room - indent, title=title, targets=targets)

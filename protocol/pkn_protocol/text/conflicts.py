@@ -35,16 +35,18 @@ def disputes_in(lines: Sequence[str]) -> list[Dispute]:
     found: list[Dispute] = []
     # Each open place has its first line and its sides. A side is one wording, unless it has a place within.
     opened: list[tuple[int, list[_Wordings]]] = []
-    for number, line in enumerate(lines):
-        mark = line.rstrip("\r\n")
+    marks = [line.rstrip("\r\n") for line in lines]
+    middles = _middles(marks)
+    for number, mark in enumerate(marks):
         if mark == BEGIN and len(opened) < MOST_WORDINGS:
             opened.append((number, [[[]]]))
-        elif opened and mark == MIDDLE:
+        elif opened and number in middles:
             opened[-1][1].append([[]])
         elif opened and mark == END:
             begin, sides = opened.pop()
             wordings = [one for side in sides for one in side]
-            is_place = len(sides) > 1 and len(wordings) <= MOST_WORDINGS
+            # A text that only lists the marks has no words between them.
+            is_place = len(sides) > 1 and len(wordings) <= MOST_WORDINGS and any(wordings)
             if is_place:
                 while found and found[-1].begin > begin:
                     found.pop()
@@ -56,14 +58,27 @@ def disputes_in(lines: Sequence[str]) -> list[Dispute]:
     return found
 
 
+def _middles(marks: Sequence[str]) -> set[int]:
+    """Find the lines that part wordings. Underlines and the marks of quoted conflicts look the same."""
+    found, is_quoted = set[int](), False
+    opened: list[dict[int, bool]] = []
+    for number, mark in enumerate(marks):
+        if mark == BEGIN:
+            opened.append({})
+        elif opened and mark == MIDDLE:
+            above = marks[number - 1]
+            opened[-1][number] = is_quoted or (len(above) == len(MIDDLE) and above[0].isalnum())
+        elif opened and mark == END:
+            is_text = opened.pop()
+            found.update([at for at in is_text if not is_text[at]] or is_text)
+        is_quoted = mark.startswith(f"{BEGIN} ") or (is_quoted and mark not in (BEGIN, MIDDLE, END))
+    return found
+
+
 def _extend(side: _Wordings, further: _Wordings) -> None:
     side += [list(side[-1]) for _ in further[len(side) :]]
     for at, wording in enumerate(side):
         wording += further[min(at, len(further) - 1)]
-
-
-def has_disputes(text: str) -> bool:
-    return BEGIN in text and bool(disputes_in(split_lines(text)))
 
 
 def named_disputes(lines: Sequence[str]) -> dict[str, Dispute]:

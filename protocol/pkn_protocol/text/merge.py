@@ -10,6 +10,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TypeVar
 
+from pkn_protocol.text.conflicts import disputes_in, split_lines
 from pkn_protocol.text.diff3 import Conflict, diff3, narrowed
 from pkn_protocol.text.matching import TooDifferent, lines_of
 from pkn_protocol.text.neighbours import merge_neighbours
@@ -17,7 +18,6 @@ from pkn_protocol.values import value_class
 
 _BEGIN, _MIDDLE, _END = "<" * 7, "=" * 7, ">" * 7
 _MARK = re.compile(rf"^(?:{_BEGIN}|{_END})(?: .*)?$", re.MULTILINE)
-_PLAIN_MARK = re.compile(rf"^(?:{_BEGIN}|{_MIDDLE}|{_END})\r?$", re.MULTILINE)
 _SENTENCE = re.compile(r"(?<=[.!?…])(?= )|(?<=[。！？\n])")
 _DISPUTED = "\0 no version has this line"
 
@@ -56,9 +56,7 @@ def merge_texts(
 
 def count_conflicts(text: str) -> int:
     """Count the places of a text that have two wordings between marks without names."""
-    marks = _PLAIN_MARK.findall(text)
-    # A heading's underline looks like the middle mark.
-    return len(re.findall("<=+>", "".join(mark[0] for mark in marks)))
+    return len(disputes_in(split_lines(text))) if _BEGIN in text else 0
 
 
 def merge_cleanly(base: str, one: str, other: str) -> str | None:

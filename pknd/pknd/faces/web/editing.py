@@ -17,6 +17,7 @@ from pknd.faces.web.editor import Sheet, submitted, takes_files, values_of
 from pknd.faces.web.face import FACE, Face, field
 from pknd.faces.web.writing import as_new
 from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.headings import heading_of
 from pknd.formats.html.tasks import ticked
 from pknd.library.contents.hidden_comments import with_comments_of
 from pknd.library.links.targets import named_item
@@ -130,35 +131,46 @@ async def _tick(request: web.Request) -> web.StreamResponse:
 
 
 async def _write_tick(face: Face, ref: str, task: str, *, done: bool) -> list[str]:
-    return await _rewrite(face, ref, "task", lambda text, _: ticked(text, task, done=done))
+    return await _rewrite(face, ref, "task", lambda item: ticked(item.text or "", task, done=done))
 
 
 async def write_choice(face: Face, ref: str, choice: str) -> list[str]:
     """Keep the wording that a button names, and return warnings."""
     name, _, kept = choice.partition(".")
+    # The buttons name the places of the text without the user's hidden comments.
+    shared = (await face.services.items.show(ref, fetch=False, timeout_s=0)).for_editor()
 
-    def chosen(own: str, media_type: str | None) -> str | None:
-        if kept not in _CHOICES:
+    def chosen(item: ItemDetail) -> str | None:
+        if kept not in _CHOICES or item.shown != shared.shown:
             return None
-        text = after_choice(without_comments(own, media_type), name, _CHOICES[kept])
-        return None if text is None else with_comments_of(own, text, media_type)
+        text = after_choice(shared.text or "", name, _CHOICES[kept])
+        if text is None or item.text == shared.text:
+            return text
+        return with_comments_of(item.text or "", text, item.media_type)
 
     return await _rewrite(face, ref, "place", chosen)
 
 
 async def _rewrite(
-    face: Face, ref: str, part: str, change_of: Callable[[str, str | None], str | None]
+    face: Face, ref: str, part: str, change_of: Callable[[ItemDetail], str | None]
 ) -> list[str]:
-    """Change one part of the current text. `change_of` gets the text and its type, and finds the part."""
+    """Change one part of the current text. `change_of` returns None if the part is gone."""
     item = await editable(face, ref)
     if item.trashed is not None:
         raise DomainError(ErrorCode.CONFLICT, "This page was moved to the trash meanwhile. Restore it first.")
-    text = await asyncio.to_thread(change_of, item.text or "", item.media_type)
+    text = await asyncio.to_thread(change_of, item)
     if text is None:
         raise DomainError(ErrorCode.CONFLICT, f"This {part} was changed meanwhile. Load the page again.")
     if text == item.text:
         return []
-    change = EditRequest(text=text, title=item.title, tags=item.tags, shown=item.shown)
+    change = EditRequest(text=text, title=_title_after(item, text), tags=item.tags, shown=item.shown)
     published = await face.services.items.edit(ref, change)
     # Other warnings are about the words of the text, which a click leaves alone.
     return list(published.warnings) if item.source_file or published.kind == "comment" else []
+
+
+def _title_after(item: ItemDetail, text: str) -> str:
+    """Let the title follow a choice among the wordings of the heading."""
+    before = item.text or ""
+    was_disputed = f"# {item.title}" in before.splitlines() and not heading_of(before)
+    return (was_disputed and heading_of(without_comments(text))) or item.title

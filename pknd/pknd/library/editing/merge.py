@@ -115,7 +115,9 @@ def discarded_by(
     state = state_of(db, find_record(db, ref).record.item_id)
     now = read_wording(db, files, state.wording) if state.wording.beside else None
     named = {find_record(db, one).record.id for one in request.others} or set(state.readable)
-    if now is None or not named <= set(state.readable) or request.text != now.own_text(db, files, me):
+    if now is None or not named <= set(state.readable):
+        return (), ()
+    if request.text not in (now.text, now.own_text(db, files, me)):
         return (), ()
     beside = held_versions(db, named.intersection(state.wording.beside))
     return [exact_ref(one.record) for one in now.versions], [exact_ref(one.record) for one in beside]

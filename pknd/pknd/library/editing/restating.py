@@ -22,11 +22,14 @@ from pknd.storage.store.contents.files import BlockFiles
 def restated(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, me: AuthorId, discarded: Collection[Cid] = ()
 ) -> Draft | None:
-    """Draft an item's current text as a version. None if it is no text, or is not all there."""
+    """Draft an item's current text as a version. None if it is no text, or would not read the same."""
     now = read_wording(db, files, state.wording)
     if now is None or now.ids != state.wording.merged:
         return None
     record, text = now.versions[0].record, now.own_text(db, files, me)
+    # Between marks, code can look like a hidden comment, which publishing would take out.
+    if without_comments(text, now.media_type) != now.text:
+        return None
     item, data = body_of(record), text.encode("utf-8", "replace")
     captured = Captured(
         kind_after(state, record),
@@ -40,7 +43,7 @@ def restated(
         lang=item.lang,
         dated=record.dated,
         url=item.url,
-        links=links_of(without_comments(text, now.media_type)),
+        links=links_of(now.text),
     )
     return Draft(
         captured,

@@ -121,7 +121,7 @@ class Editing:
         """Replace versions that stand beside an item's text, and take nothing from them."""
         store, view = self._env.store, self._people.view
 
-        def plan(db: sqlite3.Connection) -> Draft | Held:
+        def plan(db: sqlite3.Connection) -> Draft | tuple[Held, EditRequest]:
             state = state_of(db, find_item(db, ref).record.item_id)
             check_may_edit(state, view)
             named = [find_item(db, one).record.id for one in others]
@@ -134,12 +134,15 @@ class Editing:
                 raise DomainError(
                     ErrorCode.TOO_LARGE, "its versions are too different", "restore one of them"
                 )
-            return held_versions(db, state.wording.merged)[0]
+            kept, *gone = held_versions(db, (*state.wording.merged, *named))
+            # An edit of several files starts from the newest. A restore discards all files beside one.
+            is_newest = all(one.record.time < kept.record.time for one in gone)
+            shown = tuple(cid_text(one.record.id) for one in (kept, *gone)) if is_newest else ()
+            return kept, EditRequest(restore=True, shown=shown)
 
         planned = await store.read(plan)
-        if isinstance(planned, Held):
-            # A file is restored, which discards all files beside it.
-            return await self._items.edit(exact_ref(planned.record), EditRequest(restore=True))
+        if not isinstance(planned, Draft):
+            return await self._items.edit(exact_ref(planned[0].record), planned[1])
         [made] = await self._publisher.publish([planned])
         return await self._items.told(made.record, ())
 

@@ -69,7 +69,7 @@ class BundleExport:
                 await asyncio.to_thread(bundle.begin)
                 for at in range(0, len(rows), BATCH):
                     batch = rows[at : at + BATCH]
-                    items = await self._env.store.read(partial(_contents_of, rows=batch))
+                    items = await self._env.store.read(partial(_contents_of, rows=batch, scopes=scopes))
                     async for progress in absent.fetch(items):
                         yield progress
                     await asyncio.to_thread(bundle.add, batch, [one.row for one in items])
@@ -222,11 +222,12 @@ def _check(path: Path) -> None:
         )
 
 
-def _contents_of(db: sqlite3.Connection, rows: Sequence[int]) -> list[Exported]:
+def _contents_of(db: sqlite3.Connection, rows: Sequence[int], scopes: Collection[bytes]) -> list[Exported]:
     """List the versions whose contents a receiver needs to see the same text: the heads and their bases."""
     states = [state_of(db, held.record.item_id) for row in rows if (held := get_row(db, row)) is not None]
     needed = dict.fromkeys(cid for one in states for cid in (*one.heads, *versions_in(one.wording.plan)))
-    return [replace(described(db, held), is_plain=True) for held in held_versions(db, needed)]
+    packed = (held for held in held_versions(db, needed) if not held.scope or held.scope in scopes)
+    return [replace(described(db, held), is_plain=True) for held in packed]
 
 
 def _refused(path: Path, error: OSError) -> DomainError:

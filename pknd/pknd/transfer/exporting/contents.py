@@ -14,7 +14,7 @@ from pknd.library.contents.parts import part_reader
 from pknd.library.contents.reader import ContentReader
 from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.shown_text import fetch_current
-from pknd.library.versions.unshown import unshown
+from pknd.library.versions.unshown import AWAITED, unshown
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.lookup import get_row
@@ -24,7 +24,6 @@ from pknd.transfer.exporting.layout import Exported
 
 _AT_ONCE = 8
 _PIECE_BYTES = 1 << 20
-_AWAITED = "its newest change has not arrived, so the export has an earlier text"
 
 
 class MissingContents:
@@ -39,8 +38,10 @@ class MissingContents:
         """The texts of items with several current versions, by row."""
         self.unshown: dict[int, str] = {}
         """Sentences for readers about the versions that these texts lack, by row."""
+        self.earlier: set[int] = set()
+        """The rows whose texts lack a change that has not arrived."""
         self.notes: list[FileNote] = []
-        """Conflicts, and versions beside the exported ones."""
+        """Conflicts, versions beside the exported ones, and changes that have not arrived."""
 
     async def fetch(self, items: Sequence[Exported]) -> AsyncGenerator[Progress, None]:
         """Fetch what is missing of these items, a few at once."""
@@ -70,7 +71,10 @@ class MissingContents:
         if text is not None:
             self.joined[one.row] = text
             if is_awaited:
-                self.missing[one.row] = FileNote(one.title, _AWAITED)
+                self.missing.pop(one.row, None)
+                self.earlier.add(one.row)
+                one.time = text.versions[0].record.time
+                notes.append(AWAITED)
             if text.conflicts:
                 notes.append(f"It has more than one wording in {count(text.conflicts, 'place')}.")
         self.notes += [FileNote(one.title, said[0].lower() + said[1:-1]) for said in notes if said]

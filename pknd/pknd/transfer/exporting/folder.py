@@ -195,6 +195,12 @@ class ExportFolder:
                 return True
         return False
 
+    def has_later(self, path: str, time: int) -> bool:
+        """Tell whether the last export left a file that is dated after `time`, in ms."""
+        with suppress(OSError):
+            return path in self._before and (self.root / path).lstat().st_mtime_ns > time * 1_000_000
+        return False
+
     def keep(self, path: str) -> bool:
         """Keep what the last export wrote at a path; return whether there is such a file."""
         if path in self._before:

@@ -111,8 +111,12 @@ class MarkdownExport:
         view: PeopleView,
     ) -> None:
         for one in batch:
-            # An earlier text stands in for a missing one, unless the folder may have a newer one.
-            if one.row in absent.missing and (folder.keep(one.path) or one.row not in absent.joined):
+            if one.row in absent.earlier and folder.has_later(one.path, one.time):
+                absent.missing[one.row] = FileNote(
+                    one.title, "its file stays, since it may have a newer text"
+                )
+            if one.row in absent.missing:
+                folder.keep(one.path)
                 continue
             try:
                 self._write_one(one, layout, folder, view, absent.unshown.get(one.row, ""))

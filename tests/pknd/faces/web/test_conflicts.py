@@ -5,10 +5,12 @@ from __future__ import annotations
 import io
 import re
 import zipfile
+from html import escape
 from pathlib import Path
 
 import pytest
 
+from pkn_cli.output.markdown import rendered
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import MoveRequest
 from pkn_protocol.control.discovering import WhoRequest
@@ -18,8 +20,10 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.text.conflicts import after_choice, named_disputes, split_lines
+from pkn_protocol.text.merge import count_conflicts
 from pknd.daemon import Daemon
-from pknd.formats.capture.syntax.marks import plain_markdown
+from pknd.formats.capture.syntax.headings import heading_of
+from pknd.formats.capture.syntax.marks import plain_markdown, without_conflict_marks
 from pknd.formats.html.rendering import markdown_html
 from tests.support.authoring import TEXT, friends, hits, reads, seen
 from tests.support.inside import Inside
@@ -88,6 +92,44 @@ def test_both_paragraphs_stay_paragraphs_and_both_rows_stay_rows() -> None:
         assert after_choice(text, name, None) == both and after_choice(text, name, 2) is None
 
 
+def test_lines_that_only_look_like_marks_stay_text() -> None:
+    quoted, headed = "<<<<<<< HEAD\nours\n=======\ntheirs\n>>>>>>> main\n", "Install\n=======\n"
+    for example in (quoted, marked("", "")):
+        text = f"# What <<<<<<< means\n\n```\n{example}```\n"
+        assert not count_conflicts(text) and f"{escape(example)}</code>" in markdown_html(text)
+        assert heading_of(text) == "What <<<<<<< means"
+    assert "=======" in without_conflict_marks(quoted)
+    for hers in (quoted, headed):
+        [name] = named_disputes(split_lines(text := marked(hers, "his\n")))
+        assert [after_choice(text, name, kept) for kept in range(3)] == [hers, "his\n", None]
+
+
+def test_a_terminal_shows_only_the_block_of_a_conflict_as_typed() -> None:
+    table = "| a |\n|---|\n" + marked("| hers |\n", "| his |\n")
+    assert "\n".join(rendered(f"- top\n\n{table}\n- end\n", 60) or ()) == f"• top\n\n{table}\n• end"
+
+
+async def test_a_choice_runs_no_markup_keeps_code_and_settles_the_title(
+    anna: Inside, browser: Browser
+) -> None:
+    code, script = "\n```\n<!-- for all -->\n```\n", '<img src="x" onerror="qq()"><script>qq()</script>\n'
+    text = f"# Rye\n\n{script}\n```\nrye\n```\n{code}"
+    item = await published(anna, text)
+    await fork(anna.daemon, item, item, text.replace("Rye", "Oat").replace("rye\n```", "oat\n````"))
+    await fork(
+        anna.daemon,
+        item,
+        item,
+        text.replace("Rye\n\n", f"Spelt\n{script}\n").replace("rye\n```", "spelt\n`````"),
+    )
+    for at in (3, 0):
+        _, page = await browser.get(f"/items/{item}")
+        assert "qq()" not in re.sub("<meta[^>]*>", "", page)
+        await browser.send(f"/items/{item}/merge", keep=re.findall(r'name="keep" value="([^"]+)"', page)[at])
+    now = await seen(anna.daemon, item)
+    assert (now.title, now.conflicts) == ("Oat", 0) and (now.text or "").endswith(code)
+
+
 async def test_a_click_settles_one_place_of_a_page_that_has_changed_meanwhile(tmp_path: Path) -> None:
     text = TEXT + "\n- [ ] weigh\n"
     async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns:
@@ -121,17 +163,22 @@ async def test_a_click_settles_one_place_of_a_page_that_has_changed_meanwhile(tm
 async def test_a_file_beside_another_is_named_and_discarded(
     anna: Inside, browser: Browser, tmp_path: Path
 ) -> None:
-    items, paths = anna.daemon.library.items, [tmp_path / f"{n}.bin" for n in range(3)]
+    items, paths = anna.daemon.library.items, [tmp_path / f"{n}.bin" for n in range(4)]
     for number, path in enumerate(paths):
         path.write_bytes(bytes([0, number]))
     item = (await items.publish(PublishRequest(path=str(paths[0])))).item
-    older, newer = [await items.edit(item, EditRequest(path=str(one), base=item)) for one in paths[1:]]
+    oldest, older, newer = [
+        await items.edit(item, EditRequest(path=str(one), base=item)) for one in paths[1:]
+    ]
+    page = (await browser.send(f"/items/{item}/merge", discard=oldest.id))[1]
+    assert page.count("stands beside") == 1
+    newer = await seen(anna.daemon, item)
     assert "stands beside this one" in (await browser.get(f"/items/{item}"))[1]
     assert "This version by you stands beside" in (await browser.get(f"/items/{older.id}"))[1]
     assert "could not be merged" in (await exported(anna.daemon, tmp_path / "out")).notes[0].note
     assert "changed meanwhile" in (await browser.send(f"/items/{item}/merge", discard=newer.id))[1]
     assert "stands beside" not in (await browser.send(f"/items/{item}/merge", discard=older.id))[1]
-    assert (await browser.get(f"/items/{item}/content"))[1] == "\0\2"
+    assert (await browser.get(f"/items/{item}/content"))[1] == "\0\3"
 
 
 @pytest.mark.parametrize("act", ["take", "discard"])
@@ -176,14 +223,20 @@ async def test_a_page_is_read_edited_and_exported_while_a_change_is_on_its_way(t
             page = await team_page(ann)
             version = await fork(ben, page, page, TEXT.replace("230", "250"))
             await settle()
+        await exported(ann, tmp_path / "before")
+        before = tmp_path / "before" / "Rye.md"
         await lose_text(ann, version)
         _, shown = await anns.get(f"/items/{page}")
         assert re.search("A change by <a [^>]*>Ben</a> is on its way", shown) and "230" in shown
         assert "not the current" not in shown and "Edit this version" not in shown
-        [missing] = (await exported(ann, tmp_path / "out")).missing
-        assert "has not arrived" in missing.note and "230" in (tmp_path / "out" / "Rye.md").read_text()
+        summary, file = await exported(ann, tmp_path / "out"), tmp_path / "out" / "Rye.md"
+        assert (
+            "has not arrived" in summary.notes[0].note and not summary.missing and "230" in file.read_text()
+        )
+        assert (await exported(ann, tmp_path / "before")).missing and "250" in before.read_text()
         [base] = re.findall(r'name="base" value="(\w+)"', (await anns.get(f"/items/{page}/edit"))[1])
         await anns.send(f"/items/{page}/edit", title="Rye", text=TEXT.replace("daily", "hourly"), base=base)
+        assert not (await exported(ann, tmp_path / "out")).missing and "hourly" in file.read_text()
         async with bens_home.running() as ben:
             await ben.network.channel.dial("127.0.0.1", ann.network.channel.port)
             await reads(ann, page, TEXT.replace("daily", "hourly").replace("230", "250"))

@@ -83,6 +83,15 @@ async def test_every_route_needs_pairing_and_is_closed_unless_it_is_listed(anna)
             assert "aero" not in (await stranger.get(path))[1]
 
 
+async def test_a_wording_is_chosen_with_one_tap(anna):
+    item = await published(anna, "# Rye\n\n<<<<<<<\nDaily.\n=======\nWeekly.\n>>>>>>>\n")
+    async with phone_of(anna) as phone:
+        page = html.fromstring((await phone.get(f"/items/{item}"))[1])
+        button = page.xpath("//button[@name='keep' and @form=//form/@id]")[1]
+        status, chosen = await phone.send(button.get("formaction"), keep=button.get("value"))
+        assert status == 200 and "Weekly." in chosen and "Daily." not in chosen
+
+
 async def test_no_page_offers_what_is_closed_or_shows_a_path_or_link(anna, tmp_path):
     bruno, invitations = Inside("Bruno", tmp_path), anna.daemon.network.invitations
     forms = [re.sub(r"\{\w+\}", "[^/]+", path) for method, path in ALLOWED if method == "POST"]

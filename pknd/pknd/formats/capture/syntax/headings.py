@@ -29,6 +29,7 @@ _HEADING = re.compile(
 )
 # A title stands in the first lines, or the text has none.
 _LOOKED_AT_CHARS = 4096
+_CONFLICT = re.compile(r"^<{7}\r?$", re.MULTILINE)
 _CLOSING = re.compile(r"(?:^|[ \t]+)#+[ \t]*$")
 _PLACEHOLDER = re.compile(r"\{\{(.*?)\}\}|<%.*?%>|\$\{.*?\}|\{%.*?%\}")
 
@@ -37,7 +38,7 @@ def heading_of(body: str) -> str:
     """Return the top-level heading that a text begins with, as plain text, or else ""."""
     begin = body[:_LOOKED_AT_CHARS]
     # The middle mark of a conflict is no underline.
-    begin, at = begin.partition("<<<<<<<")[0], 0
+    begin, at = _CONFLICT.split(begin, 1)[0], 0
     while at < len(begin):
         if (match := _HEADING.match(begin, at)) is not None:
             return plain_title(match["atx"] or match["html"] or match["setext"] or "")

@@ -73,7 +73,10 @@ _CONFLICT_MARK = re.compile(r"^(?:<{7}|={7}|>{7})\r?$", re.MULTILINE)
 
 def without_conflict_marks(text: str) -> str:
     """Leave the wordings of a merged text, or of a part of it, one after the other."""
-    return _CONFLICT_MARK.sub("", text) if "<<<<<<<" in text or ">>>>>>>" in text else text
+    has_marks = "<<<<<<<" in text or ">>>>>>>" in text
+    # Git's marks have names, and a text that quotes them keeps all three.
+    is_merged = has_marks and any(mark[0] != "=" for mark in _CONFLICT_MARK.findall(text))
+    return _CONFLICT_MARK.sub("", text) if is_merged else text
 
 
 def plain_inline(text: str) -> str:
