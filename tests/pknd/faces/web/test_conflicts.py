@@ -167,16 +167,14 @@ async def test_a_file_beside_another_is_named_and_discarded(
     for number, path in enumerate(paths):
         path.write_bytes(bytes([0, number]))
     item = (await items.publish(PublishRequest(path=str(paths[0])))).item
-    oldest, older, newer = [
-        await items.edit(item, EditRequest(path=str(one), base=item)) for one in paths[1:]
-    ]
+    oldest, older, _ = [await items.edit(item, EditRequest(path=str(one), base=item)) for one in paths[1:]]
     page = (await browser.send(f"/items/{item}/merge", discard=oldest.id))[1]
     assert page.count("stands beside") == 1
-    newer = await seen(anna.daemon, item)
+    newer = (await seen(anna.daemon, item)).id
     assert "stands beside this one" in (await browser.get(f"/items/{item}"))[1]
     assert "This version by you stands beside" in (await browser.get(f"/items/{older.id}"))[1]
     assert "could not be merged" in (await exported(anna.daemon, tmp_path / "out")).notes[0].note
-    assert "changed meanwhile" in (await browser.send(f"/items/{item}/merge", discard=newer.id))[1]
+    assert "changed meanwhile" in (await browser.send(f"/items/{item}/merge", discard=newer))[1]
     assert "stands beside" not in (await browser.send(f"/items/{item}/merge", discard=older.id))[1]
     assert (await browser.get(f"/items/{item}/content"))[1] == "\0\3"
 
