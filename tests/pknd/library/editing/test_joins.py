@@ -80,19 +80,25 @@ async def test_the_newest_writer_joins_and_another_stands_in_later(
         await reads(cy.daemon, trashed, BOTH)
 
 
-async def test_two_joins_of_one_conflict_come_to_rest(tmp_path: Path) -> None:
+async def test_two_joins_of_one_conflict_come_to_rest(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), (cy := Inside("Cy", tmp_path)).running():
         item = await page(ann, TEXT)
         await admit(ann, cy)
+        monkeypatch.setattr(Joins, "_turn", lambda *_, **__: None)
         await fork(ann, item, TEXT.replace("daily.", "hourly.<!-- qqsecret -->"))
         await fork(ben, item, TEXT.replace("daily", "weekly"))
-        await settle(seconds=0.2)
-        await ben.stop()
-        await settle(seconds=60)
-        await ann.stop()
-        await ben.start()
-        await settle(seconds=60)
-        await ann.start()
+        await settle()
+        for one in (ann, ben):
+            await one.stop()
+        monkeypatch.undo()
+        for one in (ann, ben):
+            await one.start()
+            await settle(seconds=60)
+            await one.stop()
+        for one in (ann, ben):
+            await one.start()
         for other in (ben, cy):
             await meet(ann, other)
         await settle(seconds=120)
