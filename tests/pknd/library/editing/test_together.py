@@ -240,7 +240,7 @@ async def test_a_page_counts_for_its_writers_and_not_for_a_mover(tmp_path: Path)
         page = await ann.library.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public"))
         await reaches(ben, page)
         await ben.library.items.edit(page.item, EditRequest(folder="a"))
-        assert (await seen(ben, page.item)).versions == 2
+        assert (await seen(ben, page.item)).versions == 1
         assert await experts() == {"Ann"}
         await ben.library.items.edit(page.item, EditRequest(text=HOT))
         assert await experts() == {"Ann", "Ben"}
