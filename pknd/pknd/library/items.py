@@ -198,7 +198,8 @@ class Items:
             asked = request if is_suggested else self.mentions.publishable(db, request, named)
             if asked.suggest or way_to_edit(db, state, view) == THROUGH_AUTHOR:
                 return named, asked, None
-            if state.is_trashed and asked == EditRequest(restore=True) and named.record.id in state.heads:
+            is_head = named.record.id in (*state.heads, *state.readable)
+            if state.is_trashed and asked == EditRequest(restore=True) and is_head:
                 return named, asked, place_draft(db, state, Placement(trash=()))
             if asked.folder is not None and asked == EditRequest(folder=asked.folder):
                 check_may_edit(state, view)

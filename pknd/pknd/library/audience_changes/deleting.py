@@ -37,7 +37,7 @@ from pknd.library.editing.erasing_plans import (
     is_joint,
     plan_deletion,
 )
-from pknd.library.editing.erasing_words import Words, circle_items, find_words
+from pknd.library.editing.erasing_words import Words, circle_items, find_words, note_on_folders
 from pknd.library.publishing.attachments import is_only_attached, orphaned_attachments
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, exact_ref, find_record
@@ -58,6 +58,8 @@ from pknd.storage.store.rows import parts
 _SEARCHED_AT_ONCE = 50
 _TOO_MANY = "after erasing so much, members with a pkn older than 0.4 cannot sync until they update"
 _CHANGE_IT = "copies that members saved, and their backups, stay; if this was a password or a key, change it"
+
+_EARLIER_STAYS = "the versions from before it moved stay in pkn:{}, because others wrote there"
 
 
 @value_class
@@ -111,9 +113,12 @@ class Deleting:
                 yield Progress(number * _SEARCHED_AT_ONCE, len(items), "searching")
                 found, said = await store.read(partial(self._search, items=some, words=words))
                 deletions, problems = deletions + found, problems + said
+            problems += await store.read(lambda db: note_on_folders(db, circle, words))
         else:
             paths = await asyncio.to_thread(lambda: [canonical(Path(path)) for path in request.paths])
-            deletions, retracted = await store.read(partial(self._plan, request=request, paths=paths))
+            deletions, retracted, problems = await store.read(
+                partial(self._plan, request=request, paths=paths)
+            )
         dropped = [one for each in deletions for one in each.plan.lost]
         orphans = await store.read(partial(self._orphans, dropped=dropped, erases_others=_erases(request)))
         plans = [one.plan for one in deletions] + [plan for _, plan in orphans if isinstance(plan, Erasure)]
@@ -134,7 +139,8 @@ class Deleting:
             # They come first: once their versions are gone, a second call would not find them.
             await self._delete_orphans(orphans)
         done = []
-        for number, one in enumerate(deletions):
+        # Earlier items are last in the list, and go first for the same reason.
+        for number, one in enumerate(reversed(deletions)):
             if not request.dry_run:
                 yield Progress(number, len(deletions), one.title)
             done.append(await self._carry_out(one, dry_run=request.dry_run))
@@ -142,7 +148,7 @@ class Deleting:
             await store.erase_traces()
         yield replace(
             summary,
-            items=(*summary.items, *done),
+            items=(*reversed(done), *summary.items),
             attachments=(*summary.attachments, *attachments),
             warnings=(*problems, *warnings, *[_TOO_MANY] * too_many),
             needs_anyway=too_many,
@@ -172,8 +178,8 @@ class Deleting:
 
     def _plan(
         self, db: sqlite3.Connection, request: RetractRequest, paths: Sequence[Path]
-    ) -> tuple[list[_Deletion], list[Held]]:
-        """Divide the named things into erasures, and those that are to be retracted."""
+    ) -> tuple[list[_Deletion], list[Held], list[str]]:
+        """Divide the named things into erasures and retractions. Also name the earlier items that stay."""
         view, how = self._publisher.people, RetractOptions(request.archive, request.trash, request.others)
         deletions: dict[str, _Deletion] = {}
         retracted: list[Held] = []
@@ -193,7 +199,10 @@ class Deleting:
             held = find_record(db, ref, follow=False)
             state = state_of(db, held.record.item_id)
             is_old = held.record.item is not None and state.heads and not state.is_current(held.record.id)
-            if _erases(request) and held.record.is_item and (split_version(ref)[1] is not None or is_old):
+            is_one = (is_old and is_admin(state, view)) or (
+                state.circle and split_version(ref)[1] is not None
+            )
+            if _erases(request) and held.record.is_item and is_one:
                 plan, name = erase_version(db, held.record, state, view), exact_ref(held.record)
                 deletions[name] = _Deletion(name, body_of(held.record).title, plan)
             else:
@@ -203,11 +212,18 @@ class Deleting:
             if (head := current_version(db, item)) is not None:
                 add(head)
         # The earlier items of an erased one have its old versions.
-        for one in [one for one in deletions.values() if one.plan.is_whole]:
-            for notice in notices_before(db, one.plan.state.item):
-                if is_admin(state_of(db, notice.record.item_id), view):
+        erased = [one.plan.state.item for one in deletions.values() if one.plan.is_whole]
+        others = [one.record.item_id for one in retracted if one.record.is_item and not request.moved]
+        staying = []
+        for item in (*erased, *others):
+            for notice in notices_before(db, item):
+                state = state_of(db, notice.record.item_id)
+                is_alone = notice.record.author == view.me and not is_joint(db, view, state)
+                if item in erased and (is_alone or is_admin(state, view)):
                     add(notice)
-        return list(deletions.values()), retracted
+                elif not is_alone:
+                    staying.append(_EARLIER_STAYS.format(cid_text(state.item)))
+        return list(deletions.values()), retracted, staying
 
     def _search(
         self, db: sqlite3.Connection, items: Sequence[Cid], words: Words

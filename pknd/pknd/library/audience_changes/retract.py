@@ -48,6 +48,7 @@ from pknd.storage.store.records.lookup import Held, get, notices_before, version
 from pknd.storage.store.records.remarks import name_of, remarks_named
 from pknd.storage.store.records.seen import seen_fields
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.rows import parts
 from pknd.storage.store.sources.imports import last_import
 from pknd.storage.store.sources.left_items import left_below
 from pknd.storage.store.sources.source_files import (
@@ -88,8 +89,10 @@ class Retracting:
         """Retract some of the user's items and remarks, newest first. `is_typed`: one item, and no import."""
         planned = await self._env.store.read(partial(self._plan, named=named, request=request))
         undone = set() if is_typed else await self._env.store.read(partial(_undone, request=request))
-        if not request.moved:
-            planned += await self._earlier([one for one in planned if one.item not in undone])
+        earlier = (
+            [] if request.moved else await self._earlier([one for one in planned if one.item not in undone])
+        )
+        asked, planned = planned, planned + earlier
         attachments = await self._attachments(planned)
         former = await self._former_readers(planned)
         readers = len(self._people.view.trusted)
@@ -119,9 +122,11 @@ class Retracting:
             followed.append(await self._follow(attachment))
             yield Progress(0, len(planned), attachment.item.title)
         retract = partial(self._retract, replaced=request.moved)
-        for at in range(0, len(planned), _AT_ONCE):
-            done += await asyncio.gather(*map(retract, planned[at : at + _AT_ONCE]))
+        # So do the earlier items, but the answer begins with the named ones.
+        for some in (*parts(earlier, _AT_ONCE), *parts(asked, _AT_ONCE)):
+            done += await asyncio.gather(*map(retract, some))
             yield Progress(len(done), len(planned), done[-1].title)
+        done = done[len(earlier) :] + done[: len(earlier)]
         if done:
             await self._env.store.erase_traces()
         yield RetractSummary(tuple(done), readers, attachments=tuple(followed), former_readers=former)
@@ -287,7 +292,8 @@ def _instead_of_retracting(held: Held, view: PeopleView, state: ItemState) -> Ne
         return NextStep(Step.BLOCK_PERSON, {"person": did_key(held.record.author)})
     # Blocking a colleague would hide all their work for the circle.
     if is_admin(state, view):
-        return "as an admin you can erase it with --erase --others"
+        trash = "put it into the trash with --trash, or " if held.record.is_item else ""
+        return f"as an admin you can {trash}erase it with --erase --others"
     return (
         "put it into the trash with --trash" if held.record.kind == "page" else "ask its author or an admin"
     )

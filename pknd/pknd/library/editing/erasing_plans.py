@@ -27,6 +27,7 @@ from pknd.library.publishing.publisher import Draft
 from pknd.library.versions.editors import is_admin, is_own, may_edit
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
 from pknd.storage.store.records.remarks import REMARKS, name_of
 from pknd.storage.store.records.versions import records_of
@@ -152,6 +153,7 @@ def rewritten(
             plan.item.links if plan.request.text is None else (),
             same_as=plan.held.record if is_same else None,
             derived_from=body_of(plan.held.record).derived_from,
+            is_attached=state.is_attached,
             is_by_others=True,
         )
 
@@ -209,8 +211,9 @@ def _trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleView) 
     past = History(versions, drops).upto(merged).difference(merged if len(merged) == 1 else ())
     own = tuple(one for one in versions if one.author == view.me and one.id in past)
     others = writers((one for one in versions if one.author != view.me), view)
+    loss = f", and loses {count(len(own), 'old version')} of yours" if own else ""
     notes = (
-        f"goes into the trash for all members, and loses {count(len(own), 'old version')} of yours",
+        f"goes into the trash for all members{loss}",
         f"the current text, the comments{f' and the versions by {others}' if others else ''} stay;"
         " only an admin can erase these",
     )
@@ -220,7 +223,11 @@ def _trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleView) 
 
 def _take_back(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Erasure | None:
     """Drop the user's versions of another person's item. Unlike a retraction, this lets them write again."""
-    own = tuple(one for one in _versions(db, state) if one.author == view.me)
+    versions = _versions(db, state)
+    own = tuple(one for one in versions if one.author == view.me)
+    if own and len(own) == len(versions) and dropped_versions(db, state.item):
+        # The other versions were erased, so the user's own hold all that is left of their writers' text.
+        return _trash(state, view)
     notes = [f"takes back only your {count(len(own), 'version')}, for all members; the item stays"]
     if any(one.id in state.readable for one in own):
         notes.append("its text goes back to an earlier version, with any words that you took out")

@@ -12,27 +12,33 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.pages.history import body_of, merged_type
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Comment, Item, Record, Share, Tagging
+from pkn_protocol.records.places import KIND as PLACE
+from pkn_protocol.records.places import Placement, read_placement
 from pkn_protocol.records.suggestions import patch_of
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.library.editing.erasing_plans import Act, Erasure, described, remarks_in, rewritten, with_survivor
+from pknd.library.links.tables import targets_in
 from pknd.library.publishing.publisher import Draft
-from pknd.library.versions.item_text import read_wording
+from pknd.library.publishing.uploads import with_ids
+from pknd.library.versions.item_text import ItemText, read_wording
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index.document_texts import document_text
-from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, decoded
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import records_of
 from pknd.storage.store.store import Store
 
 GAP = "[erased]"
 _LEAST_CHARS = 4
 """Fewer would be found in most texts."""
+_MOST_FOLDERS = 20
 _READ_BYTES = 64 * 1024 * 1024
 
 
@@ -72,6 +78,21 @@ def circle_items(db: sqlite3.Connection, circle: str) -> list[Cid]:
     return [item for (item,) in db.execute(query, (circle,))]
 
 
+def note_on_folders(db: sqlite3.Connection, circle: str, words: Words) -> list[str]:
+    """Name the folders that have or had the words in their name or title. No drop deletes these."""
+    query = f"SELECT block FROM record WHERE audience = ? AND understood AND kind IN (?, {ITEM_KIND_LIST})"  # noqa: S608
+    found = set()
+    for (block,) in db.execute(query, (circle, PLACE)):
+        record = decoded(block)
+        said = Placement(path=body_of(record).path) if record.is_item else read_placement(record)
+        if words.are_in(said.path, said.folder, said.title):
+            found.add(words.cleaned(said.path or said.folder or ""))
+    return [
+        f"the folder {one!r} has or had the words in its name or title; members keep them after a renaming"
+        for one in sorted(found)[:_MOST_FOLDERS]
+    ]
+
+
 def find_words(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, words: Words, view: PeopleView
 ) -> Finding:
@@ -85,8 +106,6 @@ def find_words(
     versions = [one.record for one in held if words.are_in(texts[one.record.id], *_fields(one.record))]
     dropped = (*versions, *(one for one in remarks_in(db, state) if words.are_in(*_fields(one))))
     problem = None
-    if words.are_in(state.path):
-        problem = "the name of its folder has the words; rename the folder, but members keep the old name"
     if None in texts.values():
         problem = "some of its versions have not arrived, and were not searched; try again later"
     current = [one for one in versions if one.id in state.readable]
@@ -99,7 +118,7 @@ def find_words(
         return Finding(with_survivor(db, plan, view) if versions else plan, problem)
     beside = [one for one in current if one.id in state.wording.beside]
     version = _clean_version(db, files, state, words, view, {one.id: texts[one.id] or "" for one in beside})
-    notes = (*plan.notes, f"its current text has {GAP} in place of the words")
+    notes = (*plan.notes, f"its current version gets {GAP} in place of the words")
     return Finding(replace(plan, version=version, notes=notes), problem)
 
 
@@ -113,11 +132,10 @@ def _clean_version(
 ) -> Callable[[Store], Draft]:
     """Draft the current text without the words. The lines of the dropped heads beside it go to its end."""
     now = read_wording(db, files, state.wording)
-    text = (
-        None
-        if now is None
-        else words.cleaned(_with_lines(now.own_text(db, files, view.me), list(beside.values())))
-    )
+    text = None
+    if now is not None:
+        text = _with_lines(now.own_text(db, files, view.me), list(beside.values()))
+        text = words.cleaned(with_ids(text, _linked_by_words(db, now, words)))
     tags = tuple(tag for tag in state.wording.tags if not words.are_in(tag))
     request = EditRequest(text=text, title=words.cleaned(state.wording.title) or GAP, tags=tags)
     draft_of = rewritten(db, state, view, request)
@@ -135,6 +153,16 @@ def _clean_version(
         return replace(made, captured=replace(captured, name=name, url=url), replaces=replaces[:REPLACES])
 
     return draft
+
+
+def _linked_by_words(db: sqlite3.Connection, now: ItemText, words: Words) -> dict[str, str]:
+    """Find the items that a text links to by a name with the words. Cleaning would break these links."""
+    return {
+        href.removeprefix("[[").removesuffix("]]"): cid_text(item)
+        for one in (now.versions if now.media_type == "text/markdown" else ())
+        for href, item in targets_in(db, one.record, now.text).items()
+        if words.are_in(href) and state_of(db, item).audience == one.record.audience
+    }
 
 
 def _with_lines(text: str, others: Sequence[str]) -> str:
