@@ -86,13 +86,14 @@ def name_former_readers(app: App, readers: Sequence[FormerReader]) -> None:
             app.note(f"{words}: {', '.join(names)}")
 
 
-def name_archived(app: App, items: list[str]) -> None:
+def name_archived(app: App, items: list[str], *, is_erased: bool = False) -> None:
     for item in items:
         app.say(f"{item_ref(item)}  put into the trash")
     if items:
         refs = " ".join(map(item_ref, items))
         app.note(f"to bring it back: {app.typed(f'retract --undo {refs}')}")
-        app.note(f"to erase it: {app.typed(f'retract --erase {refs}')}")
+        if not is_erased:
+            app.note(f"to erase it: {app.typed(f'retract --erase {refs}')}")
 
 
 def retract_items(app: App, request: RetractRequest) -> JsonObject:

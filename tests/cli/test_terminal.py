@@ -12,7 +12,7 @@ from pkn_protocol.control.items import Retracted
 from pkn_protocol.control.people import Readable, Trust
 from pkn_protocol.control.query import QueryResult
 from pkn_protocol.control.status import RecoveryWords
-from pkn_protocol.control.work import ImportSummary
+from pkn_protocol.control.work import ImportSummary, RetractedItem, RetractSummary
 from tests.cli.conftest import Terminal
 from tests.cli.daemon import Answer, FakeDaemon
 from tests.cli.shapes import BEA, BEA_PERSON, DETAIL, HIT, ITEM, PUBLISHED, SUMMARY
@@ -75,7 +75,8 @@ def test_block_says_whom_it_concerns_and_asks(daemon: FakeDaemon, on_terminal: T
 
 
 def test_retract_names_the_item_and_asks(daemon: FakeDaemon, on_terminal: Terminal) -> None:
-    daemon.on("GET", "/v1/items/x", DETAIL)
+    plan = RetractSummary((RetractedItem(ITEM, DETAIL.title, "trusted", 1),), readers=1, dry_run=True)
+    daemon.stream("POST", "/v1/retract", {"event": "summary", "summary": to_json(plan)})
     daemon.on("DELETE", f"/v1/items/{ITEM}", Retracted(ITEM, ITEM, 1))
     status, shown = on_terminal("retract", "x", typed="n\n")
     assert status == 1 and "Boundary layers" in shown and "nothing was retracted" in shown

@@ -141,13 +141,14 @@ def retract(
         circle=circle,
     )
     is_one = len(what) == 1 and not paths and not last_import
-    if not (yes or trash):
+    if was_asked := not (yes or trash):
         request = _confirmed(app, request, is_one=is_one)
     if is_one and not request.anyway:
         how = RetractOptions(request.archive, trash, request.others)
-        _print_one(app, app.answer(RETRACT.of(request.items[0]), how))
+        _print_one(app, app.answer(RETRACT.of(request.items[0]), how), erase=erase, was_asked=was_asked)
     else:
-        _print_several(app, app.result(RetractSummary, retract_items(app, request)))
+        done = app.result(RetractSummary, retract_items(app, request))
+        _print_several(app, done, erase=erase, was_asked=was_asked)
 
 
 def _check_usage(
@@ -189,11 +190,13 @@ def _confirmed(app: App, request: RetractRequest, *, is_one: bool) -> RetractReq
     else:
         planned = planned_retraction(app, asked := request)
     if request.words is not None and not planned.items:
-        return request
+        # What arrives meanwhile must not go without a question.
+        return replace(request, dry_run=True)
     acts = {one.act for one in planned.items}
     if is_one and acts == {RETRACTED}:
         first = planned.items[0]
-        lines, comment = attachment_lines(planned.attachments), comment_named(app, first.id)
+        lines = [*attachment_lines(planned.attachments), *map(harmless, planned.warnings)]
+        comment = comment_named(app, first.id)
         question = (
             f"Retract {item_ref(first.id)} {title_of(first.title)!r} ({count(first.versions, 'version')})"
         )
@@ -201,7 +204,7 @@ def _confirmed(app: App, request: RetractRequest, *, is_one: bool) -> RetractReq
             question = f"Retract the comment {clip(title_of(comment.text), _COMMENT_COLUMNS)!r}"
         question += " for good?"
     else:
-        lines = described(planned)
+        lines = list(described(planned))
         question = _QUESTIONS.get(acts.pop(), "") if len(acts) == 1 else ""
     for line in lines:
         click.echo(line, err=True)
@@ -215,43 +218,51 @@ def _confirmed(app: App, request: RetractRequest, *, is_one: bool) -> RetractReq
 
 
 def _undo(app: App, items: tuple[str, ...]) -> None:
-    found = [app.client.call(ITEM.of(item), ShowOptions(fetch=False)) for item in items]
-    for one in found:
+    details = (app.client.call(ITEM.of(item), ShowOptions(fetch=False)) for item in items)
+    found = {one.item: one for one in details}
+    for one in found.values():
         if one.trashed is None:
             raise Failure(ErrorCode.CONFLICT, f"{title_of(one.title)!r} is not in the trash")
-    for one in found:
-        app.answer(EDIT.of(one.item), EditRequest(restore=True))
+    replies = [app.client.json(EDIT.of(item), EditRequest(restore=True)) for item in found]
+    if app.json:
+        app.print_json({"items": replies})
+        return
+    for one in found.values():
         app.say(f"{item_ref(one.item)}  {title_of(one.title)}  is out of the trash")
 
 
-def _print_one(app: App, done: Retracted) -> None:
+def _deleted(act: str, versions: int) -> str:
+    verb = act if act in ("erased", "cleaned") else RETRACTED
+    return f"{verb}, {count(versions, 'version')} deleted here" if versions or verb == RETRACTED else verb
+
+
+def _print_one(app: App, done: Retracted, *, erase: bool, was_asked: bool) -> None:
     if done.archived:
-        name_archived(app, [done.id])
+        name_archived(app, [done.id], is_erased=erase)
     else:
-        verb = "erased" if done.act == "erased" else "retracted"
-        app.say(f"{item_ref(done.id)}  {verb}, {count(done.versions, 'version')} deleted here")
+        app.say(f"{item_ref(done.id)}  {_deleted(done.act, done.versions)}")
     if done.moved_to is not None:
         app.note(
             f"its new item stays; to retract that too: {app.typed(f'retract {item_ref(done.moved_to)}')}"
         )
     name_former_readers(app, done.former_readers)
-    for line in (*map(harmless, done.notes), *attachment_lines(done.attachments)):
+    notes = () if was_asked else done.notes[1:] if done.archived and not erase else done.notes
+    for line in (*map(harmless, notes), *attachment_lines(done.attachments)):
         app.note(line)
 
 
-def _print_several(app: App, done: RetractSummary) -> None:
-    deleted = count(sum(one.versions for one in done.items), "version")
-    archived = [one.id for one in done.items if one.archived]
-    verb = "cleaned" if all(one.act == "cleaned" for one in done.items) else "retracted"
-    if not done.items:
-        app.say("nothing was found")
-    elif len(archived) < len(done.items):
-        app.say(f"{count(len(done.items) - len(archived), 'item')} {verb}, {deleted} deleted here")
-    name_archived(app, archived)
+def _print_several(app: App, done: RetractSummary, *, erase: bool, was_asked: bool) -> None:
+    gone = [one for one in done.items if not one.archived]
+    if gone:
+        acts, versions = {one.act for one in gone}, sum(one.versions for one in done.items)
+        app.say(f"{count(len(gone), 'item')} {_deleted(acts.pop() if len(acts) == 1 else '', versions)}")
+    elif not done.items:
+        app.say("nothing was erased" if done.warnings else "nothing was found")
+    name_archived(app, [one.id for one in done.items if one.archived], is_erased=erase)
     name_former_readers(app, done.former_readers)
-    for one in done.items:
-        for note in () if one.archived and not one.versions else one.notes:
-            app.note(f"{item_ref(one.id)} {title_of(one.title)!r} {harmless(note)}")
+    for one in () if was_asked else done.items if erase else gone:
+        for note in one.notes:
+            app.note(f"{item_ref(one.id)} {title_of(one.title)!r}: {harmless(note)}")
     for line in (*attachment_lines(done.attachments), *map(harmless, done.warnings)):
         app.note(line)
 

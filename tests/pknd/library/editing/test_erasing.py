@@ -9,9 +9,12 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.summaries import ListFilter
-from pkn_protocol.control.work import RetractRequest
+from pkn_protocol.control.work import ImportRequest, RetractRequest
+from pkn_protocol.records.places import Placement, placement_fields
+from pknd.library.publishing.publisher import RecordDraft
 from tests.support.authoring import finds, refused, seen, text_of
 from tests.support.disk import files_with
+from tests.support.folders import write
 from tests.support.machines import meet
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, change, page, wiki
@@ -167,3 +170,20 @@ async def test_dropping_old_versions_takes_their_pictures_along(tmp_path: Path) 
         await settle()
         await refused(seen(ann.daemon, picture), ErrorCode.RETRACTED)
         assert await listed(ann, trash=True) == ["Router"]
+
+
+async def test_words_in_a_file_name_go_and_those_in_a_folder_title_are_named(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
+        files = {"qqsesame.svg": PICTURE, "door.md": "# Door\n\n![](qqsesame.svg)\n", "it/vpn.md": "# VPN\n"}
+        wanted = ImportRequest((str(write(tmp_path / "book", files)),), audience=CIRCLE)
+        _ = [step async for step in ben.daemon.transfer.work.import_paths(wanted)]
+        publisher = ben.daemon.library.publisher
+        titled = placement_fields(Placement(folder="/it", title="Say qqsesame"))
+        circle = next(iter(publisher.people.circles))
+        await publisher.write([], records=await publisher.sign([RecordDraft("place", circle, extra=titled)]))
+        await settle()
+
+        done = await run(ann, words="qqsesame", circle=CIRCLE)
+        assert "the folder '/it' has or had the words" in done.warnings[0]
+        assert [one.name for one in (await seen(ben.daemon, "Door")).linked] == ["[erased].svg"]
+        assert await listed(ben, attachments=False) == ["Door", "VPN"]

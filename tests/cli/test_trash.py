@@ -1,0 +1,52 @@
+"""The trash and erasing by command, with real daemons."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.support.harness import running, trust_each_other
+from tests.support.inside_node import InsideNode, settle
+
+
+def test_pages_are_trashed_brought_back_and_erased(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
+
+    def answered(answer: str, *words: str) -> str:
+        with monkeypatch.context() as patch:
+            patch.setattr("pkn_cli.commands.retract.can_ask", lambda: True)
+            done = ann.run("retract", *words, text=f"{answer}\n")
+        assert done.returncode == (answer == "n"), done.stderr
+        return done.stderr + done.stdout
+
+    with running(ann, ben):
+        trust_each_other(ann, ben)
+        ann.connect(ben)
+        settle()
+        ann.pkn("circle", "new", "aero", "Ben")
+        settle()
+        door, gate = (
+            ben.publish(f"# {title}\n\nqqsesame\n", "--to", "aero", "--kind", "page")
+            for title in ("Door", "Gate")
+        )
+        comment = ben.pkn("comment", door, "Rude")["id"]
+        settle()
+
+        assert ann.run("retract", door, gate, "--trash").stdout.count("put into the trash") == 2
+        assert "Gate" in ann.run("list", "--trash", "--circle", "aero").stdout
+        assert [one["item"] for one in ann.pkn("retract", "--undo", door, gate)["items"]] == [door, gate]
+        assert ann.pkn("list", "--trash")["items"] == []
+
+        assert "--erase --others" in ann.run("retract", door, "--erase", "--yes").stderr
+        assert "erases 1 version and 1 comment by Ben" in answered("n", door, "--erase")
+        assert answered("y", comment, "--erase").endswith("  erased\n")
+        assert "2 items cleaned" in answered("y", "--words", "qqsesame", "--circle", "aero")
+        again = ann.run("retract", "--words", "-", "--circle", "aero", "--yes", text="qqsesame\n")
+        assert again.stdout == "nothing was found\n"
+
+        # Ann's clean version is all that is left of Ben's text.
+        assert ann.pkn("retract", gate, "--yes")["archived"]
+        assert ann.pkn("retract", door, "--erase", "--others", "--yes")["act"] == "erased"
+        settle()
+        assert [one["title"] for one in ben.pkn("list", "--trash")["items"]] == ["Erased", "Gate"]
