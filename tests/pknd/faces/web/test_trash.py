@@ -5,7 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 from pkn_protocol.control.remarks import CommentRequest
-from tests.support.authoring import seen
+from tests.support.authoring import seen, text_of
 from tests.support.page import browser_of
 from tests.support.settling import settle
 from tests.support.wiki import change, page, wiki
@@ -28,7 +28,7 @@ async def test_an_admin_sees_what_goes_before_it_is_erased(tmp_path: Path) -> No
             assert plan in (await browser.get(f"/items/{ref}/erase"))[1]
             await browser.send(f"/items/{ref}/erase", sure="yes")
         assert "Erases 1 version by Ben" in (await browser.send("/erase?circle=aero", words="qqsesame"))[1]
-        assert "qqsesame" in (await seen(ann.daemon, item)).text
+        assert "qqsesame" in str(await text_of(ann.daemon, item))
         await browser.send("/erase?circle=aero", words="qqsesame", sure="yes")
         await settle()
         now = await seen(ben.daemon, item)

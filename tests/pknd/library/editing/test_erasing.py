@@ -56,7 +56,8 @@ async def test_any_member_undoes_the_trash_and_an_unseen_edit_does_too(tmp_path:
         assert (await ann.daemon.library.items.retract(note, trash=True)).archived
         await finds(ben.daemon, "hall")
         assert (await listed(ben), await listed(ben, trash=True)) == ([], ["Memo", "Router"])
-        assert (await seen(ben.daemon, item)).trashed_by.author_name == "Cy"
+        trasher = (await seen(ben.daemon, item)).trashed_by
+        assert trasher is not None and trasher.author_name == "Cy"
 
         await cy.daemon.library.items.edit(note, EditRequest(restore=True))
         await ann.daemon.library.items.edit(item, EditRequest(restore=True))
@@ -89,7 +90,7 @@ async def test_a_writer_erases_only_their_own_and_an_admin_everything(tmp_path: 
         taken = await ann.daemon.library.items.retract(item)
         assert (taken.act, taken.versions) == ("taken-back", 1) and "earlier version" in taken.notes[1]
         await settle()
-        assert "qqsecond" in await text_of(cy.daemon, item)
+        assert "qqsecond" in str(await text_of(cy.daemon, item))
 
         done = await ben.daemon.library.items.retract(item)
         assert (done.archived, done.versions) == (True, 1) and "versions by Cy stay" in done.notes[1]
@@ -129,14 +130,14 @@ async def test_erased_words_leave_every_version_title_comment_and_suggestion(tmp
         assert "private note: Ben" in done.warnings[0] and not done.attachments
         for one in (ann, cy):
             now = await seen(one.daemon, item)
-            assert "desk for [erased]." in now.text and now.versions == 3
+            assert "desk for [erased]." in str(now.text) and now.versions == 3
             assert ([said.id for said in now.comments], now.linked[0].id) == ([kept.id], picture)
             assert await listed(one, attachments=False) == ["Code [erased]", "Router"]
             assert await listed(one, trash=True) == ["Old"]
             assert not await has_on_disk(one, b"qqopen") and not await has_on_disk(one, b"qqOpen")
         await change(cy, item, "hall", "cellar")
         await settle()
-        assert "cellar" in await text_of(ben.daemon, item)
+        assert "cellar" in str(await text_of(ben.daemon, item))
 
 
 async def test_one_version_or_comment_goes_with_what_only_it_shows(tmp_path: Path) -> None:
