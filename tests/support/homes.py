@@ -92,7 +92,11 @@ def undo_migration(db: sqlite3.Connection) -> None:
     db.execute("DROP INDEX record_remark_shown")
     db.execute("DROP INDEX record_item")
     db.execute("CREATE INDEX record_item ON record(item) WHERE item IS NOT NULL")
-    db.execute("DELETE FROM _sqlite_migrations WHERE name = '0009_remarks'")
+    # Relayed remarks are opened once the items have states.
+    db.execute("DROP TRIGGER state_text_changed")
+    for table in ("item_state", "stale_item", "admin_record", "admin"):
+        db.execute(f"DROP TABLE {table}")
+    db.execute("DELETE FROM _sqlite_migrations WHERE name IN ('0009_remarks', '0034_item_states')")
     db.execute("PRAGMA user_version = 8")
 
 
