@@ -23,16 +23,17 @@ from pkn_protocol.control.readers import CHANGE_READERS, ReadersChanged, Readers
 def change_readers(app: App, item: str, request: ReadersRequest, circle: str | None) -> None:
     """Give an item or a circle's folder other readers. Print the plan on stderr, and then what is new."""
     route, asks = CHANGE_READERS.of(item), not request.confirmed and can_ask()
-    request = replace(request, circle=circle)
+    # On a terminal the user reads what would be erased, and can say no.
+    request = replace(request, circle=circle, others=request.others or asks)
     with StatusLine("reading", enabled=not app.json):
         try:
-            # On a terminal the user reads what would be erased, and can say no.
-            planned = app.client.call(route, replace(request, dry_run=True, others=request.others or asks))
+            planned = app.client.call(route, replace(request, dry_run=True))
         except Failure as failure:
             if failure.code != ErrorCode.BAD_REQUEST or "unknown key 'others'" not in str(failure):
                 raise
             # A daemon from before an update erases nothing.
-            planned = app.client.call(route, replace(request, dry_run=True, others=False))
+            request = replace(request, others=False)
+            planned = app.client.call(route, replace(request, dry_run=True))
     if asks or not app.json:
         for line in planned.plan:
             app.note(harmless(f"{line[:1].upper()}{line[1:]}."))
@@ -41,10 +42,10 @@ def change_readers(app: App, item: str, request: ReadersRequest, circle: str | N
             "Erase this for good, and go on? (--keep makes a copy instead.)" if planned.erases else "Go on?"
         )
         confirm(question, otherwise="nothing was changed")
+    # A copy erases nothing, but `others` decides which attachments it gets.
+    others = planned.erases or (request.keep and request.others)
     with StatusLine("publishing", enabled=not app.json):
-        reply = app.client.json(
-            route, replace(request, confirmed=request.confirmed or asks, others=planned.erases)
-        )
+        reply = app.client.json(route, replace(request, confirmed=request.confirmed or asks, others=others))
     if circle is None:
         print_published(app, app.result(Published, reply["published"] | {"plan": reply["plan"]}))
         return

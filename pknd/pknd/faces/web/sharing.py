@@ -87,7 +87,8 @@ async def _change_folder(request: web.Request) -> web.StreamResponse:
         return await _show_folder(request, fields, done=done)
     notes = [f'"{one.title}" stays: {one.reason}' for one in done.left]
     notes += dict.fromkeys(warning for one in done.moved for warning in one.warnings)
-    place = {"circle": wanted.audience, "path": typed_path(wanted.folder or path) if done.moved else TOP}
+    new_path = typed_path(wanted.folder or path.rstrip("/").rpartition("/")[2]) if done.moved else TOP
+    place = {"circle": wanted.audience, "path": new_path}
     return face.saved(request, f"/folder?{urlencode(place)}", notes)
 
 
@@ -100,7 +101,7 @@ async def _if_confirmed(
     # The yes is for the plan that was shown. A comment or a member may have come since.
     if field(fields, "plan") != digest(planned.plan):
         return planned, False
-    return await change(ref, replace(wanted, confirmed=True, others=planned.erases)), True
+    return await change(ref, replace(wanted, confirmed=True, others=planned.erases or wanted.keep)), True
 
 
 def _wanted(fields: Mapping[str, Any]) -> ReadersRequest:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import Counter
+from collections.abc import Collection
 from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
@@ -14,6 +15,7 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.places import Placement
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
+from pknd.library.editing.erasing_plans import ERASED_TITLE
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.social.circles.membership import find_own_circle
 from pknd.social.trust.audiences import find_audience
@@ -53,9 +55,9 @@ def find_folder(db: sqlite3.Connection, typed: str, asked: ReadersRequest, view:
             ErrorCode.BAD_REQUEST, "the items of a folder keep their kinds", "leave the kind out"
         )
     path = checked_folder(typed)
-    folder = CircleFolder(
-        source, target, path, path if asked.folder is None else checked_folder(asked.folder)
-    )
+    # The names of the folders above it are the old circle's.
+    new_path = TOP + split_path(path)[1] if asked.folder is None else checked_folder(asked.folder)
+    folder = CircleFolder(source, target, path, new_path)
     found, there = _items_below(db, source, path), _items_below(db, target, folder.new_path)
     if not found and not there:
         raise DomainError(ErrorCode.NO_SUCH_ITEM, f'the circle has no folder "{path[1:]}"')
@@ -74,10 +76,12 @@ def find_folder(db: sqlite3.Connection, typed: str, asked: ReadersRequest, view:
     return replace(folder, items=tuple(items), copied=len(found) - len(items))
 
 
-def folder_settings(db: sqlite3.Connection, folder: CircleFolder) -> dict[tuple[str, str], Placement]:
-    """Carry the titles and ranks of a folder and its subfolders over. The target's own settings stay."""
+def folder_settings(
+    db: sqlite3.Connection, folder: CircleFolder, moving: Collection[Cid]
+) -> dict[tuple[str, str], Placement]:
+    """Carry over the titles and ranks of the folders that get an item. The target's own settings stay."""
     paths = set[str]()
-    for path in (one.path or TOP for one in folder.items):
+    for path in (one.path or TOP for one in folder.items if one.item in moving):
         while path != TOP and folder_key(path).startswith(folder_key(folder.path)):
             paths.add(path)
             path = split_path(path)[0]
@@ -89,6 +93,16 @@ def folder_settings(db: sqlite3.Connection, folder: CircleFolder) -> dict[tuple[
             rank = None if path == folder.path or there.rank else old.rank
             settings[folder.target, new] = Placement(folder=new, title=there.title or old.title, rank=rank)
     return settings
+
+
+def trashed_below(db: sqlite3.Connection, folder: CircleFolder) -> int:
+    """Count the folder's items in the trash, but for the erased ones."""
+    key = folder_key(folder.path)
+    query = (
+        "SELECT count(*) FROM item_state WHERE circle = ? AND trashed NOT NULL"
+        " AND folder >= ? AND folder < ? AND NOT attached AND title <> ?"
+    )
+    return int(db.execute(query, (folder.source, key, key[:-1] + "0", ERASED_TITLE)).fetchone()[0])
 
 
 def _items_below(db: sqlite3.Connection, circle: str, path: str) -> list[ItemState]:

@@ -168,8 +168,8 @@ def plan_audience_change(
             # An own draft may follow later. Of a circle's items the new readers get not even an id.
             is_draft = is_own(other := state_of(db, cid), people.me) and other.circle is None
             targets[href] = short_id(cid) if is_draft and cid in stated else _by_name(href)
-    # The names of a circle's folders are the circle's, unless an admin takes them along.
-    path = None if is_wider and name_in(had) is not None and not by_admin else state.path
+    # The names of a circle's folders are the circle's.
+    path = None if is_wider and name_in(had) is not None else state.path
     path = (
         (given_folder(asked.folder) or path) if folder is None else checked_folder(folder.moved(state.path))
     )

@@ -106,10 +106,10 @@ class ItemReaders:
         if not request.dry_run and plans:
             what = f"the folder {folder.path!r}"
             check_widening(people, what, folder.source, folder.target, confirmed=request.confirmed)
-            notes = await set_folders(
-                store, self._publisher, await store.read(partial(folder_settings, folder=folder))
+            settings = await store.read(
+                lambda db: folder_settings(db, folder, {one.item.id for one in plans})
             )
-            lines += tuple(notes)
+            lines += tuple(await set_folders(store, self._publisher, settings))
             for item in (plan.item for plan in plans):
                 # Each move changes the links and attachments of the next.
                 with or_leave(item.id, body_of(item.held).title):

@@ -11,7 +11,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import TOP
 from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.files.reading import shown
-from pknd.library.audience_changes.circle_folders import CircleFolder
+from pknd.library.audience_changes.circle_folders import CircleFolder, trashed_below
 from pknd.library.audience_changes.drafts import body_of
 from pknd.library.audience_changes.kept_history import past_of
 from pknd.library.audience_changes.plan import AudienceChangePlan, Ending
@@ -24,6 +24,7 @@ from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import earlier_items
+from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import Held, notices_before, versions
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.source_files import came_of_file
@@ -52,7 +53,7 @@ def sentences(
             if plan.audience in people.circles
             else "only you can edit it"
         )
-    yield from _erasure(db, [plan], people) if plan.erased else _past(db, plan, people, now)
+    yield from _erasure(db, [plan], people, now) if plan.erased else _past(db, plan, people, now)
     yield from _suggestions(db, [plan], people, now)
     if others := {one.record.author for one in versions(db, item.id) if one.shown} - {people.me}:
         yield f"the changes by {_names(people, others)} in the current text go along, under your name"
@@ -94,7 +95,9 @@ def folder_sentences(
     yield f"the current texts go along under your name, with tags, folders and order: {titles}"
     if files := {one.id: one.held for plan in plans for one in plan.attachments}:
         yield f"attachments that the new readers get: {_titles(files.values())}"
-    yield from _erasure(db, plans, people)
+    yield from _erasure(db, plans, people, now)
+    if trashed := trashed_below(db, folder):
+        yield f"the trash of {had} keeps {count(trashed, 'item')} of this folder"
     if retracted := [plan.item.held for plan in plans if plan.item.ending is Ending.RETRACTED]:
         yield f"these items of yours are deleted for {had}: {_titles(retracted)}"
     if past := past_in_words(db, [cid for plan in plans for cid in plan.retracted], now):
@@ -102,12 +105,9 @@ def folder_sentences(
     if noticed := [plan.item.held for plan in plans if plan.item.ending is Ending.NOTICE]:
         yield f"old versions and comments of these items of yours stay behind, for {had}: {_titles(noticed)}"
     yield from _suggestions(db, plans, people, now)
-    if unreadable := {
-        one.record.item_id: one
-        for plan in plans
-        for one in plan.unreadable
-        if one.record.item_id not in {state.item for state in folder.items}
-    }:
+    moving = {plan.item.id for plan in plans}
+    linked = (one for plan in plans for one in plan.unreadable)
+    if unreadable := {one.record.item_id: one for one in linked if one.record.item_id not in moving}:
         yield f"the new readers see links to {_titles(unreadable.values())}, but cannot open them"
 
 
@@ -117,8 +117,15 @@ def erased_records(db: sqlite3.Connection, plans: Iterable[AudienceChangePlan]) 
     return [record for cid in items for record in erase_item(db, state_of(db, cid)).dropped]
 
 
+def lacks_versions(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether an item has versions that this machine neither holds nor knows to be erased."""
+    held = [one.record for one in versions(db, item)]
+    named = {item, *(cid for one in held for cid in one.replaces), *state_of(db, item).expected}
+    return bool(named - {one.id for one in held} - dropped_versions(db, item))
+
+
 def _erasure(
-    db: sqlite3.Connection, plans: Sequence[AudienceChangePlan], people: PeopleView
+    db: sqlite3.Connection, plans: Sequence[AudienceChangePlan], people: PeopleView, now: int
 ) -> Iterator[str]:
     if not (erasing := [plan for plan in plans if plan.erased]):
         return
@@ -126,13 +133,22 @@ def _erasure(
     records = [one for plan in erasing for one in erase_item(db, state_of(db, plan.item.id)).dropped]
     whom = _with_members(people, circle)
     yield f"this erases {titles} for good, for all of {whom}: {described(records, people)}"
+    if partly := [plan.item.held for plan in erasing if lacks_versions(db, plan.item.id)]:
+        yield (
+            f"this machine lacks earlier versions of {_titles(partly)}; these, and comments that it lacks,"
+            " are not erased; wait until they arrive, or ask an admin who has them"
+        )
     shown = {one.id for plan in erasing for one in plan.attachments}
     files = [held for plan in erasing for cid in plan.erased[:-1] if (held := current_version(db, cid))]
     if copied := [one for one in files if one.record.item_id in shown]:
         yield f"attachments that are erased there after they are copied: {_titles(copied)}"
     if lost := [one for one in files if one.record.item_id not in shown]:
         yield f"attachments of old versions that are erased without a copy: {_titles(lost)}"
-    yield "you keep the old versions and comments in a private note, and writers keep their own erased words"
+    if shown and len(plans) > 1:
+        yield "attachments that only the erased items show are erased with them"
+    if past := past_in_words(db, [plan.item.id for plan in erasing], now):
+        yield f"you keep the wording of {past} privately"
+    yield "writers keep a private copy of their own erased words"
     if losing := people.readers(circle) - people.readers(erasing[0].audience):
         yield f"these members can no longer read it: {_names(people, losing)}"
     if older := older_members(db, people, circle):

@@ -160,11 +160,13 @@ class Accepting:
         if not found or head is None:
             step = NextStep(Step.SHOW_ITEM, {"item": cid_text(held.record.item_id)})
             raise DomainError(ErrorCode.CONFLICT, f"{ref!r} is no suggestion", step)
-        if not governs(state := state_of(db, head.record.item_id), self._publisher.people):
-            others = " or an admin" if state.circle else ""
-            raise DomainError(
-                ErrorCode.NOT_YOURS, f"only the author of the text{others} decides on a suggestion"
-            )
+        # The decision is written on the suggestion's item, and the text on the present one.
+        for state in (state_of(db, one.record.item_id) for one in (held, head)):
+            if not governs(state, self._publisher.people):
+                others = " or an admin" if state.circle else ""
+                raise DomainError(
+                    ErrorCode.NOT_YOURS, f"only the author of the text{others} decides on a suggestion"
+                )
         if found[0].state == ACCEPTED:
             raise DomainError(ErrorCode.CONFLICT, "this suggestion is accepted already")
         return found[0], head

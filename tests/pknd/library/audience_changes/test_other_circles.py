@@ -20,9 +20,11 @@ from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.records.places import Placement
 from pknd.daemon import Daemon
+from pknd.library.audience_changes.drafts import body_of
 from pknd.library.editing.filing import place_items, set_folders
 from pknd.social.trust.audiences import find_audience
 from pknd.storage.store.records.folder_settings import setting_of
+from pknd.storage.store.records.lookup import versions
 from pknd.storage.store.records.states import state_of
 from tests.support import inside_node
 from tests.support.audience_changes import PICTURE, change_audience, lists, write
@@ -94,7 +96,7 @@ async def test_an_interrupted_move_of_a_leavers_page_loses_nothing(tmp_path: Pat
         moved = await seen(cem, new.item)
         assert all(word in (moved.text or "") for word in ("weekly", "hot", "240"))
         assert (moved.folder, moved.comments, [one.name for one in moved.linked]) == (
-            "/recipes",
+            "/",
             (),
             ["oven.svg"],
         )
@@ -169,6 +171,49 @@ async def test_a_script_still_copies_a_page_that_others_wrote_on(tmp_path: Path)
         await change_audience(ann, page, "private", others=True)
         await lists(ann, "Rye:team", "Rye:board", "Rye:private")
         await reads(ben, page, TEXT + "\nSalt.\n")
+
+
+async def test_the_new_circle_learns_only_the_text_and_the_plan_names_what_stays(tmp_path: Path) -> None:
+    async with two_circles(tmp_path) as (ann, ben, cem):
+        page = (await write(ben, "# Layoffs", "team", kind=Kind.PAGE, folder="secret/hr")).item
+        gone = (await write(ben, "# Old", "team", folder="secret/hr")).item
+        await ben.library.items.edit(page, EditRequest(text="# Plans"))
+        await settle()
+        await ann.social.circles.add("team", CircleRequest(("Cem",), yes=True))
+        await settle()
+        await ben.library.items.edit(page, EditRequest(text="# Plans\n\nSoon."))
+        await ben.library.items.retract(gone, trash=True)
+        await settle()
+        asked = ReadersRequest("board", dry_run=True, others=True)
+        # A new admin is like this until the past has arrived.
+        with (
+            patch("pknd.library.audience_changes.plan.is_admin", return_value=True),
+            patch("pknd.library.versions.editors.is_admin", return_value=True),
+        ):
+            early = await cem.library.readers.change(page, asked)
+        assert 'lacks earlier versions of "Plans"' in str(early.plan)
+        asked = replace(asked, circle="team", dry_run=False, confirmed=True)
+        done = await ann.library.readers.change("secret/hr/", asked)
+        assert "lacks" not in str(done.plan) and "the trash of team keeps 1 item of this folder" in done.plan
+        [new] = (parse_cid(one.item) for one in done.moved)
+        [version] = ann.storage.env.store.read_now(lambda db: versions(db, new))
+        body = body_of(version)
+        assert (body.path, body.formerly, body.source, body.owner) == ("/hr", None, None, None)
+
+
+async def test_a_copy_has_the_attachments_that_its_plan_names(tmp_path: Path) -> None:
+    async with two_circles(tmp_path) as (ann, ben, cem), browser_of(ann) as browser:
+        page = (await write(ann, TEXT, "team", kind=Kind.PAGE)).item
+        await settle()
+        await ben.library.items.edit(
+            page, EditRequest(text=f"{TEXT}\n![](pkn:{await picture(ben, tmp_path)})")
+        )
+        await settle()
+        _, plan = await browser.send(f"/items/{page}/readers", to="board", keep="yes")
+        [digest] = re.findall('name="plan" value="([^"]+)"', plan)
+        assert "oven.svg" in plan
+        await browser.send(f"/items/{page}/readers", to="board", keep="yes", plan=digest)
+        await lists(cem, "oven.svg:board", "Rye:board")
 
 
 def test_a_script_erases_the_work_of_others_only_with_a_flag(tmp_path: Path) -> None:
