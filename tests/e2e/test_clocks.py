@@ -19,6 +19,7 @@ from tests.support.page import browser_of
 from tests.support.settling import settle
 from tests.support.sharing import rows
 from tests.support.titles import found_titles
+from tests.support.wiki import change, page, wiki
 
 HOURS = 3 * 3_600_000
 YEAR = 365 * 24 * 3_600_000
@@ -54,17 +55,17 @@ async def test_a_wrong_clock_is_told_and_is_no_fault(tmp_path: Path, off: int) -
 async def test_work_from_a_year_ahead_is_named_and_then_reaches_the_team(tmp_path: Path) -> None:
     async def seen(person: Inside) -> tuple[str | None, str | None, list[str], int]:
         items = person.daemon.library.items
-        shown = await items.show(page, fetch=False, timeout_s=1)
-        versions = (await items.history(page)).versions
+        shown = await items.show(rota, fetch=False, timeout_s=1)
+        versions = (await items.history(rota)).versions
         return shown.text, shown.folder, [one.text for one in shown.comments], len(versions)
 
     async def move(person: Inside, folder: str) -> None:
-        assert [one async for one in person.daemon.library.collections.move(MoveRequest(folder, page))]
+        assert [one async for one in person.daemon.library.collections.move(MoveRequest(folder, rota))]
 
     async with open_office(tmp_path, admin=False) as office:
         anna, bruno, chiara, dario = office.people
         request = PublishRequest(text="# Rota\n\nMonday.\n", audience="aero", kind=Kind.PAGE, folder="ops")
-        page = (await anna.daemon.library.items.publish(request)).item
+        rota = (await anna.daemon.library.items.publish(request)).item
         old = await write(bruno, "Old", "aero")
         await settle()
         await office.stop(anna, bruno, chiara, dario)
@@ -72,12 +73,12 @@ async def test_work_from_a_year_ahead_is_named_and_then_reaches_the_team(tmp_pat
         await office.start(bruno)
         library = bruno.daemon.library
         await move(bruno, "lab")
-        await library.items.edit(page, EditRequest(text="# Rota\n\nTuesday.\n"))
-        await library.remarks.comment(page, CommentRequest("Moved."))
+        await library.items.edit(rota, EditRequest(text="# Rota\n\nTuesday.\n"))
+        await library.remarks.comment(rota, CommentRequest("Moved."))
         await library.items.retract(old)
         await write(bruno, "Nettles", "aero")
         bruno.offset = 0
-        await library.items.edit(page, EditRequest(text="# Rota\n\nFriday.\n"))
+        await library.items.edit(rota, EditRequest(text="# Rota\n\nFriday.\n"))
         await settle()
         [alert] = await bruno.daemon.faces.report.alerts()
         assert "“Rota”, a deletion, “Nettles”" in alert.text and "clock" in alert.next
@@ -102,3 +103,46 @@ async def test_work_from_a_year_ahead_is_named_and_then_reaches_the_team(tmp_pat
         bruno.offset = 0
         assert await seen(bruno) == before
         assert not rows(bruno, f"SELECT id FROM record WHERE time < {bruno.now() - YEAR // 2}")
+
+
+async def test_later_changes_outlast_the_repair_of_what_they_follow(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        item = await page(anna, "# Rota\n\nMonday.\n")
+        await anna.stop()
+        items, remarks = bruno.daemon.library.items, bruno.daemon.library.remarks
+        bruno.offset = YEAR
+        await change(bruno, item, "Monday.", "Tuesday.")
+        said = (await remarks.comment(item, CommentRequest("Rude."))).id
+        await remarks.rate(item, 1)
+        bruno.offset = 0
+        await change(bruno, item, "Tuesday.", "Friday. <!-- ask Anna -->")
+        await items.edit(said, EditRequest(text="Polite."))
+        await remarks.rate(item, 5)
+        await anna.start()
+        await meet(anna, bruno)
+        await settle()
+        assert not await bruno.daemon.faces.report.alerts()
+        assert "ask Anna" in ((await items.show(item, fetch=False, timeout_s=1, hidden=True)).text or "")
+        for one in (anna, bruno):
+            shown = await one.daemon.library.items.show(item, fetch=False, timeout_s=1)
+            assert [comment.text for comment in shown.comments] == ["Polite."]
+            assert rows(one, "SELECT value FROM rating") == {(5,)}
+        await anna.daemon.library.remarks.comment(item, CommentRequest("Thanks.", shown.comments[0].id))
+        await items.retract(shown.comments[0].id)
+        await settle()
+        shown = await anna.daemon.library.items.show(item, fetch=False, timeout_s=1)
+        assert [comment.text for comment in shown.comments if comment.text] == ["Thanks."]
+
+
+async def test_two_clocks_that_are_behind_rewrite_nothing(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        for one in (anna, bruno):
+            await page(one, f"# {one.name}\n\nMonday.\n")
+        for one in (anna, bruno):
+            await one.stop()
+            one.offset = -YEAR
+        await bruno.start()
+        await anna.start()
+        await meet(anna, bruno)
+        await settle(61)
+        assert not any(rows(one, "SELECT id FROM record WHERE kind = 'drop'") for one in (anna, bruno))

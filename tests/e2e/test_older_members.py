@@ -61,6 +61,7 @@ def write(node: AnyNode, item: str, new: str, *readers: AnyNode) -> None:
     wait_for(f"{new!r} to arrive", lambda: all(text(one, item) == new for one in readers))
 
 
+@pytest.mark.long
 @pytest.mark.needs("release")
 def test_a_member_on_the_last_release_stays_in_step_and_upgrades(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
-from contextlib import suppress
 from functools import partial
 from importlib.metadata import version
 
@@ -18,6 +17,7 @@ from pknd.network.channel.network import Network
 from pknd.network.contents.block_provider import BlockProvider
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.contents.mirror import ContentMirror
+from pknd.network.devices.catching_up import caught_up_with_devices
 from pknd.network.devices.exchange import StateExchange
 from pknd.network.devices.inviting import DeviceInvitations
 from pknd.network.invitations.accepting import Joins
@@ -50,13 +50,11 @@ from pknd.social.people.recovery_writer import RecoveryWriter
 from pknd.social.wiring import SocialWing
 from pknd.storage.config.settings import Config
 from pknd.storage.environment import Environment
-from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.lookup import get
-from pknd.storage.store.social.people import device_record, devices_of
+from pknd.storage.store.social.people import device_record
 from pknd.storage.wiring import StorageWing
 
 MAINTENANCE_SECONDS = 300.0
-_REDIAL_SECONDS = 5.0
 
 
 async def open_network(storage: StorageWing, social: SocialWing) -> NetworkWing:
@@ -122,7 +120,7 @@ class NetworkWing:
             reach_holder=partial(reach_holder, reach.meetings),
         )
         self.mirror = ContentMirror(env, config, people, channel, fetcher, self.retention, sync.announce)
-        self.redating = Redating(env, people, channel, self.clocks, sync.announce)
+        self.redating = Redating(env, people, channel, self.clocks, sync)
         self.recovery_writer = RecoveryWriter(env, sync.announce)
         self.invitations = desk = InvitationDesk(
             env,
@@ -133,6 +131,9 @@ class NetworkWing:
             changes.compare,
         )
         self.exchange = StateExchange(env, config, self._own_state_changed)
+        self.caught_up_with_devices = partial(
+            caught_up_with_devices, env, channel, dialer, sync, self.exchange
+        )
         self.device_invitations = DeviceInvitations(env, desk, self.exchange, people.circles_changed)
         self.host = Host(
             env, people, {Kind.PERSON: PersonAdmission(people), Kind.DEVICE: self.device_invitations}
@@ -195,32 +196,6 @@ class NetworkWing:
             self.late_writes.begin(
                 self._social.people.release_keys([one for one in records if one.kind != "grant"])
             )
-
-    async def caught_up_with_devices(self, seconds: float) -> None:
-        """Wait for the records of all connected peers, and of the own devices that are being dialled."""
-        store, me, connections = self._env.store, self._env.keys.author, self.channel.connections
-
-        def have_own_state() -> bool:
-            return all(
-                self.exchange.has_state_of(one) for one in connections.values() if one.peer.author == me
-            )
-
-        with suppress(TimeoutError):
-            async with asyncio.timeout(seconds):
-                await self.dialer.dials_ended(await store.read(lambda db: devices_of(db, me)))
-                own = {device for device, connection in connections.items() if connection.peer.author == me}
-                while True:
-                    # The own state has the keys of private items.
-                    await store.changes.until(have_own_state, Topic.SYNC, seconds=seconds)
-                    await self.sync.people_changed()
-                    await self.sync.caught_up(seconds, compared=True)
-                    if own <= connections.keys() and have_own_state():
-                        return
-                    # New keys can end a connection, which is then dialled again.
-                    if not await store.changes.until(
-                        lambda: own <= connections.keys(), Topic.CONNECTIONS, seconds=_REDIAL_SECONDS
-                    ):
-                        return
 
     async def maintain(self) -> None:
         """Do the work that is due every few minutes."""

@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
+import asyncio
 import sqlite3
-from collections.abc import Callable, Sequence
-from functools import partial
 
 from pkn_protocol.control.status import Alert
+from pkn_protocol.records.cbor import BadEncoding
+from pkn_protocol.records.fields import RecordError
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Record
 from pknd.base import log
 from pknd.network.channel.network import Network
 from pknd.network.peers.clocks import Clocks
-from pknd.social.people.future_records import future_items, redate
+from pknd.network.sync.service import Sync
+from pknd.social.people.future_records import NotRepeated, future_items, is_clock_behind, redate
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.rows import parts
 from pknd.storage.store.social.people import devices_of
@@ -24,8 +26,8 @@ _CHECK_SECONDS = 60.0
 """Time between checks, since the user can correct the clock while peers stay connected."""
 _GATHER_SECONDS = 1.0
 """Time for a new peer to show its clock."""
+_CATCH_UP_SECONDS = 30.0
 _AT_ONCE = 50
-"""Items in one transaction."""
 _MOST_NAMED = 5
 
 
@@ -36,23 +38,23 @@ class Redating:
         people: People,
         network: Network,
         clocks: Clocks,
-        announce: Callable[[Sequence[Record]], None],
+        sync: Sync,
     ) -> None:
         self._env, self._people, self._network, self._clocks = env, people, network, clocks
-        self._announce = announce
+        self._sync = sync
         self._connected = env.store.changes.wakeup(Topic.CONNECTIONS)
 
     async def run(self) -> None:
         env = self._env
         while True:
             await self._connected.wait(_CHECK_SECONDS, gather=_GATHER_SECONDS)
-            if not self._may_repair():
+            if not (self._may_repair() and await env.store.read(self._items)):
                 continue
-            items = await env.store.read(lambda db: future_items(db, env, env.now()))
-            for some in parts(items, _AT_ONCE):
-                if self._may_repair():
-                    self._announce(await env.store.write(partial(self._redate, items=some)))
-                    log.event("clock.redated", items=len(some))
+            # Peers may know of an erasure or a removal that forbids the copies.
+            await self._sync.caught_up(_CATCH_UP_SECONDS, compared=True)
+            for some in parts(await env.store.read(self._items), _AT_ONCE):
+                if self._may_repair() and (done := sum(await asyncio.gather(*map(self._redate, some)))):
+                    log.event("clock.redated", items=done)
 
     async def alerts(self) -> list[Alert]:
         """Name the items with changes that peers refuse. Their clocks count if this one disagrees."""
@@ -79,8 +81,18 @@ class Redating:
         witnesses = [device for device, one in self._network.connections.items() if one.peer.author in known]
         return self._clocks.is_confirmed(witnesses) and not self._env.store.pause.is_on
 
-    def _redate(self, db: sqlite3.Connection, items: Sequence[Cid | None]) -> list[Record]:
-        return [record for item in items for record in redate(db, self._env, item)]
+    def _items(self, db: sqlite3.Connection) -> list[Cid | None]:
+        env, view = self._env, self._people.view
+        items = future_items(db, env, env.now())
+        return [] if items and is_clock_behind(db, env, view.neighbours - {view.me}) else items
+
+    async def _redate(self, item: Cid | None) -> bool:
+        try:
+            self._sync.announce(await self._env.store.write(lambda db: redate(db, self._env, item)))
+        except (NotRepeated, RecordError, BadEncoding, DiskFull):
+            # The alert goes on naming the item.
+            return False
+        return True
 
 
 def _called(db: sqlite3.Connection, item: Cid | None) -> str:

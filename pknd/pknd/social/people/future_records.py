@@ -7,7 +7,7 @@ ones. So this device signs each record again with the present time, and deletes 
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 
 from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
@@ -17,7 +17,8 @@ from pkn_protocol.records.circles import EpochKey, seal_record
 from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.hidden import KIND as HIDDEN
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.hidden import about_of
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import (
     ABOUT_KINDS,
@@ -36,15 +37,20 @@ from pkn_protocol.records.rosters import name_in
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.former_members import DELETING_KINDS
 from pknd.storage.store.records.ingest import Status, ingest
-from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row, time_of
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.retract import undo_retraction
 from pknd.storage.store.social.circles import epoch_of
+from pknd.storage.store.social.people import device_record
 
 _KINDS = ", ".join(
     f"'{one}'" for one in sorted(ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE, HIDDEN]))
 )
 _OWN = f"author = :me AND +kind IN ({_KINDS}) AND understood AND instr(block, :device)"
+
+
+class NotRepeated(Exception):
+    """A copy would have no effect. The transaction must end, or each try would leave further copies."""
 
 
 def future_items(db: sqlite3.Connection, env: Environment, now: int) -> list[Cid | None]:
@@ -57,8 +63,22 @@ def future_items(db: sqlite3.Connection, env: Environment, now: int) -> list[Cid
     return [item for (item,) in rows]
 
 
+def is_clock_behind(db: sqlite3.Connection, env: Environment, others: Collection[AuthorId]) -> bool:
+    """Tell whether this device or other people's records are from the future too. A peer can be as wrong."""
+    latest = env.now() + REFUSED_AHEAD_MS
+    joined = device_record(db, env.keys.device)
+    query = "SELECT 1 FROM record WHERE author = ? AND time > ? LIMIT 1"
+    return (joined is not None and (time_of(db, joined) or 0) > latest) or any(
+        db.execute(query, (one, latest)).fetchone() for one in others
+    )
+
+
 def redate(db: sqlite3.Connection, env: Environment, item: Cid | None) -> list[Record]:
-    """Replace an item's records from the future, in the order of their writing. Return those to send."""
+    """Replace an item's records from the future, in the order of their writing. Return those to send.
+
+    Raises:
+        NotRepeated. RecordError, BadEncoding: a copy would be too large.
+    """
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item IS :item AND {_OWN} ORDER BY rowid",  # noqa: S608
         {"me": env.keys.author, "device": env.keys.device, "item": item},
@@ -68,14 +88,8 @@ def redate(db: sqlite3.Connection, env: Environment, item: Cid | None) -> list[R
     originals: list[Held] = []
     for held in map(held_of_row, rows.fetchall()):
         old = held.record
-        # Later versions and moves are repeated too, so that they stay the latest.
-        follows = (
-            not copies.keys().isdisjoint(old.replaces) if old.is_item else bool(copies) and old.kind == PLACE
-        )
-        if old.by != env.keys.device or not (old.time > latest or follows):
-            continue
-        if (new := writer.write(_repeated(old, copies), held)) is not None:
-            copies[old.id] = new.id
+        if old.by == env.keys.device and (old.time > latest or _follows(old, copies)):
+            copies[old.id] = writer.write(_repeated(old, copies), held).id
             if old.time > latest:
                 originals.append(held)
     for held in originals:
@@ -85,11 +99,24 @@ def redate(db: sqlite3.Connection, env: Environment, item: Cid | None) -> list[R
             about: dict[str, Value] = {"about": CidLink(copies[old.id])}
             drop = replace(old, kind=DROP, body=Unknown(), item=old.item_id, replaces=(old.id,), dated=None)
             writer.write(replace(drop, extra=about), held)
+        elif old.kind in ABOUT_KINDS and not old.replaces:
+            # Its edits and the copies on other machines go too, or the remark would stand twice.
+            retraction = replace(old, kind="retraction", body=Retraction(), item=old.id, dated=None, extra={})
+            writer.write(retraction, held)
         elif get(db, old.id) is not None:
             remove_records(db, [held.rowid])
             if isinstance(old.body, Retraction):
                 undo_retraction(db, old)
     return writer.written
+
+
+def _follows(record: Record, copied: Collection[Cid]) -> bool:
+    """Tell whether a record with a right date must be repeated too, or the copies would undo it."""
+    if record.kind == PLACE:
+        return bool(copied)
+    if record.kind == HIDDEN:
+        return about_of(record) in copied
+    return record.kind not in DELETING_KINDS and any(cid in copied for cid in record.replaces)
 
 
 class _Writer:
@@ -99,8 +126,8 @@ class _Writer:
         self._db, self._env, self._time = db, env, env.now()
         self.written: list[Record] = []
 
-    def write(self, fields: Record, original: Held) -> Record | None:
-        """Sign and store a record with the given fields. Return None if the store does not take it."""
+    def write(self, fields: Record, original: Held) -> Record:
+        """Sign and store a record with the given fields."""
         env, keys = self._env, self._env.keys
         self._time += 1
         record = sign_record(
@@ -121,11 +148,12 @@ class _Writer:
             for epoch in self._epochs(original)
         ]
         wires, inner = ([record], None) if record.audience is None else (sealed, record)
-        added = [
-            one for one in wires if ingest(self._db, one, now=env.now(), inner=inner).status is Status.ADDED
-        ]
-        self.written += added
-        return record if added else None
+        for one in wires:
+            if ingest(self._db, one, now=env.now(), inner=inner).status is Status.ADDED:
+                self.written.append(one)
+        if not self._db.execute("SELECT 1 FROM record WHERE id = ? AND understood", (record.id,)).fetchone():
+            raise NotRepeated
+        return record
 
     def _epochs(self, original: Held) -> list[EpochKey]:
         tags = self._db.execute(
@@ -154,4 +182,7 @@ def _repeated(old: Record, copies: Mapping[Cid, Cid]) -> Record:
         body = replace(body, base=mapped(body.base))
     if isinstance(body, Comment | Rating | Tagging | Share):
         body = replace(body, about=copies.get(body.about, body.about))
+        # A remark whose first version is repeated gets a new id, and the old one is retracted.
+        if old.replaces and old.replaces[0] not in copies:
+            return replace(new, body=body, replaces=(*mapped(old.replaces), old.id)[:REPLACES])
     return replace(new, body=body, replaces=mapped(old.replaces))

@@ -1,0 +1,43 @@
+"""Waiting until this machine knows what the user's other devices know."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+
+from pknd.network.channel.network import Network
+from pknd.network.devices.exchange import StateExchange
+from pknd.network.peers.dialer import Dialer
+from pknd.network.sync.service import Sync
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.social.people import devices_of
+
+_REDIAL_SECONDS = 5.0
+
+
+async def caught_up_with_devices(
+    env: Environment, channel: Network, dialer: Dialer, sync: Sync, exchange: StateExchange, seconds: float
+) -> None:
+    """Wait for the records of all connected peers, and of the own devices that are being dialled."""
+    store, me, connections = env.store, env.keys.author, channel.connections
+
+    def have_own_state() -> bool:
+        return all(exchange.has_state_of(one) for one in connections.values() if one.peer.author == me)
+
+    with suppress(TimeoutError):
+        async with asyncio.timeout(seconds):
+            await dialer.dials_ended(await store.read(lambda db: devices_of(db, me)))
+            own = {device for device, connection in connections.items() if connection.peer.author == me}
+            while True:
+                # The own state has the keys of private items.
+                await store.changes.until(have_own_state, Topic.SYNC, seconds=seconds)
+                await sync.people_changed()
+                await sync.caught_up(seconds, compared=True)
+                if own <= connections.keys() and have_own_state():
+                    return
+                # New keys can end a connection, which is then dialled again.
+                if not await store.changes.until(
+                    lambda: own <= connections.keys(), Topic.CONNECTIONS, seconds=_REDIAL_SECONDS
+                ):
+                    return
