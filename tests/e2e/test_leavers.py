@@ -9,6 +9,7 @@ import pytest
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.records.departures import departure_fields
 from pkn_protocol.records.drops import drop_fields
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
@@ -111,3 +112,28 @@ async def test_a_former_admins_acts_keep_their_force_and_later_ones_gain_none(tm
         await settle()
         assert_unchanged(chiara, dario)
         assert (await dario.daemon.library.items.show(other, fetch=False, timeout_s=1)).folder == "/lab"
+
+
+async def test_a_removed_admin_cannot_raise_their_own_floor(tmp_path: Path) -> None:
+    async with open_office(tmp_path) as office:
+        anna, bruno, chiara, _ = office.people
+        await office.stop(anna)
+        publisher, [circle] = bruno.daemon.library.publisher, bruno.daemon.social.people.view.circles
+        [fields] = departure_fields(bruno.env.keys.author, [], floor=2 * bruno.now())
+        await publisher.write(
+            [], records=await publisher.sign([RecordDraft("departure", circle, extra=fields)])
+        )
+        await settle()
+        await office.stop(bruno, chiara)
+        await office.start(anna)
+        await circles(anna).remove("aero", CircleRequest(("Bruno",), yes=True))
+        await office.stop(anna)
+        await office.start(bruno, chiara)
+        await meet(chiara, bruno)
+        await write(bruno, "After", "aero")
+        await settle()
+        await office.stop(bruno)
+        await office.start(anna)
+        await meet(anna, chiara)
+        await settle()
+        assert titles(anna) == titles(chiara) == {"Handbook"}

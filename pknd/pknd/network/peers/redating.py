@@ -48,7 +48,7 @@ class Redating:
         env = self._env
         while True:
             await self._connected.wait(_CHECK_SECONDS, gather=_GATHER_SECONDS)
-            if not (self._may_repair() and await env.store.read(self._items)):
+            if not self._may_repair() or await env.store.read(self._items) == []:
                 continue
             # Peers may know of an erasure or a removal that forbids the copies.
             await self._sync.caught_up(_CATCH_UP_SECONDS, compared=True)

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import sqlite3
 from collections import defaultdict
+from collections.abc import Sequence
 
 from pkn_protocol.records.departures import KIND, DeparturePart, departure_part, listed_from
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.model import Record
 from pkn_protocol.teams.team import AnyCircle
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.admins import noted_admins
@@ -56,6 +58,18 @@ def apply_former_admins(db: sqlite3.Connection, view: PeopleView) -> bool:
     """Store the rights of former admins. Return whether records that were refused must be fetched again."""
     again = [apply_admin(db, *one) for one in former_admins_due(db, view)]
     return any(again)
+
+
+def with_right(db: sqlite3.Connection, circle: AnyCircle, departures: Sequence[Record]) -> list[Record]:
+    """Leave out a former admin's departures that the one about that admin does not list.
+
+    Its floor would let them count, and so a removed admin could date one back and undo any departure.
+    """
+    if all(one.author in circle.admins for one in departures):
+        return list(departures)
+    lists = _departures(db, circle)
+    valid = {part.record.id for parts in lists.values() for part in parts}
+    return [one for one in departures if one.id in valid or listed_from(lists[one.author]) is None]
 
 
 def _departures(db: sqlite3.Connection, circle: AnyCircle) -> dict[AuthorId, list[DeparturePart]]:

@@ -22,6 +22,7 @@ from pkn_protocol.records.model import Record, Unknown
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
 from pkn_protocol.teams.team import AnyCircle
+from pknd.social.circles.admin_rights import with_right
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.admins import has_admin_right
@@ -139,11 +140,16 @@ def departures_due(
     db: sqlite3.Connection, view: PeopleView
 ) -> dict[tuple[AuthorId, str], list[Record] | None]:
     """Find the former members whose records must now be hidden or shown again."""
-    said: dict[tuple[bytes, str], list[Record]] = defaultdict(list)
+    written: dict[str, list[Record]] = defaultdict(list)
     rows = db.execute("SELECT author, audience, block FROM record WHERE kind = ? AND understood", (KIND,))
     for author, circle, block in rows:
-        if author in view.removers(circle) and isinstance(named := decoded(block).extra.get("person"), bytes):
-            said[named, circle].append(decoded(block))
+        if circle in view.circles and author in view.removers(circle):
+            written[circle].append(decoded(block))
+    said: dict[tuple[bytes, str], list[Record]] = defaultdict(list)
+    for circle, records in written.items():
+        for one in with_right(db, view.circles[circle], records):
+            if isinstance(named := one.extra.get("person"), bytes):
+                said[named, circle].append(one)
     applied = former_members(db)
     # Maps (person, circle id) to the admins' lists of visible records, or to None if the person rejoined.
     due: dict[tuple[AuthorId, str], list[Record] | None] = {}
