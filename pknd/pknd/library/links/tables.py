@@ -205,12 +205,15 @@ def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
 
 def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
     """Return an item's handle: a random id by which notes can link to the item before it is published."""
-    row = db.execute(
+    first = (
+        "SELECT handle FROM record LEFT JOIN handle ON handle.record = record.rowid WHERE id = ? AND shown"
+    )
+    later = (
         "SELECT handle FROM record JOIN handle ON handle.record = record.rowid"
-        " WHERE item = ? AND shown ORDER BY id <> item, time LIMIT 1",
-        (item,),
-    ).fetchone()
-    return None if row is None else bytes(row[0])
+        " WHERE item = ? AND shown ORDER BY time LIMIT 1"
+    )
+    row = db.execute(first, (item,)).fetchone() or db.execute(later, (item,)).fetchone()
+    return None if row is None or row[0] is None else bytes(row[0])
 
 
 def current_items(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, Item]:

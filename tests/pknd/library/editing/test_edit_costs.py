@@ -95,7 +95,7 @@ async def test_an_edit_reads_little_however_long_the_history(
             page = await items.edit(page.item or page.id, EditRequest(text=text, shown=(page.id,)))
             _COUNTED.set(None)
     assert all(one["read"] <= MOST_READS and one["write"] == 1 for one in costs), costs
-    assert_no_growth(costs[0], costs[1], "statements", "decodes")
+    assert_no_growth(costs[0], costs[1], "statements", "decodes", "steps")
 
 
 @sizes("many", 60, 300)
