@@ -18,7 +18,7 @@ from pknd.storage.store.records.audience_changes import new_item_of, new_item_wi
 from pknd.storage.store.records.drops import items_of_dropped
 from pknd.storage.store.records.item_names import titled
 from pknd.storage.store.records.lookup import Held, current, get, versions, with_prefix
-from pknd.storage.store.records.remarks import current_remark
+from pknd.storage.store.records.remarks import current_remark, edited_comment
 from pknd.storage.store.records.states import current_version, state_of
 
 _BEGINNING = "bafyrei"
@@ -140,6 +140,8 @@ def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
         )
     if not found and retracted:
         raise DomainError(ErrorCode.RETRACTED, f"{typed!r} was retracted by its author")
+    if not found and (comment := edited_comment(db, low, high)) is not None:
+        return comment
     if not found:
         raise DomainError(
             ErrorCode.NO_SUCH_ITEM,

@@ -102,3 +102,18 @@ async def test_a_verdict_outlasts_a_join_but_no_edit(tmp_path: Path) -> None:
         assert (len(merged.shown), len((await seen(ann, item)).verdicts)) == (2, 1)
         await ann.library.items.edit(item, EditRequest(text="Other."))
         assert (await seen(ann, item)).verdicts == ()
+
+
+async def test_a_newcomer_answers_a_comment_whose_first_wording_they_lack(tmp_path: Path) -> None:
+    async with friends(tmp_path) as (ann, ben):
+        await ann.social.circles.new("team", CircleRequest(()))
+        note = (await write(ann, TEXT, "team")).item
+        first = await ann.library.remarks.comment(note, CommentRequest("Too salty?"))
+        await ann.social.circles.add("team", CircleRequest(("Ben",), yes=True))
+        await ann.library.items.edit(note, EditRequest(text=TEXT.replace("230", "240")))
+        await ann.library.items.edit(first.id, EditRequest(text="Too hot?"))
+        await settle()
+        [asked] = (await seen(ben, note)).comments
+        await ben.library.remarks.comment(note, CommentRequest("No.", reply_to=asked.id))
+        await settle()
+        assert [one.text for one in (await seen(ann, note)).comments] == ["Too hot?", "No."]

@@ -115,6 +115,16 @@ def remarks_named(db: sqlite3.Connection, cid: Cid, author: AuthorId) -> list[tu
     return [(rowid, Cid(found), kind) for rowid, found, kind in rows]
 
 
+def edited_comment(db: sqlite3.Connection, low: bytes, high: bytes) -> Held | None:
+    """Find the only comment whose first version has an id in a range, also without that version."""
+    rows = db.execute(
+        "SELECT record.rowid FROM replaced CROSS JOIN record ON record.rowid = replaced.record"
+        " WHERE old >= ? AND old <= ? AND kind = 'comment' AND shown LIMIT 2",
+        (low, high),
+    ).fetchall()
+    return get_row(db, rows[0][0]) if len(rows) == 1 else None
+
+
 def current_remark(db: sqlite3.Connection, held: Held) -> Held:
     """Return the current version of a remark."""
     named = remarks_named(db, name_of(held.record), held.record.author)
