@@ -15,7 +15,14 @@ from pknd.library.audience_changes.circle_folders import CircleFolder, trashed_b
 from pknd.library.audience_changes.drafts import body_of
 from pknd.library.audience_changes.kept_history import past_of
 from pknd.library.audience_changes.plan import AudienceChangePlan, Ending
-from pknd.library.editing.erasing_plans import ERASED_TITLE, described, erase_item, is_joint
+from pknd.library.editing.erasing_plans import (
+    ERASED_TITLE,
+    NOT_ERASED,
+    described,
+    erase_item,
+    is_joint,
+    lacks_versions,
+)
 from pknd.library.publishing.attachments import attachments_of
 from pknd.library.sources.files import file_of
 from pknd.library.versions.suggestions import waiting_suggestions
@@ -24,7 +31,6 @@ from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.audience_changes import earlier_items
-from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import Held, notices_before, versions
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.source_files import came_of_file
@@ -117,13 +123,6 @@ def erased_records(db: sqlite3.Connection, plans: Iterable[AudienceChangePlan]) 
     return [record for cid in items for record in erase_item(db, state_of(db, cid)).dropped]
 
 
-def lacks_versions(db: sqlite3.Connection, item: Cid) -> bool:
-    """Tell whether an item has versions that this machine neither holds nor knows to be erased."""
-    held = [one.record for one in versions(db, item)]
-    named = {item, *(cid for one in held for cid in one.replaces), *state_of(db, item).expected}
-    return bool(named - {one.id for one in held} - dropped_versions(db, item))
-
-
 def _erasure(
     db: sqlite3.Connection, plans: Sequence[AudienceChangePlan], people: PeopleView, now: int
 ) -> Iterator[str]:
@@ -134,10 +133,7 @@ def _erasure(
     whom = _with_members(people, circle)
     yield f"this erases {titles} for good, for all of {whom}: {described(records, people)}"
     if partly := [plan.item.held for plan in erasing if lacks_versions(db, plan.item.id)]:
-        yield (
-            f"this machine lacks earlier versions of {_titles(partly)}; these, and comments that it lacks,"
-            " are not erased; wait until they arrive, or ask an admin who has them"
-        )
+        yield f"this machine lacks earlier versions of {_titles(partly)}; {NOT_ERASED}"
     shown = {one.id for plan in erasing for one in plan.attachments}
     files = [held for plan in erasing for cid in plan.erased[:-1] if (held := current_version(db, cid))]
     if copied := [one for one in files if one.record.item_id in shown]:

@@ -30,10 +30,14 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
 from pknd.storage.store.records.remarks import REMARKS, name_of
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import records_of
 from pknd.storage.store.store import Store
 
 ERASED_TITLE = "Erased"
+NOT_ERASED = (
+    "these, and comments that it lacks, are not erased; wait until they arrive, or ask an admin who has them"
+)
 _ERASED_TEXT = "An admin erased this item, with its history and comments.\n"
 
 
@@ -75,6 +79,13 @@ def is_joint(db: sqlite3.Connection, view: PeopleView, state: ItemState) -> bool
     return state.circle in view.circles and db.execute(query, values).fetchone() is not None
 
 
+def lacks_versions(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether an item has versions that this machine neither holds nor knows to be erased."""
+    held = [one.record for one in records_of(db, item) if one.record.is_item]
+    named = {item, *(cid for one in held for cid in one.replaces), *state_of(db, item).expected}
+    return bool(named - {one.id for one in held} - dropped_versions(db, item))
+
+
 def plan_deletion(
     db: sqlite3.Connection, held: Held, state: ItemState, view: PeopleView, how: RetractOptions
 ) -> Erasure | None:
@@ -109,7 +120,11 @@ def erase_item(db: sqlite3.Connection, state: ItemState, view: PeopleView | None
     )
     replaces = (state.heads or tuple(one.id for one in reversed(versions)))[:REPLACES]
     draft = Draft(captured, state.audience or PUBLIC, state.item, replaces)
-    notes = () if view is None else (f"erases {described((*versions, *remarks), view)}, for all members",)
+    notes: tuple[str, ...] = ()
+    if view is not None:
+        notes = (f"erases {described((*versions, *remarks), view)}, for all members",)
+        if lacks_versions(db, state.item):
+            notes += (f"this machine lacks earlier versions; {NOT_ERASED}",)
     return Erasure(
         state, Act.ERASED, (*versions, *remarks), lambda _: draft, trashes=True, is_whole=True, notes=notes
     )

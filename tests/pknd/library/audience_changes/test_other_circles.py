@@ -17,6 +17,7 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.records.places import Placement
 from pknd.daemon import Daemon
@@ -191,6 +192,10 @@ async def test_the_new_circle_learns_only_the_text_and_the_plan_names_what_stays
             patch("pknd.library.versions.editors.is_admin", return_value=True),
         ):
             early = await cem.library.readers.change(page, asked)
+        with patch("pknd.library.editing.erasing_plans.is_admin", return_value=True):
+            request = RetractRequest(items=(page,), others=True, dry_run=True)
+            *_, erasure = [one async for one in cem.library.items.retract_all(request)]
+        assert "lacks earlier versions" in erasure.items[0].notes[-1]
         assert 'lacks earlier versions of "Plans"' in str(early.plan)
         asked = replace(asked, circle="team", dry_run=False, confirmed=True)
         done = await ann.library.readers.change("secret/hr/", asked)
