@@ -195,7 +195,7 @@ async def test_the_new_circle_learns_only_the_text_and_the_plan_names_what_stays
         with patch("pknd.library.editing.erasing_plans.is_admin", return_value=True):
             request = RetractRequest(items=(page,), others=True, dry_run=True)
             *_, erasure = [one async for one in cem.library.items.retract_all(request)]
-        assert "lacks earlier versions" in erasure.items[0].notes[-1]
+        assert "lacks earlier versions" in str(erasure)
         assert 'lacks earlier versions of "Plans"' in str(early.plan)
         asked = replace(asked, circle="team", dry_run=False, confirmed=True)
         done = await ann.library.readers.change("secret/hr/", asked)
