@@ -19,7 +19,7 @@ _REDIAL_SECONDS = 5.0
 async def caught_up_with_devices(
     env: Environment, channel: Network, dialer: Dialer, sync: Sync, exchange: StateExchange, seconds: float
 ) -> None:
-    """Wait for the records of all connected peers, and of the own devices that are being dialled."""
+    """Wait for the records of all connected peers, and of the own devices that can be reached."""
     store, me, connections = env.store, env.keys.author, channel.connections
 
     def have_own_state() -> bool:

@@ -255,6 +255,14 @@ class DialPlan:
             default=None,
         )
 
+    def is_untried(self, device: DeviceId, now: float) -> bool:
+        """Tell whether a dial is under way or due soon, and the device is not known to be out of reach."""
+        target = self._targets.get(device)
+        if target is None or not target.addresses:
+            return False
+        has_failed = target.failures > 0 and target.problem is not None
+        return target.dialling or (not has_failed and target.due <= now + SHORT_SECONDS)
+
     def addresses(self, device: DeviceId) -> tuple[Address, ...]:
         target = self._targets.get(device)
         return () if target is None else target.addresses

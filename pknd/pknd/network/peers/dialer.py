@@ -70,7 +70,8 @@ class Dialer:
         self._crowded: set[DeviceId] = set()
         self._guests: dict[DeviceId, float] = {}
         self._blinded: OrderedDict[str, bytes] = OrderedDict()
-        self._dials: dict[asyncio.Task[None], Key] = {}
+        self._awaited: list[Collection[DeviceId]] = []
+        self._turn = asyncio.Event()
         self._wake = Wakeup()
 
     def seen(self, found: FoundInstance) -> None:
@@ -166,9 +167,20 @@ class Dialer:
         return self._plan.problem(device)
 
     async def dials_ended(self, devices: Collection[DeviceId]) -> None:
-        """Wait for the dials to these devices that are in progress."""
-        if dials := [task for task, key in self._dials.items() if key in devices]:
-            await asyncio.wait(dials)
+        """Wait until each of these devices is connected or out of reach.
+
+        Planned dials count too, since the first one and the one after a lost connection begin after a pause.
+        """
+        self._awaited.append(devices)
+        self._wake.set()
+        try:
+            while any(
+                self._plan.is_untried(one, self._clock()) and not self._connections.is_connected(one)
+                for one in devices
+            ):
+                await self._turn.wait()
+        finally:
+            self._awaited.remove(devices)
 
     async def run(self) -> None:
         """Dial the devices that are due, as long as the daemon runs."""
@@ -185,15 +197,17 @@ class Dialer:
                     device, _ = self._too_many.popitem()
                     await self._connections.drop(device, "too many neighbours")
                 for dial in self._plan.begin(now, self._connections.is_connected, self._choose):
-                    task = tasks.create_task(self._dial(dial))
-                    self._dials[task] = dial.key
-                    task.add_done_callback(self._dials.pop)
+                    tasks.create_task(self._dial(dial))
+                self._turn.set()
+                self._turn.clear()
                 await self._wait(now)
 
     def _choose(self, ready: list[Key], under_way: list[Key], later: int) -> list[Key]:
-        return self._neighbours.choose(
-            [self._candidate(key) for key in ready],
-            [self._candidate(key) for key in (*under_way, *self._arriving)],
+        # A device that somebody waits for is dialled even if there are enough neighbours.
+        awaited = [key for key in ready if any(key in devices for devices in self._awaited)]
+        return awaited + self._neighbours.choose(
+            [self._candidate(key) for key in ready if key not in awaited],
+            [self._candidate(key) for key in (*awaited, *under_way, *self._arriving)],
             later,
             self._clock(),
         )

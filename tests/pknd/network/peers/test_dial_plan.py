@@ -252,6 +252,25 @@ async def test_a_peer_found_and_remembered_is_dialled_once() -> None:
     assert dialling.found_by == {ADA: "manual"}
 
 
+@pytest.mark.parametrize("limits", [None, ViewLimits(full=0, target=0)], ids=["room", "no room"])
+async def test_waiting_for_devices_includes_dials_that_have_not_begun(limits: ViewLimits | None) -> None:
+    connections = Scripted({HERE: ADA})
+    dialling = dialer(connections, [ADA, BRUNO], limits)
+    dialling.remember(ADA, (HERE,), "manual")
+    dialling.remember(BRUNO, (THERE,), "manual")
+
+    async def reached() -> set[DeviceId]:
+        await dialling.dials_ended([ME, ADA, BRUNO])
+        return set(connections.connected)
+
+    for _ in ("at the start", "after a lost connection"):
+        waiting = asyncio.create_task(reached())
+        await run(dialling)
+        assert waiting.result() == {ADA}
+        connections.connected.clear()
+        dialling.lost(ADA)
+
+
 async def test_a_stranger_found_is_dialled_and_recognised_from_then_on() -> None:
     connections = Scripted({HERE: ADA})
     dialling = dialer(connections, [])
