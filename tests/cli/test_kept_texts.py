@@ -9,6 +9,7 @@ import pytest
 
 from tests.cli.conftest import Run
 from tests.cli.daemon import FakeDaemon
+from tests.cli.shapes import DETAIL
 
 WRITTEN = "An hour of thoughts."
 
@@ -26,6 +27,7 @@ def editor(run: Run, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 def test_the_text_is_in_a_file_that_the_error_names(
     command: list[str], editor: None, run: Run, daemon: FakeDaemon
 ) -> None:
+    daemon.on("GET", "/v1/items/x", DETAIL)
     result = run(*command)
     assert result.exit_code == 1
     found = re.search(r"your text is in (\S+?\.md)", result.stderr)
