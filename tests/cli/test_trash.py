@@ -49,4 +49,4 @@ def test_pages_are_trashed_brought_back_and_erased(tmp_path: Path, monkeypatch: 
         assert ann.pkn("retract", gate, "--yes")["archived"]
         assert ann.pkn("retract", door, "--erase", "--others", "--yes")["act"] == "erased"
         settle()
-        assert [one["title"] for one in ben.pkn("list", "--trash")["items"]] == ["Erased", "Gate"]
+        assert [one["title"] for one in ben.pkn("list", "--trash")["items"]] == ["Gate"]

@@ -43,9 +43,8 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, exact_ref, find_record
 from pknd.library.sources.places import canonical
 from pknd.library.versions.editors import is_admin, is_own
-from pknd.social.circles.membership import find_own_circle
 from pknd.social.circles.older_members import older_members, refusal_room
-from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.audiences import audience_label, find_circle
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -107,7 +106,7 @@ class Deleting:
         store, view = self._store, self._publisher.people
         deletions, retracted, problems = list[_Deletion](), list[Held](), list[str]()
         if request.words is not None:
-            words, circle = Words(request.words), find_own_circle(view, request.circle or "").id
+            words, circle = Words(request.words), _administered(view, request.circle or "")
             items = await store.read(lambda db: circle_items(db, circle))
             for number, some in enumerate(parts(items, _SEARCHED_AT_ONCE)):
                 yield Progress(number * _SEARCHED_AT_ONCE, len(items), "searching")
@@ -269,6 +268,17 @@ class Deleting:
                 await self._retracting.alone(act)
 
 
+def _administered(view: PeopleView, typed: str) -> str:
+    circle = find_circle(view, typed)
+    if view.me not in circle.admins:
+        raise DomainError(
+            ErrorCode.NOT_YOURS,
+            f"only an admin of {circle.name} can erase words",
+            f"ask {view.listed(circle.admins) or 'for one'}; if this is a password or a key, change it now",
+        )
+    return circle.id
+
+
 def _erases(request: RetractRequest) -> bool:
     """Tell whether the user has said yes to erasing other people's work."""
     return request.words is not None or (request.others and not (request.archive or request.trash))
@@ -300,7 +310,9 @@ def _warnings(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]
         if not others:
             continue
         if authors := {one.author for one in others} & view.members(circle):
-            said.append(f"writers keep their own erased words in a private note: {view.listed(authors)}")
+            said.append(
+                f"a writer whose words go keeps them in a private note; that may be {view.listed(authors)}"
+            )
         if older:
             said.append(
                 f"members with a pkn older than 0.4 keep their copy until they update; that may be {older}"

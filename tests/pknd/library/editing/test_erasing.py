@@ -12,6 +12,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.control.work import ImportRequest, RetractRequest
 from pkn_protocol.records.places import Placement, placement_fields
 from pknd.library.publishing.publisher import RecordDraft
+from pknd.storage.store.sources.source_files import all_sources
 from tests.support.authoring import finds, refused, seen, text_of
 from tests.support.disk import files_with
 from tests.support.folders import write
@@ -102,7 +103,7 @@ async def test_a_writer_erases_only_their_own_and_an_admin_everything(tmp_path: 
         assert [one.id for one in plan.attachments] == [picture] and "change it" in plan.warnings[-1]
         await run(ann, items=(item,), others=True)
         for one in (ann, ben, cy):
-            assert (await listed(one), await listed(one, trash=True)) == ([], ["Erased", "Erased"])
+            assert (await listed(one), await listed(one, trash=True)) == ([], [])
             assert not (await seen(one.daemon, item)).comments
         assert not any([await has_on_disk(ann, word) for word in (b"qqsecond", b"qqremark", b"Router")])
 
@@ -176,6 +177,7 @@ async def test_dropping_old_versions_takes_their_pictures_along(tmp_path: Path) 
 async def test_words_in_a_file_name_go_and_those_in_a_folder_title_are_named(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
         files = {"qqsesame.svg": PICTURE, "door.md": "# Door\n\n![](qqsesame.svg)\n", "it/vpn.md": "# VPN\n"}
+        files["it/key.md"] = "# Key qqsesame\n"
         wanted = ImportRequest((str(write(tmp_path / "book", files)),), audience=CIRCLE)
         _ = [step async for step in ben.daemon.transfer.work.import_paths(wanted)]
         publisher = ben.daemon.library.publisher
@@ -187,4 +189,7 @@ async def test_words_in_a_file_name_go_and_those_in_a_folder_title_are_named(tmp
         done = await run(ann, words="qqsesame", circle=CIRCLE)
         assert "the folder '/it' has or had the words" in done.warnings[0]
         assert [one.name for one in (await seen(ben.daemon, "Door")).linked] == ["[erased].svg"]
-        assert await listed(ben, attachments=False) == ["Door", "VPN"]
+        assert await listed(ben, attachments=False) == ["Door", "Key [erased]", "VPN"]
+        names = ben.daemon.storage.env.store.read_now(lambda db: [one.file.names for one in all_sources(db)])
+        assert "qqsesame" not in str(names) and "VPN" in str(names)
+        assert "erase words" in await refused(run(ben, words="Door", circle=CIRCLE), ErrorCode.NOT_YOURS)

@@ -44,8 +44,10 @@ def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
     if said.about is not None:
         # Otherwise the file would come again as a new item.
         db.executemany(
-            "UPDATE source SET record = ? WHERE item = ? AND record = ?",
-            [(said.about, item, cid) for cid in gone],
+            # The file's names include its title, which may be the very words that go.
+            "UPDATE source SET record = ?, names = (SELECT nullif(json_group_array(value), '[]')"
+            " FROM json_each(names) WHERE value IS NOT ?) WHERE item = ? AND record = ?",
+            [(said.about, getattr(one.record.body, "title", None), item, cid) for cid, one in gone.items()],
         )
     removal = remove_records(db, rows)
     if rows:
