@@ -105,12 +105,17 @@ def folder_sentences(
     if trashed := trashed_below(db, folder):
         yield f"the trash of {had} keeps {count(trashed, 'item')} of this folder"
     if retracted := [plan.item.held for plan in plans if plan.item.ending is Ending.RETRACTED]:
-        yield f"these items of yours are deleted for {had}: {_titles(retracted)}"
+        yield f"these items, which you wrote alone, are deleted for {had}: {_titles(retracted)}"
     if past := past_in_words(db, [cid for plan in plans for cid in plan.retracted], now):
         yield f"{past} of your items will be deleted for all readers; you keep the wording privately"
     if noticed := [plan.item.held for plan in plans if plan.item.ending is Ending.NOTICE]:
         yield f"old versions and comments of these items of yours stay behind, for {had}: {_titles(noticed)}"
     yield from _suggestions(db, plans, people, now)
+    filed = [one.item for one in plans if one.item.ending is not Ending.STAYS and file_of(db, one.item.id)]
+    if filed:
+        yield f"your files go on updating {count(len(filed), 'item')}, in the new place"
+    if edited := [one.held for one in filed if not came_of_file(db, one.id, one.held.record.id)]:
+        yield f"copy their edits into the files, whose next change replaces them: {_titles(edited)}"
     moving = {plan.item.id for plan in plans}
     linked = (one for plan in plans for one in plan.unreadable)
     if unreadable := {one.record.item_id: one for one in linked if one.record.item_id not in moving}:

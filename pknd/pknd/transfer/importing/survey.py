@@ -32,10 +32,11 @@ from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.sources.files import digest_of, file_now, source_of
 from pknd.library.sources.planning import Readers
 from pknd.library.sources.returned_items import ReturnedItems
-from pknd.social.trust.audiences import audience_of
+from pknd.social.trust.audiences import audience_of, widens
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records.audience_changes import is_withdrawn
 from pknd.storage.store.sources.imports import roots_of
 from pknd.storage.store.sources.source_files import (
     Source,
@@ -100,6 +101,8 @@ class Survey:
     returned: ReturnedItems | None = None
     people: PeopleView | None = None
     """The people and circles that files may name as their audience."""
+    typed: frozenset[Path] = frozenset()
+    """The files and folders that the user named."""
     keeps: bool = False
     widen: bool | None = None
     saved: SavedFiles | None = None
@@ -152,7 +155,7 @@ class Survey:
                 number,
                 file,
                 captured.size,
-                self._readers_of(db, captured, source),
+                self._readers_of(db, captured, source, is_named=path in self.typed),
                 source,
                 notes=notes_on(captured),
             )
@@ -180,13 +183,22 @@ class Survey:
                 self.kept.put(number, captured)
                 self.new_chars += len(captured.text or "")
 
-    def _readers_of(self, db: sqlite3.Connection, captured: Captured, source: Source | None) -> Readers:
+    def _readers_of(
+        self, db: sqlite3.Connection, captured: Captured, source: Source | None, *, is_named: bool
+    ) -> Readers:
+        # The usual command for a whole folder must not undo a move to fewer readers.
+        stays = (
+            source is not None
+            and not is_named
+            and is_withdrawn(db, source.item)
+            and widens(audience_of_source(db, source) or PRIVATE, self.asked or PRIVATE, self.people)
+        )
         readers = Readers(
             self.default,
             self.asked,
             captured.audience,
             captured.audience_reason,
-            keeps=self.keeps,
+            keeps=self.keeps or stays,
             saved=None if self.saved is None else self.saved.limit(db, captured, source),
             widen=bool(self.widen),
             people=self.people,
@@ -357,6 +369,7 @@ def begin_survey(
         widest(roots),
         returned=ReturnedItems(db, people.me),
         people=people,
+        typed=frozenset(paths),
         widen=request.widen,
         saved=SavedFiles(db),
         retracted=None

@@ -50,7 +50,7 @@ def kept_narrow(survey: Survey, new: Mapping[int, Plan], people: PeopleView) -> 
                 shown(plan.file.path), f"it is for {readers_in_words(people, plan.audience)}: {SAVED}"
             )
         elif (
-            survey.keeps
+            survey.files[number].readers.keeps
             and plan.why == AS_BEFORE
             and survey.files[number].readers.stated is None
             and widens(plan.audience, usual, people)

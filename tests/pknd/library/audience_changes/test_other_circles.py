@@ -17,7 +17,8 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
-from pkn_protocol.control.work import RetractRequest
+from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.control.work import ImportRequest, RetractRequest
 from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.records.places import Placement
 from pknd.daemon import Daemon
@@ -30,6 +31,7 @@ from pknd.storage.store.records.states import state_of
 from tests.support import inside_node
 from tests.support.audience_changes import PICTURE, change_audience, lists, write
 from tests.support.authoring import TEXT, friends, reads, refused, seen, text_of
+from tests.support.folders import write as write_files
 from tests.support.harness import running
 from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode
@@ -236,3 +238,35 @@ def test_a_script_erases_the_work_of_others_only_with_a_flag(tmp_path: Path) -> 
         assert "can no longer read it: Ben" in done.stderr and "Pay" in done.stdout
         assert ann.pkn("show", note)["audience"] == "board"
         assert ann.pkn(*move, "--others")["moved"] == []
+
+
+async def test_the_usual_import_does_not_undo_a_move_to_other_readers(tmp_path: Path) -> None:
+    async with two_circles(tmp_path) as (ann, ben, cem):
+        book = write_files(tmp_path / "book", {"hr/pay.md": "# Pay\n", "hr/rye.md": TEXT, "it.md": "# IT\n"})
+
+        async def imported(path):
+            wanted = ImportRequest((str(path),), audience="team", pages=True, widen=True, folder_names=True)
+            *_, summary = [step async for step in ann.transfer.work.import_paths(wanted)]
+            await settle()
+            return str(summary)
+
+        async def in_team():
+            found = await ben.library.items.listed(ListFilter(audience="team"))
+            return sorted(one.title for one in found.items)
+
+        await imported(book)
+        await ben.library.items.edit("Rye", EditRequest(text=TEXT + "\nSalt.\n"))
+        await settle()
+        asked = ReadersRequest("board", circle="team", confirmed=True, others=True)
+        assert 'next change replaces them: "Rye"' in str(
+            (await ann.library.readers.change("hr/", asked)).plan
+        )
+
+        (book / "hr/pay.md").write_text("# Pay\n\nA raise in May.\n", "utf-8")
+        assert "its item is still board" in await imported(book)
+        assert await in_team() == ["IT"]
+        await reads(cem, "Pay", "# Pay\n\nA raise in May.\n")
+        await reads(cem, "Rye", TEXT + "\nSalt.\n")
+
+        await imported(book / "hr/pay.md")
+        assert await in_team() == ["IT", "Pay"]

@@ -12,11 +12,13 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.rows import insert_rows
+from pknd.storage.store.settings import get_setting, put_setting
 
 MAY_BE_NOTICE = f"instr(block, x'65{MOVED.encode().hex()}f5')"
 """SQL that finds the encoded field, so that few records have to be decoded."""
 _CLAIMS = "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
 _ME = "(SELECT value FROM setting WHERE key = 'owner')"
+_WITHDRAWN = "withdrawn-item:"
 _MOST_STEPS = 16
 """Limit on the items without a head through which an old id leads on. Peers can make chains of any length."""
 
@@ -102,6 +104,14 @@ def hand_over_files(db: sqlite3.Connection, old: Cid) -> None:
     """Point an old item's source files at its replacement, whichever machine changed the audience."""
     if db.execute("SELECT 1 FROM source WHERE item = ?", (old,)).fetchone() and (new := new_item_of(db, old)):
         db.execute("UPDATE source SET item = ?, record = ? WHERE item = ?", (new, first_held(db, new), old))
+        # A notice stays behind only if no reader lost the item.
+        if is_withdrawn(db, old) or notice_of(db, old) is None:
+            put_setting(db, _WITHDRAWN + new.hex(), b"")
+
+
+def is_withdrawn(db: sqlite3.Connection, item: Cid) -> bool:
+    """Tell whether a file's item was taken from its earlier readers by hand, and not by an import."""
+    return get_setting(db, _WITHDRAWN + item.hex()) is not None
 
 
 def first_held(db: sqlite3.Connection, new: Cid) -> Cid:
