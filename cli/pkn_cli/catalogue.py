@@ -40,10 +40,10 @@ COMMANDS: dict[str, Entry] = {
         ("follow", "Import a folder, and publish its later changes."),
         ("unfollow", "Stop following a folder."),
         ("ask", "Ask the people around you a question."),
-        ("edit", "Edit an item or a comment."),
+        ("edit", "Edit an item, a comment or a folder."),
         ("merge", "Merge the current versions of an item."),
         ("cut", "Publish a part of an item as an item of your own."),
-        ("retract", "Retract items or comments for good."),
+        ("retract", "Retract, trash or erase items and comments."),
     ),
     **_table(
         "Discuss",
