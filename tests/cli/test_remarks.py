@@ -10,7 +10,7 @@ from pkn_protocol.control.items import Comment, Published
 from pkn_protocol.control.remarks import Remark
 from tests.cli.conftest import Run
 from tests.cli.daemon import FakeDaemon
-from tests.cli.shapes import ADA, ITEM, NOW
+from tests.cli.shapes import ADA, DETAIL, ITEM, NOW
 
 COMMENT = "bafyreik5wd3nqz7efnp2hh6zk4vbn7yqmxc5w3qnsz6o7l7kqyl2ecu7m4"
 WRITTEN = Remark(COMMENT, "comment", ITEM, "Dimples", NOW, "public")
@@ -19,14 +19,17 @@ SAID = Comment(COMMENT, ADA, "Ada", author_claimed=False, time=NOW, text="Becaus
 
 def test_a_comment_is_sent_as_it_was_typed(run: Run, daemon: FakeDaemon) -> None:
     daemon.on("POST", "/v1/items/x/comments", WRITTEN)
-    for words, typed, text in (
-        (("comment", "x", "Not", "so"), None, "Not so"),
-        (("comment", "x", "--", "-5 degrees"), None, "-5 degrees"),
-        (("comment", "x", "-"), "piped\n", "piped\n"),
-        (("comment", "x"), "piped\n", "piped\n"),
+    daemon.on("GET", "/v1/items/x", DETAIL)
+    # A text that may take time to write names the version from before.
+    piped = {"text": "piped\n", "base": [DETAIL.id]}
+    for words, typed, sent in (
+        (("comment", "x", "Not", "so"), None, {"text": "Not so"}),
+        (("comment", "x", "--", "-5 degrees"), None, {"text": "-5 degrees"}),
+        (("comment", "x", "-"), "piped\n", piped),
+        (("comment", "x"), "piped\n", piped),
     ):
         assert run(*words, text=typed).stdout == "k5wd3nqz7e  Dimples  (comment, public)\n"
-        assert daemon.body() == {"text": text}
+        assert daemon.body() == sent
     run("comment", "x", "--reply", "k5wd", "So")
     assert daemon.body()["reply_to"] == "k5wd"
     assert run("answer", "x", "So").stdout == "k5wd3nqz7e  Dimples  (answer, public)\n"

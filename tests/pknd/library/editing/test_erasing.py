@@ -128,7 +128,7 @@ async def test_erased_words_leave_every_version_title_comment_and_suggestion(tmp
 
         done = await run(ann, words="qqopen sesame", circle=CIRCLE)
         assert sorted(one.title for one in done.items) == ["Code [erased]", "Old", "Router"]
-        assert "private note: Ben" in done.warnings[0] and not done.attachments
+        assert "private note; that may be Ben" in done.warnings[0] and not done.attachments
         for one in (ann, cy):
             now = await seen(one.daemon, item)
             assert "desk for [erased]." in str(now.text) and now.versions == 3
