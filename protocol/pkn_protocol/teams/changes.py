@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Container, Iterable, Sequence
+from contextlib import suppress
 from hashlib import blake2b
 from typing import TypeAlias
 
@@ -30,13 +31,14 @@ CHANGE_BYTES = 2048
 """Room for 16 parents and a device retraction. A `device` record beside a change has the same limit."""
 RETRACTION_BYTES = 768
 """A device retraction without a list has less than half of it."""
+READER, WRITER = "reader", "writer"
 
 
 @value_class
 class Add:
     """A seat. Without the `past` it reads the rosters' epochs from the number `first` on, if that is given.
 
-    A first change that `continues` the circle may be anybody's.
+    A first change that `continues` the circle may be anybody's. Without `role`, the person keeps theirs.
     """
 
     person: AuthorId
@@ -45,14 +47,16 @@ class Add:
     past: bool = True
     first: int | None = None
     continues: bool = False
+    role: str | None = None
 
 
 @value_class
 class Remove:
-    """The end of a person's seats. `quit`: they asked for it."""
+    """The end of a person's seats. `quit` and `asked` say that they wanted it; `quit` leaves links open."""
 
     person: AuthorId
     quit: bool = False
+    asked: bool = False
 
 
 @value_class
@@ -68,6 +72,21 @@ class Link:
 
     key: bytes
     until: int
+
+
+@value_class
+class ReaderLink:
+    """A link that admits readers. It is an act of its own, since older admins would admit writers."""
+
+    key: bytes
+    until: int
+
+
+@value_class
+class Follows:
+    """Makes the circle a section of the circle with the audience `team`."""
+
+    team: str
 
 
 @value_class
@@ -109,7 +128,7 @@ class Merge:
     """A change that only joins its parents. Acts of later programs are read as this."""
 
 
-Act: TypeAlias = Add | Remove | Key | Link | Lost | OldEpoch | Former | Merge
+Act: TypeAlias = Add | Remove | Key | Link | ReaderLink | Follows | Lost | OldEpoch | Former | Merge
 
 
 @value_class
@@ -215,13 +234,15 @@ def verified_changes(blocks: Iterable[bytes], held: Container[Cid] = ()) -> dict
 
 def _act(f: Fields) -> Act:
     act: Act = Merge()
-    match f.text("act", KIND_BYTES):
+    match name := f.text("act", KIND_BYTES):
         case "add":
             first = f.optional_integer("first", 0, MOST_EPOCHS)
             continues = f.take("continues") is True
-            act = Add(_person(f), _name(f), f.flag("admin"), f.flag("past"), first, continues)
+            said = f.take("role")
+            role = next((one for one in (READER, WRITER) if one == said), None)
+            act = Add(_person(f), _name(f), f.flag("admin"), f.flag("past"), first, continues, role)
         case "remove":
-            act = Remove(_person(f), f.flag("quit"))
+            act = Remove(_person(f), f.flag("quit"), f.take("asked") is True)
         case "key":
             act = Key(f.bytes("hash", KEY_BYTES))
         case "link":
@@ -232,7 +253,18 @@ def _act(f: Fields) -> Act:
             act = OldEpoch(f.bytes("tag", TAG_BYTES), f.integer("number", 0, MOST_EPOCHS))
         case "former":
             act = Former(_person(f), _name(f), f.flag("quit"), f.flag("past"))
+        case "reader_link" | "follows":
+            # Release 0.3 takes these for merges, so a malformed one must stay valid.
+            with suppress(BadField):
+                act = _later_act(name, f)
     return act
+
+
+def _later_act(name: str, f: Fields) -> Act:
+    if name == "reader_link":
+        return ReaderLink(f.bytes("key", KEY_BYTES), f.integer("until", 0, TIME_MOST))
+    team = f.text("team", CHANGE_BYTES)
+    return Follows(team) if is_circle_name(name_in(team) or "") else Merge()
 
 
 def _person(f: Fields) -> AuthorId:
@@ -247,15 +279,19 @@ def _name(f: Fields) -> str:
 def _fields(act: Act) -> dict[str, Value | None]:
     fields: dict[str, Value | None] = {"act": "merge"}
     match act:
-        case Add(person, name, admin, past, first, continues):
+        case Add(person, name, admin, past, first, continues, role):
             fields = {"act": "add", "person": person, "name": member_name(name), "admin": admin, "past": past}
-            fields |= {"first": first, "continues": continues or None}
-        case Remove(person, quits):
-            fields = {"act": "remove", "person": person, "quit": quits}
+            fields |= {"first": first, "continues": continues or None, "role": role}
+        case Remove(person, quits, asked):
+            fields = {"act": "remove", "person": person, "quit": quits, "asked": asked or None}
         case Key(hashed):
             fields = {"act": "key", "hash": hashed}
         case Link(key, until):
             fields = {"act": "link", "key": key, "until": until}
+        case ReaderLink(key, until):
+            fields = {"act": "reader_link", "key": key, "until": until}
+        case Follows(team):
+            fields = {"act": "follows", "team": team}
         case Lost(retraction, final):
             fields = {"act": "lost", "retraction": retraction.block, "final": final}
         case OldEpoch(tag, number):

@@ -18,12 +18,14 @@ from pkn_protocol.teams.changes import (
     Act,
     Add,
     Change,
+    Follows,
     Former,
     Key,
     Link,
     Lost,
     Merge,
     OldEpoch,
+    ReaderLink,
     Remove,
     sign_change,
 )
@@ -144,6 +146,10 @@ class ChangeLog:
         """List the changes of one act, void ones too."""
         return self._listed(self._acts.get(kind, 0), kind)
 
+    def admin_acts(self, kind: type[A]) -> list[tuple[Change, A]]:
+        """List those changes of one act that were made under an admin's seat, void ones too."""
+        return self._listed(self._acts.get(kind, 0) & ~self._plain, kind)
+
     def all_seats(self, person: AuthorId) -> list[tuple[Change, Add]]:
         """List the seats that a person has or had."""
         return self._listed(self._seats.get(person, 0), Add)
@@ -252,7 +258,7 @@ class ChangeLog:
         _include(self._acts, type(act), place)
         if change.seat is not None and not self._admin_seats >> self._places[change.seat] & 1:
             self._plain |= 1 << place
-        if isinstance(act, Add | Link | OldEpoch | Former):
+        if isinstance(act, Add | Link | ReaderLink | Follows | OldEpoch | Former):
             self._note_voidable(change, place)
         if isinstance(act, Add):
             self._note_seat(act, place)
@@ -272,7 +278,8 @@ class ChangeLog:
             return False
         if self._removals.get(change.author, 0) & knows & ~self._knows[seat]:
             return False
-        is_for_members = isinstance(act, Key | Lost | Merge) or act == Remove(change.author, quit=True)
+        is_leaving = isinstance(act, Remove) and act.quit and act.person == change.author
+        is_for_members = is_leaving or isinstance(act, Key | Lost | Merge | ReaderLink | Follows)
         return is_for_members or bool(self._admin_seats >> seat & 1)
 
     def _note_voidable(self, change: Change, place: int) -> None:
