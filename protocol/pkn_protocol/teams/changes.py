@@ -31,7 +31,8 @@ CHANGE_BYTES = 2048
 """Room for 16 parents and a device retraction. A `device` record beside a change has the same limit."""
 RETRACTION_BYTES = 768
 """A device retraction without a list has less than half of it."""
-READER, WRITER = "reader", "writer"
+ADMIN, WRITER, READER = ROLES = "admin", "writer", "reader"
+"""The field `role` holds one of the last two, since `admin` has its own."""
 
 
 @value_class

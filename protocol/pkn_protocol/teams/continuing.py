@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.teams.changes import Act, Add, Former, OldEpoch
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.changes import READER, Act, Add, Follows, Former, OldEpoch
+from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 
 
 def carried_over(old: AnyCircle, founder: AuthorId, names: Mapping[AuthorId, str]) -> Iterator[Act]:
@@ -14,10 +14,13 @@ def carried_over(old: AnyCircle, founder: AuthorId, names: Mapping[AuthorId, str
     tags = old.oldest_first()
     yield from (OldEpoch(tag, number) for number, tag in enumerate(tags))
     yield from (Former(one, names.get(one, "")) for one in sorted((old.former | old.admins) - {founder}))
+    if isinstance(old, Team) and old.follows:
+        yield Follows(old.follows)
     for one in sorted(old.people - old.admins - {founder}):
         readable = set(old.readable_by(one))
         first = max((after for after, tag in enumerate(tags, 1) if tag not in readable), default=0)
-        yield Add(one, names.get(one, ""), past=old.has_past(one), first=first)
+        role = READER if one in readers_of(old) else None
+        yield Add(one, names.get(one, ""), past=old.has_past(one), first=first, role=role)
 
 
 def may_offer(new: Team, held: AnyCircle | None, person: AuthorId) -> bool:

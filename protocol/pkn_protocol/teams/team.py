@@ -10,7 +10,18 @@ from typing import ClassVar, TypeAlias
 from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.rosters import NamedCircle, name_in
-from pkn_protocol.teams.changes import Add, Former, Key, Link
+from pkn_protocol.teams.changes import (
+    ADMIN,
+    READER,
+    WRITER,
+    Add,
+    Change,
+    Follows,
+    Former,
+    Key,
+    Link,
+    ReaderLink,
+)
 from pkn_protocol.teams.log import ChangeLog
 
 MOST_RETURNS = 3
@@ -55,6 +66,21 @@ class Team:
     @cached_property
     def admins(self) -> frozenset[AuthorId]:
         return frozenset(one for one in self.removers if any(add.admin for _, add in self.log.seats(one)))
+
+    @cached_property
+    def readers(self) -> frozenset[AuthorId]:
+        """The members who may not change pages (SPEC, Roles)."""
+        ever = {add.person for _, add in self.log.acts(Add) if add.role == READER}
+        return frozenset(one for one in ever - self.admins if self.reader_seats(one))
+
+    @cached_property
+    def follows(self) -> str | None:
+        """The id of the team that this circle is a section of. The first act that counts decides."""
+        log = self.log
+        said = [
+            (log.order(one.id), act.team) for one, act in log.admin_acts(Follows) if not log.is_void(one.id)
+        ]
+        return min((one for one in said if one[1] != self.id), default=(None, None))[1]
 
     @cached_property
     def removers(self) -> frozenset[AuthorId]:
@@ -103,16 +129,38 @@ class Team:
     def links(self) -> Mapping[bytes, tuple[int, bool]]:
         """The earliest end of each link, and whether it is suspended, by its public key."""
         found: dict[bytes, tuple[int, bool]] = {}
-        for change, link in self.log.acts(Link):
+        for change, link in self._link_acts:
             until, suspended = found.get(link.key, (link.until, False))
             found[link.key] = min(until, link.until), suspended or self.log.is_suspended(change.id)
         return found
+
+    @cached_property
+    def reader_links(self) -> frozenset[bytes]:
+        """The keys of those `links` that admit readers."""
+        return frozenset(link.key for _, link in self._link_acts if isinstance(link, ReaderLink))
 
     @cached_property
     def writing_tag(self) -> bytes | None:
         """The epoch to write under; None if the next writer has to make one."""
         keys = ((tag, key) for tag, key in self.epochs.items() if isinstance(self.log[key].act, Key))
         return min((tag for tag, key in keys if self.log.may_write_under(key)), default=None)
+
+    def role_of(self, person: AuthorId) -> str:
+        """Name the role of a member."""
+        return ADMIN if person in self.admins else READER if person in self.readers else WRITER
+
+    def reader_seats(self, person: AuthorId) -> list[Cid]:
+        """List a person's live seats that say `reader`, and that no live seat with a role knows."""
+        seats = [(seat.id, add.role) for seat, add in self.log.seats(person) if add.role]
+        return [
+            seat
+            for seat, role in seats
+            if role == READER and not any(self.log.knows(other, seat) for other, _ in seats)
+        ]
+
+    def link_act(self, key: bytes, until: int) -> Link | ReaderLink:
+        """Build the act that gives a held link another end. It keeps the link's kind."""
+        return ReaderLink(key, until) if key in self.reader_links else Link(key, until)
 
     def link_state(self, key: bytes, now: int) -> JoinState:
         """Judge a link at a time in ms since 1970."""
@@ -165,6 +213,10 @@ class Team:
         }
 
     @cached_property
+    def _link_acts(self) -> list[tuple[Change, Link | ReaderLink]]:
+        return [*self.log.acts(Link), *self.log.admin_acts(ReaderLink)]
+
+    @cached_property
     def _mentions(self) -> list[tuple[Cid, Add | Former]]:
         """The changes that name people; the one that counts most is last."""
         log = self.log
@@ -175,3 +227,8 @@ class Team:
 
 AnyCircle: TypeAlias = NamedCircle | Team
 """A named circle, whether a roster or changes say who is in it."""
+
+
+def readers_of(circle: AnyCircle | None) -> frozenset[AuthorId]:
+    """Return the members with the role `reader`. Rosters know no roles."""
+    return circle.readers if isinstance(circle, Team) else frozenset()
