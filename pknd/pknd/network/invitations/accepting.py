@@ -17,7 +17,7 @@ from pknd.base.errors import DomainError
 from pknd.network.invitations.joining import CLOCKS_DIFFER_MS, EXPIRED, FULL, Attempt, Joining
 from pknd.network.invitations.reaching import ANOTHER_PERSON, CROWDED, NO_ANSWER
 from pknd.network.peers.service import join_address
-from pknd.social.circles.service import shown_circle
+from pknd.social.circles.shown import shown_circle
 from pknd.social.people.petnames import checked_petname
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment

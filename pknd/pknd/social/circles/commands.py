@@ -1,0 +1,106 @@
+"""The base of the circle commands: showing circles, and storing and announcing a change."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from dataclasses import replace
+from typing import Protocol
+
+from pkn_protocol.channel.messages import JoinState, Seat
+from pkn_protocol.control.circles import Circle, CircleRequest, Circles
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record
+from pkn_protocol.teams.team import AnyCircle
+from pknd.base.errors import DomainError
+from pknd.social.circles.arguments import any_circle, found_people
+from pknd.social.circles.continuations import offers
+from pknd.social.circles.membership import Membership, membership
+from pknd.social.circles.shown import shown_circle
+from pknd.social.circles.work_report import circle_work
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.social.teams import known_circle
+
+
+class People(CurrentView, Protocol):
+    """The methods of the people service that circles call, declared here to avoid an import cycle."""
+
+    online: Callable[[], frozenset[AuthorId]]
+
+    async def circles_changed(self, grants: Sequence[Record]) -> None: ...
+    async def release_circles(self, circles: Iterable[str]) -> None: ...
+
+
+class CircleCommands:
+    """The commands that show circles, and the steps that all other circle commands share."""
+
+    def __init__(
+        self,
+        env: Environment,
+        people: People,
+        *,
+        # Syncs a circle's member list with the connected members, and returns the members reached.
+        compare: Callable[[str], Awaitable[set[AuthorId]]],
+        tell_admins: Callable[[AnyCircle, Seat], Awaitable[JoinState]],  # Asks to leave or return.
+        ask_for_copies: Callable[[], None],  # Asks members to copy the user's items.
+    ) -> None:
+        self._compare, self._tell_admins, self._ask_for_copies = compare, tell_admins, ask_for_copies
+        self._env = env
+        self._people = people
+
+    async def circles(self) -> Circles:
+        """List the user's circles by name, then the circles that the user could join."""
+        view = self._people.view
+
+        def work(db: sqlite3.Connection) -> Circles:
+            known = [
+                *view.circles.values(),
+                *(one for one in view.offered.values() if membership(one).is_offered(db, view.me)),
+            ]
+            listed = {one.id for one in known}
+            known += [one for one in offers(db, view.me, view.blocked) if one.id not in listed]
+            known.sort(key=lambda one: (one.id not in view.circles, one.name.casefold(), one.owner))
+            return Circles(tuple(shown_circle(db, view, one) for one in known))
+
+        return await self._env.store.read(work)
+
+    async def circle(self, ref: str) -> Circle:
+        view = self._people.view
+        found = await self._env.store.read(lambda db: any_circle(db, view, ref))
+
+        def work(db: sqlite3.Connection) -> Circle:
+            kept = circle_work(db, view, found.id, now=self._env.now()) if found.id in view.circles else None
+            invitations = membership(found).invitations(db, view.me, self._env.now())
+            return replace(shown_circle(db, view, found), work=kept, links=len(invitations))
+
+        return await self._env.store.read(work)
+
+    async def named_people(self, request: CircleRequest, *, blocked: bool = False) -> list[AuthorId]:
+        if not request.people:
+            raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
+        view = self._people.view
+        return await self._env.store.read(lambda db: found_people(db, view, request.people, blocked=blocked))
+
+    async def present(self, circle: AnyCircle) -> Circle:
+        view = self._people.view
+        known = view.circles.get(circle.id) or view.offered.get(circle.id) or circle
+        return await self._env.store.read(lambda db: shown_circle(db, view, known))
+
+    async def change_members(
+        self, circle: AnyCircle, work: Callable[[sqlite3.Connection, Membership], list[Record] | None]
+    ) -> set[AuthorId]:
+        """Run a function that changes a circle's members. Return the members who were told of the change."""
+        await self._compare(circle.id)
+        records = await self._env.store.write(lambda db: work(db, membership(stored(db, circle))))
+        return set() if records is None else await self.announce(circle.id, records)
+
+    async def announce(self, circle: str, records: Sequence[Record]) -> set[AuthorId]:
+        await self._people.circles_changed(records)
+        await self._people.release_circles([circle])
+        return await self._compare(circle)
+
+
+def stored(db: sqlite3.Connection, circle: AnyCircle) -> AnyCircle:
+    return known_circle(db, circle.id) or circle

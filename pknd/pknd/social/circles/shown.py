@@ -1,0 +1,50 @@
+"""The control API's description of a circle."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import replace
+
+from pkn_protocol.control.circles import Circle, CircleMember, Continuation
+from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.teams.team import AnyCircle
+from pknd.social.circles.continuations import offers
+from pknd.social.circles.older_members import seen_older
+from pknd.social.circles.team_rosters import outdated
+from pknd.social.trust.audiences import circle_label, full_circle_name
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.places import notes_in_circle
+
+
+def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> Circle:
+    """Build the control API's description of a circle."""
+
+    def member(person: AuthorId) -> CircleMember:
+        name, claimed = view.name(person)
+        past = circle.has_past(person) or person not in circle.people
+        return CircleMember(did_key(person), name, claimed, past, person in circle.admins)
+
+    members, team = map(member, circle.members), view.teams.get(circle.id)
+    return Circle(
+        name=circle_label(view, circle),
+        owner=member(circle.owner),
+        mine=circle.owner == view.me,
+        joined=circle.id in view.circles,
+        members=tuple(sorted(members, key=lambda one: (one.name.casefold(), one.id))),
+        items=notes_in_circle(db, circle.id),
+        leavers=tuple(map(member, sorted(circle.leavers))),
+        admin=view.me in circle.admins and circle.id in view.circles,
+        continuations=tuple(
+            Continuation(full_circle_name(view, one), member(one.owner))
+            for one in offers(db, view.me, view.blocked)
+            if one.id == circle.id
+        ),
+        owner_left=circle.owner not in circle.people,
+        voided=tuple(map(member, sorted(team.voided))) if team else (),
+        outdated=tuple(map(member, sorted(outdated(db, team.people)))) if team else (),
+        older=tuple(map(member, sorted(seen_older(db, view, circle.people)))),
+    )
+
+
+def with_warnings(circle: Circle, *texts: str) -> Circle:
+    return replace(circle, warnings=texts)
