@@ -166,6 +166,15 @@ class ChangeLog:
         place = self._ended.get(self._places[seat], self._void.get(self._places[seat]))
         return None if place is None else self.changes[place].id
 
+    def first_cause(self, seat: Cid) -> Cid | None:
+        """Return the change that arrived first among those that ended a seat or made it void."""
+        place = self._places[seat]
+        causes = [marks[place] for marks in (self._ended, self._void) if place in marks]
+        return self.changes[min(causes)].id if causes else None
+
+    def came_before(self, change: Cid, other: Cid) -> bool:
+        return self._places[change] < self._places[other]
+
     def made_under(self, changes: Iterable[Cid]) -> set[Cid]:
         """Find the seats that go back to some changes, and those changes themselves."""
         found = set(changes)
