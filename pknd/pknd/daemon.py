@@ -17,6 +17,7 @@ from pknd.faces.services import Services
 from pknd.faces.wiring import FacesWing
 from pknd.library.wiring import LibraryWing
 from pknd.network.wiring import open_network
+from pknd.social.circles.roles import Roles
 from pknd.social.wiring import open_social
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
@@ -108,6 +109,7 @@ class Daemon:
             own_feeds=transfer.own_feeds,
             people=social.people,
             circles=social.circles,
+            roles=Roles(self.storage.env, social.people, social.circles),
             devices=network.devices,
             device_removal=network.device_removal,
             duplicates=library.duplicates,

@@ -55,6 +55,7 @@ from pknd.network.devices.inviting import DeviceInvitations
 from pknd.network.invitations.accepting import Joins
 from pknd.network.invitations.service import InvitationDesk
 from pknd.network.peers.service import PeerDirectory
+from pknd.social.circles.roles import Roles
 from pknd.social.circles.service import NamedCircles
 from pknd.social.people.default_audience import UserSettings
 from pknd.social.people.device_removal import DeviceRemoval
@@ -192,6 +193,7 @@ class Services:
     own_feeds: OwnFeedsService
     people: People
     circles: NamedCircles
+    roles: Roles
     devices: Devices
     device_removal: DeviceRemoval
     device_invitations: DeviceInvitations

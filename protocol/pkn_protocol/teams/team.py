@@ -158,6 +158,19 @@ class Team:
             if role == READER and not any(self.log.knows(other, seat) for other, _ in seats)
         ]
 
+    def epochs_before_reader(self, person: AuthorId) -> frozenset[bytes]:
+        """Find the tags of the held epochs under which a reader may still have written as a writer."""
+        log = self.log
+        seats = sorted(log.all_seats(person), key=lambda seat: log.order(seat[0].id))
+        if seats[0][1].role == READER and not any(add.admin or add.role == WRITER for _, add in seats):
+            return frozenset()
+        marks = self.reader_seats(person)
+        return frozenset(
+            tag
+            for tag, key in self.epochs.items()
+            if not (isinstance(log[key].act, Key) and any(log.knows(key, one) for one in marks))
+        )
+
     def link_act(self, key: bytes, until: int) -> Link | ReaderLink:
         """Build the act that gives a held link another end. It keeps the link's kind."""
         return ReaderLink(key, until) if key in self.reader_links else Link(key, until)

@@ -29,6 +29,7 @@ from pkn_protocol.control import (
     readers,
     remarks,
     review,
+    roles,
     status,
     summaries,
     work,
@@ -231,6 +232,7 @@ def _people(router: Router, to: Services) -> None:
     bind(circles.ADD_TO_CIRCLE, to.circles.add)
     bind(circles.REMOVE_FROM_CIRCLE, to.circles.remove)
     bind(circles.NAME_ADMINS, to.circles.admin)
+    bind(roles.SET_ROLE, to.roles.set_role)
     bind(circles.END_LINKS, to.circles.unlink)
     bind(circles.ACCEPT_IN_CIRCLE, to.circles.accept)
     bind(circles.DELETE_CIRCLE, to.circles.delete)

@@ -32,6 +32,7 @@ from pknd.library.versions.shown_text import fetch_current, fetch_versions
 from pknd.library.versions.suggestions import OPEN, Suggested, edits_by, suggestions_among, with_edits
 from pknd.library.versions.texts import check_marks, compared
 from pknd.network.sync.service import Sync
+from pknd.social.circles.read_only import check_writer
 from pknd.social.trust.own_circles import PUBLIC, TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -162,6 +163,7 @@ class Accepting:
             raise DomainError(ErrorCode.CONFLICT, f"{ref!r} is no suggestion", step)
         # The decision is written on the suggestion's item, and the text on the present one.
         for state in (state_of(db, one.record.item_id) for one in (held, head)):
+            check_writer(self._publisher.people, state.circle)
             if not governs(state, self._publisher.people):
                 others = " or an admin" if state.circle else ""
                 raise DomainError(

@@ -25,6 +25,7 @@ from pknd.library.editing.edit import edited
 from pknd.library.editing.plan import plan_edit
 from pknd.library.publishing.publisher import Draft
 from pknd.library.versions.editors import is_admin, is_own, may_edit
+from pknd.social.circles.read_only import check_writer
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.drops import dropped_versions
@@ -98,6 +99,7 @@ def plan_deletion(
             )
         is_others = held.record.author != view.me and held.record.audience == state.circle
         return _erase_remark(db, held.record, state, view) if erases_others and is_others else None
+    check_writer(view, state.circle)
     if how.trash:
         return _trash(state, view)
     if not in_circle or (is_own(state, view.me) and not is_joint(db, view, state)):

@@ -17,6 +17,7 @@ from pknd.library.editing.ranks import Key
 from pknd.library.publishing.publisher import Publisher, RecordDraft
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.versions.editors import may_edit
+from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.folder_settings import setting_of
 from pknd.storage.store.records.states import state_of
@@ -50,6 +51,8 @@ def obstacle(state: ItemState, view: PeopleView) -> str | None:
     """Say why the user cannot move an item; None if they can."""
     if state.circle is not None and state.circle not in view.circles:
         return "you are no longer in its circle"
+    if only_reads(view, state.circle):
+        return "you are a reader in its circle"
     if may_edit(state, view):
         return None
     return "only its author or an admin can move it" if state.circle else "only its author can move it"

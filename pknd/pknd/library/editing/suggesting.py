@@ -14,6 +14,7 @@ from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.limits import MENTIONS, TITLE_BYTES
 from pkn_protocol.records.model import Comment, Item
 from pkn_protocol.records.suggestions import HEADING, Patch, pack_patch
+from pkn_protocol.teams.team import readers_of as circle_readers
 from pkn_protocol.text.matching import TooDifferent
 from pkn_protocol.text.patches import diff_of, hunks_of
 from pknd.base.errors import DomainError
@@ -37,6 +38,7 @@ from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.shown_text import fetch_current, fetch_versions
 from pknd.library.versions.successors import named_versions
 from pknd.library.versions.suggestions import edits_by, with_edits
+from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -60,7 +62,7 @@ async def suggest(
     """
     store, view, item = env.store, publisher.people, held.record.item_id
     state = await store.read(lambda db: state_of(db, item))
-    if is_own(state, view.me):
+    if is_own(state, view.me) and not only_reads(view, state.circle):
         raise DomainError(ErrorCode.CONFLICT, "this item is your own", "edit it instead")
     _check_request(request)
     seen = [one for one in request.shown or (request.base,) if one]
@@ -112,7 +114,7 @@ def _deciders(state: ItemState, view: PeopleView) -> str:
     """Name the people for whom a suggestion waits."""
     if state.circle is None:
         return "its author" if state.begun_by is None else view.name(state.begun_by)[0]
-    is_present = state.owner is not None and state.owner in view.readers(state.circle)
+    is_present = state.owner in view.readers(state.circle) - circle_readers(view.circles.get(state.circle))
     return (
         f"{view.name(state.owner)[0]} or an admin" if state.owner and is_present else "an admin of the circle"
     )

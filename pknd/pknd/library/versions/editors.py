@@ -10,6 +10,7 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.state import PAGE, ItemState
 from pkn_protocol.records.ids import AuthorId, cid_text
 from pknd.base.errors import DomainError
+from pknd.social.circles.read_only import check_writer, only_reads
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.removed_devices import removed_devices
@@ -28,24 +29,26 @@ def is_admin(state: ItemState, view: PeopleView) -> bool:
 
 def governs(state: ItemState, view: PeopleView) -> bool:
     """Tell whether the user may change an item of any kind, and decides on its suggestions."""
-    return is_own(state, view.me) or is_admin(state, view)
+    return (is_own(state, view.me) and not only_reads(view, state.circle)) or is_admin(state, view)
 
 
 def may_edit(state: ItemState, view: PeopleView) -> bool:
-    return governs(state, view) or (
-        state.kind == PAGE and (state.audience is None or state.circle is not None)
-    )
+    is_open = state.kind == PAGE and (state.audience is None or state.circle is not None)
+    return governs(state, view) or (is_open and not only_reads(view, state.circle))
 
 
 def check_may_edit(state: ItemState, view: PeopleView) -> None:
     """Raise DomainError unless the user may write an item's next version."""
+    check_writer(view, state.circle)
     if not may_edit(state, view):
-        raise refusal(state.kind or "item", cid_text(state.item))
+        raise refusal(state.kind or "item", cid_text(state.item), in_circle=state.circle is not None)
 
 
-def refusal(kind: str, item: str) -> DomainError:
+def refusal(kind: str, item: str, *, in_circle: bool) -> DomainError:
     """Build the error for editing an item that only its author may edit."""
-    problem = f"this {kind} is not yours, and only its author can edit it"
+    problem = (
+        f"this {kind} is not yours, and only its author{' or an admin' if in_circle else ''} can edit it"
+    )
     return DomainError(ErrorCode.NOT_YOURS, problem, NextStep(Step.SUGGEST_CHANGE, {"item": item}))
 
 

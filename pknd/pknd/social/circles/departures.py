@@ -1,4 +1,4 @@
-"""Departure records, in which an admin lists the records of a former member that remain valid.
+"""Departure records, in which an admin lists the records of a former member or reader that remain valid.
 
 Members hide ("withhold") the former member's other records in the circle that are later than its floor.
 """
@@ -8,6 +8,7 @@ from __future__ import annotations
 import sqlite3
 from collections import defaultdict
 from collections.abc import Iterable
+from hashlib import sha256
 
 from pkn_protocol.pages.rights import Rights
 from pkn_protocol.pages.state import PAGE
@@ -15,20 +16,25 @@ from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.circles import EpochKey, seal_record
 from pkn_protocol.records.codec import sign_record
-from pkn_protocol.records.departures import KIND, departure_fields, departure_part
+from pkn_protocol.records.departures import KIND, DeparturePart, departure_fields, departure_part, listed_from
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record, Unknown
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
-from pkn_protocol.teams.team import AnyCircle
+from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 from pknd.social.circles.admin_rights import with_right
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.departures import apply_departure, apply_return, digest_of, with_admin_right
 from pknd.storage.store.records.floors import floor_of
-from pknd.storage.store.records.former_members import applied_floor, former_members
+from pknd.storage.store.records.former_members import (
+    applied_floor,
+    former_members,
+    is_held_item,
+    is_noted_reader,
+)
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import decoded, get
 from pknd.storage.store.records.states import state_of
@@ -74,14 +80,16 @@ def write_departure(
     *,
     strict: bool,
     is_admin: bool = False,
+    is_reader: bool = False,
 ) -> list[Record]:
-    """Sign a list of the records by a former member that count, with those that are withheld so far.
+    """Sign a list of the records by a person that count, with those that are withheld so far.
 
     Unless `strict`, all their earlier records count too. `is_admin`: they were an admin until now.
+    `is_reader`: they were a reader until now, so their withheld records stay so, and no floor covers them.
     """
     now = env.now()
-    ids = _listable(db, circle, person, is_admin=is_admin, withheld=True)
-    fields = departure_fields(person, ids, floor=_quota_floor(db, person) if strict else now)
+    ids = _listable(db, circle, person, is_admin=is_admin, withheld=not is_reader)
+    fields = departure_fields(person, ids, floor=_quota_floor(db, person) if strict or is_reader else now)
     return write_sealed(db, env, circle, epoch, KIND, fields, time=now)
 
 
@@ -122,12 +130,19 @@ def _listable(
 ) -> list[Cid]:
     """List the ids of the sealed records that a departure may name."""
     rows = db.execute(
-        "SELECT outside.id, iif(?, NULL, record.block) FROM record"
-        " CROSS JOIN record AS outside ON outside.inner = record.rowid"
-        " WHERE record.author = ? AND record.audience = ? AND outside.wire AND (? OR record.understood)",
-        (is_admin, person, circle, withheld),
+        "SELECT outside.id, iif(?, NULL, record.block), ? OR record.understood, record.kind, record.item"
+        " FROM record CROSS JOIN record AS outside ON outside.inner = record.rowid"
+        " WHERE record.author = ? AND record.audience = ? AND outside.wire",
+        (is_admin, withheld, person, circle),
     )
-    return [cid for cid, block in rows if is_admin or not lacks_right(db, decoded(block))]
+    is_reader = is_noted_reader(db, circle, person)
+    return [
+        cid
+        for cid, block, counts, kind, item in rows
+        # A reader's retraction of a remark acts although it is withheld.
+        if (counts or (is_reader and kind == "retraction" and not is_held_item(db, item)))
+        and (is_admin or not lacks_right(db, decoded(block)))
+    ]
 
 
 def _quota_floor(db: sqlite3.Connection, person: AuthorId) -> int | None:
@@ -139,7 +154,7 @@ def _quota_floor(db: sqlite3.Connection, person: AuthorId) -> int | None:
 def departures_due(
     db: sqlite3.Connection, view: PeopleView
 ) -> dict[tuple[AuthorId, str], list[Record] | None]:
-    """Find the former members whose records must now be hidden or shown again."""
+    """Find the former members and readers whose records must now be hidden or shown again."""
     written: dict[str, list[Record]] = defaultdict(list)
     rows = db.execute("SELECT author, audience, block FROM record WHERE kind = ? AND understood", (KIND,))
     for author, circle, block in rows:
@@ -151,13 +166,23 @@ def departures_due(
             if isinstance(named := one.extra.get("person"), bytes):
                 said[named, circle].append(one)
     applied = former_members(db)
-    # Maps (person, circle id) to the admins' lists of visible records, or to None if the person rejoined.
+    # Maps (person, circle id) to the admins' lists of visible records, or to None if the person writes again.
     due: dict[tuple[AuthorId, str], list[Record] | None] = {}
     for circle in view.circles:
-        due |= {(one, circle): None for one in view.members(circle) if (one, circle) in applied}
-        for person in view.former_members(circle):
-            if applied.get((person, circle)) != _digest(view, circle, person, said[person, circle]):
-                due[person, circle] = said[person, circle]
+        readers = readers_of(view.circles[circle])
+        due |= {(one, circle): None for one in view.members(circle) - readers if (one, circle) in applied}
+        for person in view.former_members(circle) | readers:
+            records = said[person, circle]
+            if applied.get((person, circle)) == _digest(view.circles[circle], person, records):
+                continue
+            # A reader's removal arrives before its departure. Their edits must not show in between.
+            is_early = person not in readers and listed_from(_parts(records)) is None
+            if not (
+                is_early
+                and is_noted_reader(db, circle, person)
+                and person not in view.circles[circle].never_seated
+            ):
+                due[person, circle] = records
     return due
 
 
@@ -168,18 +193,31 @@ def apply_departures(db: sqlite3.Connection, view: PeopleView) -> bool:
         if records is None:
             apply_return(db, circle, person)
         else:
-            parts = [part for one in records if (part := departure_part(one)) is not None]
             again |= apply_departure(
                 db,
                 circle,
                 person,
-                parts,
-                _digest(view, circle, person, records),
+                _parts(records),
+                _digest(view.circles[circle], person, records),
                 # No admin knew of such a person, so no departure will come.
                 complete=person in view.circles[circle].never_seated,
+                reader_after=_reader_after(view.circles[circle], person),
             )
     return again
 
 
-def _digest(view: PeopleView, circle: str, person: AuthorId, records: list[Record]) -> bytes:
-    return digest_of(records) + (b"void" if person in view.circles[circle].never_seated else b"")
+def _parts(records: list[Record]) -> list[DeparturePart]:
+    return [part for one in records if (part := departure_part(one)) is not None]
+
+
+def _reader_after(circle: AnyCircle, person: AuthorId) -> list[bytes] | None:
+    """List the epochs from before a person became a reader; None if they are none."""
+    if isinstance(circle, Team) and person in circle.readers:
+        return sorted(circle.epochs_before_reader(person))
+    return None
+
+
+def _digest(circle: AnyCircle, person: AuthorId, records: list[Record]) -> bytes:
+    if (tags := _reader_after(circle, person)) is not None:
+        return digest_of(records) + b"reader" + sha256(b"".join(tags)).digest()
+    return digest_of(records) + (b"void" if person in circle.never_seated else b"")

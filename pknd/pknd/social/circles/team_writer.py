@@ -51,6 +51,7 @@ class TeamWriter:
         """Everyone who was a member at some point in this transaction."""
         self._admins: frozenset[AuthorId] = self.team.admins
         """The admins before this transaction."""
+        self._readers: frozenset[AuthorId] = self.team.readers
 
     @property
     def team(self) -> Team:
@@ -120,8 +121,10 @@ class TeamWriter:
                 self.write(Merge())
             records += repeat_in_rosters(db, env, self.team)
         for person in sorted(self._seen - self.team.people):
-            is_admin = person in self._admins
-            records += write_departure(db, env, self._circle, key, person, strict=strict, is_admin=is_admin)
+            is_admin, is_reader = person in self._admins, person in self._readers
+            records += write_departure(
+                db, env, self._circle, key, person, strict=strict, is_admin=is_admin, is_reader=is_reader
+            )
         return records
 
 

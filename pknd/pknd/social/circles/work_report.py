@@ -5,13 +5,14 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Collection, Iterator
 
+from pkn_protocol.amounts import count
 from pkn_protocol.control.circle_work import CircleWork, Contribution
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.model import ABOUT_KINDS, ITEM_KINDS, Comment, Item, Record
 from pkn_protocol.records.places import KIND as PLACE
-from pkn_protocol.teams.team import AnyCircle
+from pkn_protocol.teams.team import AnyCircle, readers_of
 from pknd.social.circles.continuations import offers
 from pknd.social.circles.departures import lacks_right
 from pknd.social.circles.holders import kept_files
@@ -21,7 +22,12 @@ from pknd.social.trust.audiences import circle_label
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.circle_contents import Content, missing_texts, uncopied_texts
 from pknd.storage.store.records.floors import floors
-from pknd.storage.store.records.former_members import DELETING_KINDS, withheld_of
+from pknd.storage.store.records.former_members import (
+    DELETING_KINDS,
+    is_held_item,
+    is_noted_reader,
+    withheld_of,
+)
 from pknd.storage.store.records.lookup import get, get_row
 
 MOST_NAMED = 20
@@ -73,8 +79,13 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
             alerts.append(
                 Alert("circle-full", f"{name} does not fit into max_disk, so {missing} are missing", more)
             )
-        if view.me in circle.admins and _withheld(db, view, audience):
-            text = f"{name} has late changes by former members, which count only if you accept them"
+        if view.me in circle.admins and (withheld := _withheld(db, view, audience)):
+            by_readers = any(one.author in circle.people for one in withheld)
+            whose = "changes by readers or former members" if by_readers else "late changes by former members"
+            text = f"{name} has {whose}, which count only if you accept them"
+            alerts.append(Alert("circle-withheld", f"{text}; the circle lists them"))
+        if view.me in readers_of(circle) and (own := withheld_work(db, audience, [view.me])):
+            text = f"you are a reader in {name}, so an admin must accept {count(len(own), 'change')} of yours"
             alerts.append(Alert("circle-withheld", f"{text}; the circle lists them"))
         if view.me in circle.admins and not membership(circle).removes_blocked:
             alerts += _seat_alerts(view, circle, name)
@@ -107,12 +118,22 @@ def _cut(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[AuthorId
 
 
 def _withheld(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[Record]:
-    """List the hidden records of former members. Deletions come first, so that an admin sees them."""
-    records = (held.record for one in sorted(view.former_members(circle)) for held in withheld_of(db, one))
+    return withheld_work(db, circle, view.former_members(circle) | readers_of(view.circles.get(circle)))
+
+
+def withheld_work(db: sqlite3.Connection, circle: str, people: Collection[AuthorId]) -> list[Record]:
+    """List the hidden records of some people. Deletions come first, so that an admin sees them."""
+    records = (held.record for one in sorted(people) for held in withheld_of(db, one))
     written = (one for one in records if one.audience == circle and one.kind in _WRITTEN_KINDS)
     # No admin can accept the others.
-    found = [one for one in written if not lacks_right(db, one)]
+    found = [one for one in written if not (lacks_right(db, one) or _retracts_remark(db, circle, one))]
     return sorted(found, key=lambda one: one.kind not in DELETING_KINDS)
+
+
+def _retracts_remark(db: sqlite3.Connection, circle: str, record: Record) -> bool:
+    """Tell whether a withheld record is a reader's deletion of a remark, which needs no acceptance."""
+    is_by_reader = record.kind == "retraction" and is_noted_reader(db, circle, record.author)
+    return is_by_reader and not is_held_item(db, record.item)
 
 
 def _contribution(db: sqlite3.Connection, view: PeopleView, record: Record) -> Contribution:

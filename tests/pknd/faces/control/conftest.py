@@ -221,6 +221,7 @@ def services(script: Script, home: Home) -> Services:
         feeds=every,
         own_feeds=every,
         people=every,
+        roles=every,
         circles=every,
         devices=every,
         device_removal=every,

@@ -147,7 +147,7 @@ class _Run:
         return outcomes
 
     def _is_withheld(self, one: Arrival) -> bool:
-        return one.record.author in self._former and is_withheld(self._db, one.cited, one.record.id)
+        return one.record.author in self._former and is_withheld(self._db, one.cited, one.record)
 
     def _already_met(self) -> set[bytes]:
         ids = [cid for one in self._run for cid in dict.fromkeys((one.record.id, one.cited.id))]

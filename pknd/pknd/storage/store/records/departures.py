@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Record, Retraction
 from pknd.storage.store.records.admins import has_admin_right, note_admin
 from pknd.storage.store.records.drops import apply_drop
-from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld, withheld_of
+from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld, note_reader, withheld_of
 from pknd.storage.store.records.ingest import take_effect
 from pknd.storage.store.records.lookup import COLUMNS, Held, decoded, held_of_row
 from pknd.storage.store.records.remarks import refresh_remarks
@@ -31,20 +31,23 @@ def apply_departure(
     digest: bytes,
     *,
     complete: bool = False,
+    reader_after: Collection[bytes] | None = None,
 ) -> bool:
-    """Note a former member with all lists about them. Return whether refused records may come again.
+    """Note a former member or reader with their lists. Return whether refused records may come again.
 
     `complete`: no further list is expected.
+    `reader_after`: the person is a reader, and was none yet in these epochs.
     """
     _forget(db, circle, person)
     since = 0 if complete else listed_from(parts)
     db.execute("INSERT INTO former_member VALUES (?, ?, ?, ?)", (person, circle, digest, since))
+    note_reader(db, circle, person, reader_after)
     db.executemany(
         "INSERT OR IGNORE INTO listed_record VALUES (?, ?, ?)",
         [(person, cid, circle) for part in parts for cid in part.ids],
     )
     _release(db, person)
-    if since is None:
+    if since is None and reader_after is None:
         return False
     late = withhold_unlisted(db, circle, person)
     has_removed = db.execute("SELECT 1 FROM device_retraction WHERE author = ?", (person,)).fetchone()
@@ -66,7 +69,7 @@ def withhold_unlisted(db: sqlite3.Connection, circle: str, person: AuthorId) -> 
 
 
 def apply_return(db: sqlite3.Connection, circle: str, person: AuthorId) -> None:
-    """Note that a former member is in the circle again."""
+    """Note that a former member or reader is a writer again."""
     _forget(db, circle, person)
     _release(db, person)
 
@@ -105,6 +108,7 @@ def with_admin_right(db: sqlite3.Connection, circle: str, person: AuthorId) -> s
 
 def _forget(db: sqlite3.Connection, circle: str, person: AuthorId) -> None:
     db.execute("DELETE FROM former_member WHERE author = ? AND circle = ?", (person, circle))
+    note_reader(db, circle, person, None)
     db.execute("DELETE FROM listed_record WHERE author = ? AND circle = ?", (person, circle))
 
 

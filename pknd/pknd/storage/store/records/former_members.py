@@ -1,18 +1,26 @@
-"""The rule by which records of a circle's former members are withheld (SPEC, Keeping a circle's work).
+"""The rule by which records of a circle's former members and readers are withheld (SPEC, Keeping; Roles).
 
 The row of a withheld record is not `understood`. So it has no effect, and keeps its content.
+A reader has a row in `former_member` too, and a setting that tells them from a former member.
 """
 
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Collection
 
+from pkn_protocol.records.bodies import TAG_BYTES
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import ITEM_KINDS, Record, Sealed
+from pkn_protocol.records.places import KIND as PLACE
+from pkn_protocol.records.relayed import SAID_KINDS
 from pknd.storage.store.records.lookup import COLUMNS, Held, held_of_row
+from pknd.storage.store.settings import get_setting, put_setting, remove_setting
 
 DELETING_KINDS = ("retraction", "drop")
 """Kinds of records that name ids to be deleted, and have no text."""
+WRITING_KINDS = ITEM_KINDS.union(DELETING_KINDS, [PLACE])
+"""Kinds of records that take a writer. A retraction of a remark is the exception."""
 
 
 def former_members(db: sqlite3.Connection) -> dict[tuple[AuthorId, str], bytes]:
@@ -28,18 +36,69 @@ def applied_floor(db: sqlite3.Connection, circle: str, person: AuthorId) -> int 
     return None if row is None else int(row[0])
 
 
-def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Cid | None = None) -> bool:
+def note_reader(
+    db: sqlite3.Connection, circle: str, person: AuthorId, tags: Collection[bytes] | None
+) -> None:
+    """Store a reader's epochs from before the role, or with None that the person is no reader."""
+    if tags is None:
+        remove_setting(db, _reader_key(circle, person))
+    else:
+        put_setting(db, _reader_key(circle, person), b"".join(tags))
+
+
+def is_noted_reader(db: sqlite3.Connection, circle: str, person: AuthorId) -> bool:
+    return get_setting(db, _reader_key(circle, person)) is not None
+
+
+def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Record | None = None) -> bool:
     """Tell whether a record must have no effect. `sealed_in` is a record around it that is not stored yet."""
     deletes = record.kind in DELETING_KINDS
     left = db.execute("SELECT circle, listed_from FROM former_member WHERE author = ?", (record.author,))
     for circle, listed_from in left.fetchall():
+        earlier = get_setting(db, _reader_key(circle, record.author))
+        if earlier is not None and not takes_writer(db, record):
+            continue
         if record.audience == circle:
-            must_be_listed = deletes or (listed_from is not None and record.time >= listed_from)
+            if earlier is not None and listed_from is None:
+                must_be_listed = not _is_sealed_under(db, record, sealed_in, earlier)
+            else:
+                must_be_listed = deletes or (listed_from is not None and record.time >= listed_from)
             if must_be_listed and not _is_listed(db, record, circle, sealed_in):
                 return True
         elif deletes and _is_in(db, record.item, circle):
             return True
     return False
+
+
+def takes_writer(db: sqlite3.Connection, record: Record) -> bool:
+    """Tell whether a reader may not write a record. A retraction of something unknown may be of an item."""
+    if record.kind != "retraction":
+        return record.kind in WRITING_KINDS
+    rows = db.execute(
+        "SELECT kind, author FROM record WHERE rowid IN"
+        " (SELECT rowid FROM record WHERE id = ?1 UNION ALL SELECT record FROM replaced WHERE old = ?1)",
+        (record.item,),
+    )
+    is_remark = any(kind in SAID_KINDS and author == record.author for kind, author in rows)
+    return not is_remark or is_held_item(db, record.item)
+
+
+def is_held_item(db: sqlite3.Connection, item: Cid | None) -> bool:
+    rows = db.execute("SELECT DISTINCT kind FROM record WHERE item = ?", (item,))
+    return any(kind in ITEM_KINDS for (kind,) in rows)
+
+
+def waiting_retraction(db: sqlite3.Connection, remark: Record) -> Cid | None:
+    """Find a reader's retraction of a remark, which was withheld because it arrived before the remark."""
+    if remark.audience is None or not is_noted_reader(db, remark.audience, remark.author):
+        return None
+    ids = (remark.id, *remark.replaces)
+    row = db.execute(
+        f"SELECT min(id) FROM record WHERE item IN ({','.join('?' * len(ids))})"  # noqa: S608
+        " AND +author = ? AND +kind = 'retraction'",
+        (*ids, remark.author),
+    ).fetchone()
+    return None if row[0] is None else Cid(row[0])
 
 
 def withheld_of(db: sqlite3.Connection, author: AuthorId) -> list[Held]:
@@ -52,11 +111,23 @@ def withheld_of(db: sqlite3.Connection, author: AuthorId) -> list[Held]:
     return [held for held in map(held_of_row, rows) if held.record.understood]
 
 
-def _is_listed(db: sqlite3.Connection, record: Record, circle: str, sealed_in: Cid | None) -> bool:
+def _reader_key(circle: str, person: AuthorId) -> str:
+    return f"reader:{circle}:{person.hex()}"
+
+
+def _is_sealed_under(db: sqlite3.Connection, record: Record, sealed_in: Record | None, tags: bytes) -> bool:
+    if sealed_in is not None and isinstance(sealed_in.body, Sealed):
+        scopes = {sealed_in.body.tag}
+    else:
+        scopes = {scope for (scope,) in db.execute("SELECT scope FROM record WHERE id = ?", (record.id,))}
+    return any(tags[at : at + TAG_BYTES] in scopes for at in range(0, len(tags), TAG_BYTES))
+
+
+def _is_listed(db: sqlite3.Connection, record: Record, circle: str, sealed_in: Record | None) -> bool:
     row = db.execute(
         "SELECT 1 FROM listed_record WHERE author = ? AND circle = ? AND id IN (SELECT ? UNION ALL"
         " SELECT id FROM record WHERE inner = (SELECT rowid FROM record WHERE id = ?))",
-        (record.author, circle, sealed_in, record.id),
+        (record.author, circle, sealed_in and sealed_in.id, record.id),
     )
     return row.fetchone() is not None
 

@@ -89,7 +89,7 @@ def ingest_unrefreshed(
     known = db.execute("SELECT rowid, inner, scope FROM record WHERE id = ?", (record.id,)).fetchone()
     if known is not None and (inner is None or known[1] is not None):
         return Outcome(Status.KNOWN, known[1] or known[0])
-    if inner is not None and (is_withheld(db, inner, record.id) or is_lost_audience_change(db, inner)):
+    if inner is not None and (is_withheld(db, inner, record) or is_lost_audience_change(db, inner)):
         inner = replace(inner, understood=False)
     elif record.kind in DELETING_KINDS and (is_withheld(db, record) or is_lost_audience_change(db, record)):
         record = replace(record, understood=False)

@@ -14,6 +14,7 @@ from pkn_protocol.records.recovery import KIND as RECOVERY
 from pkn_protocol.records.relayed import SAID_KINDS
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.records.former_members import waiting_retraction
 from pknd.storage.store.records.hidden import hidden_of_rows
 from pknd.storage.store.records.kept import save_before_retraction
 from pknd.storage.store.records.kept_copies import forget_copy
@@ -47,7 +48,7 @@ def remark_retraction(db: sqlite3.Connection, record: Record) -> Cid | None:
         " ORDER BY retraction LIMIT 1",
         (*ids, record.author),
     ).fetchone()
-    return None if row is None else Cid(row[0])
+    return waiting_retraction(db, record) if row is None else Cid(row[0])
 
 
 def retraction_of(db: sqlite3.Connection, cid: Cid) -> Cid | None:

@@ -1,0 +1,36 @@
+"""The refusal of a reader's own machine to change a circle's pages (SPEC, Roles)."""
+
+from __future__ import annotations
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.teams.team import readers_of
+from pknd.base.errors import DomainError
+from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.former_members import WRITING_KINDS, is_held_item
+from pknd.storage.store.store import Store
+
+
+def only_reads(view: PeopleView, audience: str | None) -> bool:
+    """Tell whether an audience is a circle in which the user is a reader."""
+    return view.me in readers_of(view.circles.get(audience or ""))
+
+
+def check_writer(view: PeopleView, audience: str | None) -> None:
+    """Raise DomainError if an audience is a circle in which the user is a reader."""
+    if audience is not None and only_reads(view, audience):
+        admins = view.listed(view.circles[audience].admins, " or ") or "an admin"
+        raise DomainError(
+            ErrorCode.NOT_YOURS,
+            f"you are a reader in {audience_label(view, audience)}, so you cannot add or change items there",
+            f"comment or suggest a change, or ask {admins} to make you a writer",
+        )
+
+
+def check_may_sign(store: Store, view: PeopleView, kind: str, audience: str | None, item: Cid | None) -> None:
+    """Raise DomainError for a record that the other members would withhold. Blocking."""
+    if kind not in WRITING_KINDS or not only_reads(view, audience):
+        return
+    if kind != "retraction" or store.read_now(lambda db: is_held_item(db, item)):
+        check_writer(view, audience)

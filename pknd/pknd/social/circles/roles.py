@@ -1,0 +1,156 @@
+"""The command that gives a member of a circle a role (SPEC, Roles)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator
+
+from pkn_protocol.amounts import count
+from pkn_protocol.control.circles import Circle, CircleRequest
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.roles import RoleRequest
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record
+from pkn_protocol.teams.changes import ADMIN, READER, ROLES, WRITER, Add, Remove
+from pkn_protocol.teams.team import AnyCircle, Team, readers_of
+from pknd.base.errors import DomainError
+from pknd.social.circles.commands import People, stored
+from pknd.social.circles.departures import write_departure
+from pknd.social.circles.membership import Membership, find_own_circle, membership
+from pknd.social.circles.older_members import seen_older
+from pknd.social.circles.service import NamedCircles
+from pknd.social.circles.shown import with_warnings
+from pknd.social.circles.team_membership import conflict, question, refuse
+from pknd.social.circles.team_writer import TeamWriter
+from pknd.social.circles.work_report import withheld_work
+from pknd.social.trust.audiences import circle_label
+from pknd.social.trust.references import find_person
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
+
+
+class Roles:
+    """The command `pkn circle role`."""
+
+    def __init__(self, env: Environment, people: People, circles: NamedCircles) -> None:
+        self._env, self._people, self._circles = env, people, circles
+
+    async def set_role(self, ref: str, request: RoleRequest) -> Circle:
+        """Give a member a role. A demotion also ends their admin's seats in the user's sections."""
+        env, view, role = self._env, self._people.view, request.role
+        if role not in ROLES:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, f"{role[:80]!r} is no role", "choose admin, writer or reader"
+            )
+        circle = find_own_circle(view, ref)
+        person = await env.store.read(lambda db: find_person(db, view, request.person))
+        if person == view.me:
+            raise conflict("you cannot change your own role", "ask another admin")
+        if role == ADMIN:
+            _check_change(view, circle, person, role)
+            if not request.yes:
+                await env.store.read(lambda db: _ask(db, view, circle, person, role, is_alone=False))
+            return await self._circles.admin(ref, CircleRequest((request.person,), yes=True))
+        is_alone = (circle.people - {view.me, person}).isdisjoint(self._people.online())
+        sections: dict[str, list[Record]] = {}
+        said: list[str] = []
+
+        def work(db: sqlite3.Connection, members: Membership) -> list[Record]:
+            # The comparison before this may have changed the members, or the user's own role.
+            members.check_admin(view)
+            before = stored(db, circle)
+            _check_change(view, before, person, role)
+            if not request.yes:
+                _ask(db, view, before, person, role, is_alone=is_alone)
+            said.extend(_consequences(db, view, before, person, role, now=env.now()))
+            for section in _sections(view, before) if person in before.admins else ():
+                if {view.me, person} <= stored(db, section).admins:
+                    sections[section.id] = _write_role(db, env, section.id, person, role)
+            return _write_role(db, env, members.as_team(db, env).team.id, person, role)
+
+        told = await self._circles.change_members(circle, work)
+        for audience, records in sections.items():
+            await self._circles.announce(audience, records)
+        said += _in_sections(self._people.view, circle, person, role, set(sections))
+        if not told:
+            said.append("no member is connected; the new role counts once this machine reaches them")
+        return with_warnings(await self._circles.circle(ref), *said)
+
+
+def _write_role(
+    db: sqlite3.Connection, env: Environment, circle: str, person: AuthorId, role: str
+) -> list[Record]:
+    """Write the changes that make a member a writer or a reader, and the departure that this takes."""
+    writer = TeamWriter(db, env, circle)
+    team = writer.team
+    is_admin = person in team.admins
+    if is_admin:
+        # Only a removal ends an admin's seat.
+        writer.write(Remove(person))
+    records = writer.finish(Add(person, past=team.has_past(person), role=role))
+    if is_admin or role == READER:
+        # Strict, since the person keeps the keys and could date a change back to before a floor.
+        records += write_departure(db, env, circle, writer.key(), person, strict=True, is_admin=is_admin)
+    return records
+
+
+def _check_change(view: PeopleView, circle: AnyCircle, person: AuthorId, role: str) -> None:
+    refuse(view, {person} - circle.people, f"not in {circle.name}", "add them first")
+    present = ADMIN if person in circle.admins else READER if person in readers_of(circle) else WRITER
+    if present == role:
+        refuse(view, [person], f"already {'an' if role == ADMIN else 'a'} {role} of {circle.name}")
+
+
+def _ask(
+    db: sqlite3.Connection,
+    view: PeopleView,
+    circle: AnyCircle,
+    person: AuthorId,
+    role: str,
+    *,
+    is_alone: bool,
+) -> None:
+    """Raise the question that a change of role needs, if any."""
+    name, doubts = view.listed([person]), []
+    if role == ADMIN:
+        doubts.append(f"as an admin, {name} reads all of {circle.name} and can remove anybody, you too")
+    elif person in circle.admins:
+        doubts.append(f"{name} will no longer be an admin of {circle.name}, and its links stop working")
+        if is_alone and len(circle.people) > 2:
+            doubts.append(f"no other member is connected, so people whom {name} added lately would be out")
+    if role != READER and (waiting := withheld_work(db, circle.id, [person])):
+        doubts.append(f"{count(len(waiting), 'withheld change')} by {name} will count, deletions too")
+    if doubts:
+        raise question("; ".join(doubts), "leave their role as it is")
+
+
+def _consequences(
+    db: sqlite3.Connection, view: PeopleView, before: AnyCircle, person: AuthorId, role: str, *, now: int
+) -> Iterator[str]:
+    name = view.listed([person])
+    if role == WRITER:
+        yield f"{name} is a writer, who adds and edits items"
+    else:
+        yield f"{name} is a reader, who reads, comments and suggests changes"
+        yield "their work on this machine stays; what arrives later counts only if an admin accepts it"
+        if older := view.listed(seen_older(db, view, before.people)):
+            yield f"the older pkn of {older} does not enforce that; ask them to update it"
+    if person in before.admins and membership(before).invitations(db, view.me, now):
+        yield "the circle's links no longer work; make a new link for newcomers"
+
+
+def _sections(view: PeopleView, team: AnyCircle) -> list[Team]:
+    return [one for one in view.circles.values() if isinstance(one, Team) and one.follows == team.id]
+
+
+def _in_sections(
+    view: PeopleView, team: AnyCircle, person: AuthorId, role: str, changed: set[str]
+) -> Iterator[str]:
+    """Say which sections took the new role over, and where the person still has more rights."""
+    name = view.listed([person])
+    for section in _sections(view, team):
+        label, held = circle_label(view, section), section.role_of(person)
+        if section.id in changed:
+            yield f"{name} is now a {role} in the section {label} too"
+        elif person in section.people and ROLES.index(held) < ROLES.index(role):
+            yield f"{name} is still {'an' if held == ADMIN else 'a'} {held} in the section {label}"
