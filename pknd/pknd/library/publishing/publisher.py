@@ -49,6 +49,7 @@ from pknd.library.publishing.drafts import item_body, wording_of
 from pknd.library.publishing.next_version import time_after, version_time, with_lasting
 from pknd.library.publishing.web_pages import with_web_page, with_web_page_of
 from pknd.social.circles.membership import stored_membership, writing_key
+from pknd.social.circles.section_checks import check_not_waiting
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.people.service import People
 from pknd.social.trust.former_readers import ingest_own
@@ -389,7 +390,7 @@ class Publisher:
         if known is not None:
             return known
         if name_in(audience) is not None:
-            made = await self._env.store.write(lambda db: TeamWriter(db, self._env, audience).key())
+            made = await self._env.store.write(lambda db: self._new_circle_key(db, audience))
             await self._people.circles_changed(())
             return made
         members = self._people.view.readers(audience)
@@ -408,6 +409,10 @@ class Publisher:
             # Its epochs begin when its members change.
             return _circle_key(db, self._people.view, audience, has_left=has_left)
         return known_epoch(db, self._env.keys.author, audience)
+
+    def _new_circle_key(self, db: sqlite3.Connection, audience: str) -> EpochKey:
+        check_not_waiting(db, self._people.view, audience)
+        return TeamWriter(db, self._env, audience).key()
 
     def _completed(self, body: Item, draft: Draft) -> tuple[Item, int, str | None]:
         """Add the fields that depend on the store, in at most one read.

@@ -7,6 +7,7 @@ import sqlite3
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.circles.roster_membership import RosterMembership
+from pknd.social.circles.sections import stored_due
 from pknd.social.circles.team_membership import TeamMembership
 from pknd.social.trust.audiences import find_circle
 from pknd.social.trust.view import PeopleView
@@ -30,11 +31,13 @@ def stored_membership(db: sqlite3.Connection, audience: str | None) -> Membershi
 def writing_key(db: sqlite3.Connection, view: PeopleView, audience: str) -> EpochKey | None:
     """Read the key that encrypts the user's new records in a circle.
 
-    Return None if the user is not a member or the circle needs a new key.
+    Return None if the user is not a member, the circle needs a new key, or it waits for a removal.
     """
-    circle = view.circles.get(audience)
+    if audience not in view.circles:
+        return None
     # The store may have changes that the view does not show yet.
-    return None if circle is None else membership(team_of(db, audience) or circle).key(db)
+    circle = team_of(db, audience) or view.circles[audience]
+    return None if stored_due(db, circle) else membership(circle).key(db)
 
 
 def find_own_circle(view: PeopleView, typed: str) -> AnyCircle:

@@ -11,6 +11,7 @@ from typing import Protocol
 from pkn_protocol.control.people import Trust
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
+from pkn_protocol.teams.sections import due_people, followed_team, is_made_by_admin
 from pkn_protocol.teams.team import AnyCircle, Team
 from pkn_protocol.trust.colleagues import Colleagues, record_distance
 from pkn_protocol.trust.graph import distances, introducers, weights
@@ -23,7 +24,7 @@ from pknd.storage.store.social.acquaintances import acquaintances
 from pknd.storage.store.social.circle_members import noted_circles
 from pknd.storage.store.social.circles import choices_of_circles
 from pknd.storage.store.social.people import Opinion, chosen_petnames, claimed_names, opinions, vouches
-from pknd.storage.store.social.teams import known_circles, teams
+from pknd.storage.store.social.teams import known_circle, known_circles, teams
 
 
 @dataclass(frozen=True)
@@ -55,7 +56,12 @@ class PeopleView:
     former: frozenset[AuthorId] = frozenset()
     """People who were once trusted or in a circle with the user, and are not blocked. Their items stay."""
     teams: Mapping[str, Team] = field(default_factory=dict)
-    """The circles that have a change log and so can have several admins, even if the user has left."""
+    """The circles that have a change log and so can have several admins, even if the user has left.
+
+    Sections come last, so that peers hear of a team's changes before those of its sections.
+    """
+    due: Mapping[str, frozenset[AuthorId]] = field(default_factory=dict)
+    """The people who are out of a team and still listed by a section, for each section that has any."""
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -95,14 +101,23 @@ class PeopleView:
         """Return the other people who can read items for an audience. Not for `public`."""
         if audience == TRUSTED:
             return self.trusted
-        if (circle := self.circles.get(audience)) is not None:
-            return circle.people - {self.me}
+        if audience in self.circles:
+            return self.members(audience) - {self.me}
         member = only_member(audience)
         return frozenset() if member is None else frozenset({member}) - {self.me}
 
     def members(self, circle: str) -> frozenset[AuthorId]:
-        """Return a circle's members including the user; empty if the user is not in it."""
-        return self.circles[circle].people if circle in self.circles else frozenset()
+        """Return a circle's members including the user, but not the `due`; empty if the user is not in it."""
+        people = self.circles[circle].people if circle in self.circles else frozenset()
+        return people - self.due[circle] if circle in self.due else people
+
+    def is_shut_out(self, circle: str, person: AuthorId) -> bool:
+        """Tell whether a section is closed between the user and another person, since one is `due`."""
+        return person != self.me and not self.due.get(circle, frozenset()).isdisjoint((person, self.me))
+
+    def sections_of(self, team: str) -> list[AnyCircle]:
+        """List the sections of a team that the user is in."""
+        return [one for one in self.circles.values() if followed_team(one) == team]
 
     def former_members(self, circle: str) -> frozenset[AuthorId]:
         return self.circles[circle].former if circle in self.circles else frozenset()
@@ -126,13 +141,13 @@ class PeopleView:
     @cached_property
     def colleagues(self) -> Colleagues:
         left_out = self.blocked | {self.me}
-        return {audience: circle.people - left_out for audience, circle in self.circles.items()}
+        return {audience: self.members(audience) - left_out for audience in self.circles}
 
     def circles_with(self, author: AuthorId | None) -> tuple[str, ...]:
         """List the names of the circles that the user shares with another person."""
         if author is None or self.trust(author) in (Trust.SELF, Trust.BLOCKED):
             return ()
-        return tuple(sorted(circle.name for circle in self.circles.values() if author in circle.people))
+        return tuple(sorted(one.name for one in self.circles.values() if author in self.members(one.id)))
 
     def circles_left_by(self, author: AuthorId | None) -> tuple[str, ...]:
         """List the names of the user's circles that another person is no longer in."""
@@ -141,7 +156,7 @@ class PeopleView:
     @cached_property
     def companions(self) -> frozenset[AuthorId]:
         """The people who share a circle with the user but are outside the user's trust network."""
-        people = {person for circle in self.circles.values() for person in circle.people}
+        people = {person for circle in self.circles for person in self.members(circle)}
         return frozenset(people - self.distances.keys() - self.blocked)
 
     @cached_property
@@ -169,7 +184,9 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int) 
     blocked = {author for author, opinion in held.items() if opinion.trust == Trust.BLOCKED}
     given = vouches(db, now=now)
     near = distances(me, trusted, blocked, given)
-    mine, offered = _circles(db, me)
+    known = known_circles(db)
+    due = _due(known)
+    mine, offered = _circles(db, me, {name: one for name, one in known.items() if me not in due.get(name, ())})
     return PeopleView(
         me=me,
         opinions=held,
@@ -182,7 +199,8 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int) 
         introducers=introducers(near, given),
         circles=mine,
         offered=offered,
-        teams=teams(db),
+        teams=dict(sorted(teams(db).items(), key=lambda one: one[1].follows is not None)),
+        due=due,
         removed=removed_devices(db),
         joined=frozenset(circle for circle, is_in in choices_of_circles(db).items() if is_in),
         chosen=chosen_petnames(db),
@@ -194,7 +212,21 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int) 
 
 
 def is_in(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
-    """Tell whether the user takes part in a circle: they joined it, or trust the admin who added them."""
+    """Tell whether the user takes part in a circle: they joined it, or trust the admin who added them.
+
+    A member of a team also takes part in the sections that its admins pick them for.
+    """
+    if _has_consented(db, me, circle):
+        return True
+    team = known_circle(db, audience) if (audience := followed_team(circle)) else None
+    if team is None or circle.id in choices_of_circles(db):
+        return False
+    # The user stays when the admin who picked them leaves.
+    is_picked = is_made_by_admin(circle, team, me) and me in team.people and _has_consented(db, me, team)
+    return is_picked or noted_circles(db, me).get(circle.id, False)
+
+
+def _has_consented(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
     if (choice := choices_of_circles(db).get(circle.id)) is not None:
         return choice
     sponsors = circle.added_by(me)
@@ -205,12 +237,20 @@ def is_in(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
     return me in sponsors or any(db.execute(trusted, (one, TRUSTED)).fetchone() for one in sponsors)
 
 
-def _circles(db: sqlite3.Connection, me: AuthorId) -> tuple[dict[str, AnyCircle], dict[str, AnyCircle]]:
+def _due(known: Mapping[str, AnyCircle]) -> dict[str, frozenset[AuthorId]]:
+    return {
+        name: people
+        for name, one in known.items()
+        if (people := due_people(one, known.get(followed_team(one) or "")))
+    }
+
+
+def _circles(db: sqlite3.Connection, me: AuthorId, known: Mapping[str, AnyCircle]) -> tuple[dict[str, AnyCircle], dict[str, AnyCircle]]:
     """Read the circles that the user is in, and those that the user could join."""
     mine: dict[str, AnyCircle] = {}
     offered: dict[str, AnyCircle] = {}
     choices = choices_of_circles(db)
-    for name, circle in known_circles(db).items():
+    for name, circle in known.items():
         if me in circle.people:
             (mine if is_in(db, me, circle) else offered)[name] = circle
         elif choices.get(name) is False or circle.offers_return(me):

@@ -1,0 +1,114 @@
+"""Refusals and notices about sections, in words for the user."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from sqlite3 import Connection
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.rosters import named_circle
+from pkn_protocol.teams.sections import followed_team
+from pkn_protocol.teams.team import AnyCircle
+from pknd.social.circles.sections import stored_due
+from pknd.social.circles.team_membership import conflict, refuse
+from pknd.social.circles.team_rosters import outdated
+from pknd.social.trust.audiences import audience_label, circle_label, circles_called
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.social.teams import known_circle, team_of
+
+
+def check_new_section(
+    db: Connection, env: Environment, view: PeopleView, name: str, team: AnyCircle, people: list[AuthorId]
+) -> None:
+    """Raise DomainError unless the user can make this section now."""
+    if (outer := followed_team(team)) is not None:
+        raise conflict(f"{team.name} is a section itself", f"make it in {audience_label(view, outer)}")
+    # A deleted circle of this name has the same audience, and its items would come along.
+    if circles_called(view.circles, view, name) or known_circle(db, named_circle(view.me, name)):
+        raise conflict(f"{name!r} is or was the name of a circle of yours", "choose another name")
+    if env.store.pause.is_on:
+        raise conflict("a new section must wait while sharing is paused", "review this machine's state first")
+    if outdated(db, [view.me]):
+        raise conflict(
+            "a section needs a newer pkn on another machine of yours",
+            "update and connect it, or remove that device",
+        )
+    _check_colleagues(db, view, team, people)
+
+
+def check_newcomers(db: Connection, view: PeopleView, circle: AnyCircle, people: list[AuthorId]) -> None:
+    """Raise DomainError if a circle is a section that some people cannot be in."""
+    if (audience := followed_team(circle)) is None:
+        return
+    if (team := known_circle(db, audience)) is None:
+        raise conflict(f"this machine lacks the team of {circle.name}", "connect to a member first")
+    _check_colleagues(db, view, team, people)
+
+
+def _check_colleagues(db: Connection, view: PeopleView, team: AnyCircle, people: list[AuthorId]) -> None:
+    refuse(view, set(people) - team.people, f"not in {team.name}", "only its members can be in its sections")
+    refuse(view, outdated(db, people), "using a pkn that is too old for a section", "ask them to update it")
+
+
+def check_linkable(view: PeopleView, circle: AnyCircle) -> None:
+    """Raise DomainError if a circle is a section."""
+    if (team := followed_team(circle)) is not None:
+        raise conflict(
+            f"{circle.name} is a section, and has no links",
+            f"invite people to {audience_label(view, team)}, and then add them to {circle.name}",
+        )
+
+
+def check_leaving_team(view: PeopleView, team: AnyCircle) -> None:
+    """Raise DomainError if the user's leaving would leave a section's people without an admin."""
+    for one in view.sections_of(team.id):
+        if view.members(one.id) & one.admins == {view.me} and view.readers(one.id):
+            raise conflict(
+                f"you are the last admin of the section {one.name}",
+                "name another admin of it first, or delete it",
+            )
+
+
+def check_not_waiting(db: Connection, view: PeopleView, audience: str) -> None:
+    """Raise DomainError if a section lists a person who is out of its team."""
+    section = team_of(db, audience)
+    if section is not None and (due := stored_due(db, section)):
+        raise conflict(*waiting_words(view, section, due))
+
+
+def waiting_words(view: PeopleView, section: AnyCircle, due: frozenset[AuthorId]) -> tuple[str, str]:
+    """Say why nothing can be written in a section, and what ends that."""
+    team, admins = audience_label(view, followed_team(section) or ""), section.admins - due
+    fact = f"nothing can be written in {section.name} while it lists {view.listed(due)}, no longer in {team}"
+    if view.me in admins:
+        return fact, f"remove them from {section.name}"
+    if admins:
+        return fact, f"it waits for {view.listed(admins, ' or ')} to come online, whose machine removes them"
+    return fact, f"no other admin is left, so a member has to continue the circle {section.name}"
+
+
+def other_circles(
+    before: PeopleView, view: PeopleView, circle: AnyCircle, people: Collection[AuthorId]
+) -> Iterator[str]:
+    """Say what a removal from a circle means for the user's other circles with these people."""
+    left = [one for one in before.sections_of(circle.id) if not one.people.isdisjoint(people)]
+    if done := [circle_label(view, one) for one in left if one.id not in view.due]:
+        yield f"they are also out of its {'sections' if done[1:] else 'section'} {', '.join(sorted(done))}"
+    for one in left:
+        if one.id in view.due:
+            yield "; ".join(waiting_words(view, one, view.due[one.id]))
+    for person in sorted(people, key=view.name):
+        if kept := [circle_label(view, one) for one in view.circles.values() if person in view.members(one.id)]:
+            yield f"{view.name(person)[0]} is still in {', '.join(sorted(kept))}, and goes on reading there"
+
+
+def under_their_teams(circles: Collection[AnyCircle]) -> list[AnyCircle]:
+    """Move each section behind its team, and keep the order otherwise."""
+    places = {one.id: place for place, one in enumerate(circles)}
+
+    def place(one: AnyCircle) -> tuple[int, bool]:
+        team = followed_team(one) or ""
+        return places.get(team, places[one.id]), team in places
+
+    return sorted(circles, key=place)

@@ -1,0 +1,89 @@
+"""Sections of a team: their creation, and the removal of people who are out of the team."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from sqlite3 import Connection
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.rosters import named_circle
+from pkn_protocol.teams.changes import Add, Follows, Remove
+from pkn_protocol.teams.sections import due_people, followed_team, removals_by
+from pkn_protocol.teams.team import AnyCircle, Team
+from pknd.social.circles.team_upkeep import is_behind, may_act, note_compared
+from pknd.social.circles.team_writer import TeamWriter
+from pknd.social.trust.view import is_in
+from pknd.storage.environment import Environment
+from pknd.storage.store.social.circles import choose_circle
+from pknd.storage.store.social.people import claimed_names
+from pknd.storage.store.social.teams import known_circle, teams
+
+
+def write_section(
+    db: Connection, env: Environment, name: str, team: AnyCircle, people: Sequence[AuthorId]
+) -> list[Record]:
+    """Begin a section. The team's admins among `people` become its admins. Return the records to send."""
+    me, names = env.keys.author, {**claimed_names(db), **team.names}
+    audience = named_circle(me, name)
+    choose_circle(db, audience, is_in=True)
+    note_compared(db, audience, env.now())
+    # The seats know `follows`, so no member ever holds the section as a plain circle.
+    return TeamWriter(db, env, audience).finish(
+        Add(me, names.get(me, ""), admin=True),
+        Follows(team.id),
+        *(Add(one, names.get(one, ""), admin=one in team.admins) for one in people),
+    )
+
+
+def managed_sections(db: Connection, me: AuthorId, team: str | None = None) -> list[Team]:
+    """List the sections that the user is an admin of, in one team or in all."""
+    return [
+        one
+        for one in teams(db).values()
+        if one.follows is not None and team in (None, one.follows) and me in one.admins and is_in(db, me, one)
+    ]
+
+
+def sections_to_demote_in(db: Connection, me: AuthorId, team: str, person: AuthorId) -> list[Team]:
+    """List the sections in which the user repeats the demotion of an admin of a team."""
+    return [one for one in managed_sections(db, me, team) if person in one.admins]
+
+
+def automatic_removals(db: Connection, env: Environment) -> dict[str, frozenset[AuthorId]]:
+    """Map sections to the people whom this machine removes from them without a command."""
+    me, found = env.keys.author, {}
+    for section in managed_sections(db, me):
+        team = known_circle(db, section.follows or "")
+        if team and (people := removals_by(me, section, team)) and may_act(db, env, section):
+            # A machine that is behind may lack the person's return to the team.
+            if not (is_behind(db, env, team) if isinstance(team, Team) else team.has_changes):
+                found[section.id] = people
+    return found
+
+
+def remove_due_people(db: Connection, env: Environment) -> list[Record]:
+    """Write the `automatic_removals`, and return the records to send."""
+    return [
+        record
+        for section, people in automatic_removals(db, env).items()
+        for record in TeamWriter(db, env, section).finish(*map(Remove, sorted(people)))
+    ]
+
+
+def repeat_removal(
+    db: Connection, env: Environment, team: str, people: Sequence[AuthorId], *, strict: bool
+) -> list[Record]:
+    """Repeat the user's removal from a team in the user's sections, and return the records to send."""
+    return [
+        record
+        for section in managed_sections(db, env.keys.author, team)
+        if (out := sorted(section.people.intersection(people)))
+        for record in TeamWriter(db, env, section.id).finish(*map(Remove, out), strict=strict)
+    ]
+
+
+def stored_due(db: Connection, circle: AnyCircle | None) -> frozenset[AuthorId]:
+    """Read the due people of a circle. The store may have a removal that the view does not show yet."""
+    team = followed_team(circle)
+    return frozenset() if circle is None or team is None else due_people(circle, known_circle(db, team))

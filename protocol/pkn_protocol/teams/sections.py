@@ -1,0 +1,27 @@
+"""Rules for a section: a circle whose people must be members of a team (SPEC, Sections)."""
+
+from __future__ import annotations
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.teams.team import AnyCircle, Team
+
+
+def followed_team(circle: AnyCircle | None) -> str | None:
+    """Return the audience of a section's team; None for any other circle."""
+    return circle.follows if isinstance(circle, Team) else None
+
+
+def due_people(section: AnyCircle, team: AnyCircle | None) -> frozenset[AuthorId]:
+    """Find the former members of a team whom its section still lists."""
+    return frozenset() if team is None else section.people & team.former
+
+
+def removals_by(admin: AuthorId, section: AnyCircle, team: AnyCircle | None) -> frozenset[AuthorId]:
+    """Find the people whom a person's machine removes from a section (rule 1)."""
+    is_entitled = team is not None and admin in section.admins and admin in team.people
+    return due_people(section, team) if is_entitled else frozenset()
+
+
+def is_made_by_admin(section: AnyCircle, team: AnyCircle, person: AuthorId) -> bool:
+    """Tell whether an admin of the team stands behind a person's seat. Anybody can write `follows`."""
+    return section.owner in team.removers & team.people or not team.admins.isdisjoint(section.added_by(person))
