@@ -60,6 +60,14 @@ class Circle:
     continuations: tuple[Continuation, ...] = ()
     older: tuple[CircleMember, ...] = ()
     """Members with a device that this machine last met on a release before 0.4."""
+    team: str | None = None
+    """For a section: the name of its team."""
+    sections: tuple[str, ...] = ()
+    """The names of this team's sections that the user is in."""
+    due: tuple[CircleMember, ...] = ()
+    """People who are out of the team, and whom this section still lists."""
+    waiting: str | None = None
+    """With `due`: a sentence on whom writing waits for."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +87,8 @@ class CircleRequest:
     """The answer to the error `unconfirmed`."""
     strict: bool = False
     """For a removal: only their records that this machine holds count. Otherwise all earlier ones do."""
+    team: str | None = None
+    """For a new circle: the team that it is a section of."""
 
 
 OLDER_MEMBERS_MISS = (

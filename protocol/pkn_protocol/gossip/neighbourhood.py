@@ -19,6 +19,9 @@ Key = TypeVar("Key", bound=Hashable)
 """A device, or the owner's handle for one that is not identified yet."""
 HOLDERS = 2
 """Neighbours that should hold each wanted author."""
+SECTION_NEIGHBOURS = 4
+"""Neighbours sought in each section. Only its members carry its records, and in a large team they seldom meet
+by chance. A split then needs two groups of five that never picked each other."""
 AUTHORS_AN_EXCHANGE, MOST_STRETCH = 16, 32
 """Exchanges are rarer among more authors, up to so many times. A new connection costs bytes for each author,
 and one exchange by anybody heals a partition."""
@@ -51,6 +54,10 @@ class NeighbourCandidate(Generic[Key]):
     trusted: bool = False
     near: bool = False
     holds: frozenset[AuthorId] = frozenset()
+    sections: frozenset[str] = frozenset()
+    """The sections that its person shares with the user."""
+    picked: bool = False
+    """Whether the user added that person to one lately, so that they may not know of it."""
 
 
 class Neighbourhood(Generic[Key]):
@@ -63,6 +70,7 @@ class Neighbourhood(Generic[Key]):
         self._neighbours: dict[Key, NeighbourCandidate[Key]] = {}
         self._exchanges: tuple[float, float] | None = None
         self._newcomers: set[Key] = set()
+        self._told: dict[Key, frozenset[str]] = {}
 
     @property
     def neighbours(self) -> Collection[Key]:
@@ -75,11 +83,11 @@ class Neighbourhood(Generic[Key]):
     def describe(self, candidate: NeighbourCandidate[Key]) -> None:
         """Update a neighbour's trust and held authors."""
         if candidate.key in self._neighbours:
-            self._neighbours[candidate.key] = candidate
+            self._note(candidate)
 
     def connected(self, candidate: NeighbourCandidate[Key]) -> Key | None:
         """Add an inbound or outbound neighbour. Return the one to evict, if any."""
-        self._neighbours[candidate.key] = candidate
+        self._note(candidate)
         if candidate.key in self._newcomers:
             self._newcomers.discard(candidate.key)
             if len(self._neighbours) > self.limits.target:
@@ -106,6 +114,8 @@ class Neighbourhood(Generic[Key]):
         limits = self.limits
         room = limits.dials - len(under_way)
         if len(self._neighbours) + len(ready) + len(under_way) + others > limits.full:
+            if room > 0 and (members := self._for_sections(ready, under_way, room)):
+                return members
             places = limits.target - len(self._neighbours) - len(under_way)
             room = min(room, places)
             if places <= 0 and ready and not under_way:
@@ -122,6 +132,36 @@ class Neighbourhood(Generic[Key]):
             every = limits.exchange_every * (1 + 2 * (stretch - 1) * self._chance() if stretch > 1 else 1)
             self._exchanges = now + min(limits.exchange_when_lacking, every), now + every
         return self._exchanges
+
+    def _note(self, neighbour: NeighbourCandidate[Key]) -> None:
+        self._neighbours[neighbour.key] = neighbour
+        if neighbour.picked:
+            self._told[neighbour.key] = neighbour.sections
+
+    def _for_sections(
+        self,
+        ready: Sequence[NeighbourCandidate[Key]],
+        under_way: Iterable[NeighbourCandidate[Key]],
+        room: int,
+    ) -> list[Key]:
+        """Choose members of the sections that have the fewest neighbours, and those who may not know one."""
+        taken = [one for one in (*self._neighbours.values(), *under_way) if one.sections]
+        members, chosen = [one for one in ready if one.sections], list[Key]()
+        counts = _in_sections(taken)
+
+        def need(one: NeighbourCandidate[Key]) -> int:
+            is_untold = one.picked and not one.sections <= self._told.get(one.key, frozenset())
+            # A quarter of the slots stays free of them, or each dial would evict another one.
+            if len(taken) + len(chosen) >= self.limits.most * 3 // 4:
+                return is_untold
+            return max(is_untold, *(SECTION_NEIGHBOURS - counts[name] for name in one.sections))
+
+        while len(chosen) < room and (members := [one for one in members if need(one) > 0]):
+            best = max(members, key=lambda one: (need(one), self._chance()))
+            members.remove(best)
+            chosen.append(best.key)
+            counts.update(best.sections)
+        return chosen
 
     def _exchanged(self, ready: Sequence[NeighbourCandidate[Key]], now: float) -> Key | None:
         """Choose a newcomer if an exchange is due, preferring one that holds missing authors."""
@@ -175,19 +215,33 @@ class Neighbourhood(Generic[Key]):
     def _least_useful(self, spared: Key | None) -> Key | None:
         """Choose a random neighbour of the lowest class to evict.
 
-        Strangers go first, then near peers, then holders of rare authors, then the trusted quarter.
+        Strangers go first, then near peers, then holders of rare authors, then the trusted quarter
+        and the few members of a section.
         """
         candidates = [c for c in self._neighbours.values() if c.key != spared]
         if not candidates:
             return None
         held = self._held(self._neighbours.values())
         trusted = sum(candidate.trusted for candidate in candidates)
-        ranked = [(self._use(c, held, trusted), self._chance(), c.key) for c in candidates]
+        sections = _in_sections(self._neighbours.values())
+        ranked = [(self._use(c, held, trusted, sections), self._chance(), c.key) for c in candidates]
         return min(ranked, key=lambda entry: entry[:2])[2]
 
-    def _use(self, candidate: NeighbourCandidate[Key], held: dict[AuthorId, int], trusted: int) -> int:
+    def _use(
+        self,
+        candidate: NeighbourCandidate[Key],
+        held: dict[AuthorId, int],
+        trusted: int,
+        sections: Counter[str],
+    ) -> int:
+        if any(sections[name] <= SECTION_NEIGHBOURS for name in candidate.sections):
+            return 3
         if candidate.trusted and trusted <= self.limits.target // 4:
             return 3
         if any(held[author] <= HOLDERS for author in candidate.holds & self._wanted):
             return 2
         return 1 if candidate.near or candidate.trusted else 0
+
+
+def _in_sections(candidates: Iterable[NeighbourCandidate[Key]]) -> Counter[str]:
+    return Counter(chain.from_iterable(candidate.sections for candidate in candidates))

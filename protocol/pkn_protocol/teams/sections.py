@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.teams.changes import Add
 from pkn_protocol.teams.team import AnyCircle, Team
 
 
@@ -24,4 +25,14 @@ def removals_by(admin: AuthorId, section: AnyCircle, team: AnyCircle | None) -> 
 
 def is_made_by_admin(section: AnyCircle, team: AnyCircle, person: AuthorId) -> bool:
     """Tell whether an admin of the team stands behind a person's seat. Anybody can write `follows`."""
-    return section.owner in team.removers & team.people or not team.admins.isdisjoint(section.added_by(person))
+    return section.owner in team.removers & team.people or not team.admins.isdisjoint(
+        section.added_by(person)
+    )
+
+
+def picked_since(section: AnyCircle, admin: AuthorId, time: int) -> set[AuthorId]:
+    """Find the people whom an admin added to a section after a time, in ms since 1970."""
+    if not isinstance(section, Team) or section.follows is None:
+        return set()
+    seats = section.log.acts(Add)
+    return {add.person for seat, add in seats if seat.author == admin and seat.time > time} & section.people

@@ -99,7 +99,7 @@ def other_circles(
         if one.id in view.due:
             yield "; ".join(waiting_words(view, one, view.due[one.id]))
     for person in sorted(people, key=view.name):
-        if kept := [circle_label(view, one) for one in view.circles.values() if person in view.members(one.id)]:
+        if kept := [audience_label(view, one) for one in view.circles if person in view.members(one)]:
             yield f"{view.name(person)[0]} is still in {', '.join(sorted(kept))}, and goes on reading there"
 
 

@@ -55,10 +55,12 @@ def automatic_removals(db: Connection, env: Environment) -> dict[str, frozenset[
     me, found = env.keys.author, {}
     for section in managed_sections(db, me):
         team = known_circle(db, section.follows or "")
-        if team and (people := removals_by(me, section, team)) and may_act(db, env, section):
-            # A machine that is behind may lack the person's return to the team.
-            if not (is_behind(db, env, team) if isinstance(team, Team) else team.has_changes):
-                found[section.id] = people
+        if team is None or not (people := removals_by(me, section, team)):
+            continue
+        # A machine that is behind may lack the person's return to the team.
+        is_current = not (is_behind(db, env, team) if isinstance(team, Team) else team.has_changes)
+        if is_current and may_act(db, env, section):
+            found[section.id] = people
     return found
 
 

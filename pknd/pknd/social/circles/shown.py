@@ -7,11 +7,13 @@ from dataclasses import replace
 
 from pkn_protocol.control.circles import Circle, CircleMember, Continuation
 from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import AnyCircle
 from pknd.social.circles.continuations import offers
 from pknd.social.circles.older_members import seen_older
+from pknd.social.circles.section_checks import waiting_words
 from pknd.social.circles.team_rosters import outdated
-from pknd.social.trust.audiences import circle_label, full_circle_name
+from pknd.social.trust.audiences import audience_label, circle_label, full_circle_name
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.places import notes_in_circle
 
@@ -25,6 +27,7 @@ def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) ->
         return CircleMember(did_key(person), name, claimed, past, person in circle.admins)
 
     members, team = map(member, circle.members), view.teams.get(circle.id)
+    outer, due = followed_team(circle), view.due.get(circle.id, frozenset())
     return Circle(
         name=circle_label(view, circle),
         owner=member(circle.owner),
@@ -42,6 +45,10 @@ def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) ->
         owner_left=circle.owner not in circle.people,
         voided=tuple(map(member, sorted(team.voided))) if team else (),
         outdated=tuple(map(member, sorted(outdated(db, team.people)))) if team else (),
+        team=None if outer is None else audience_label(view, outer),
+        sections=tuple(sorted(circle_label(view, one) for one in view.sections_of(circle.id))),
+        due=tuple(map(member, sorted(due))),
+        waiting="; ".join(waiting_words(view, circle, due)) if due else None,
         older=tuple(map(member, sorted(seen_older(db, view, circle.people)))),
     )
 

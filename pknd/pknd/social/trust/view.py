@@ -11,7 +11,7 @@ from typing import Protocol
 from pkn_protocol.control.people import Trust
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
-from pkn_protocol.teams.sections import due_people, followed_team, is_made_by_admin
+from pkn_protocol.teams.sections import due_people, followed_team, is_made_by_admin, picked_since
 from pkn_protocol.teams.team import AnyCircle, Team
 from pkn_protocol.trust.colleagues import Colleagues, record_distance
 from pkn_protocol.trust.graph import distances, introducers, weights
@@ -25,6 +25,9 @@ from pknd.storage.store.social.circle_members import noted_circles
 from pknd.storage.store.social.circles import choices_of_circles
 from pknd.storage.store.social.people import Opinion, chosen_petnames, claimed_names, opinions, vouches
 from pknd.storage.store.social.teams import known_circle, known_circles, teams
+
+_TELLING_MS = 30 * 24 * 3_600_000
+"""Time for which an admin's machine seeks the people whom they picked for a section. Covers a holiday."""
 
 
 @dataclass(frozen=True)
@@ -62,6 +65,8 @@ class PeopleView:
     """
     due: Mapping[str, frozenset[AuthorId]] = field(default_factory=dict)
     """The people who are out of a team and still listed by a section, for each section that has any."""
+    picked: frozenset[AuthorId] = frozenset()
+    """The people whom the user lately added to a section. They cannot seek it before they hear of it."""
 
     def trust(self, author: AuthorId) -> Trust:
         if author == self.me:
@@ -118,6 +123,15 @@ class PeopleView:
     def sections_of(self, team: str) -> list[AnyCircle]:
         """List the sections of a team that the user is in."""
         return [one for one in self.circles.values() if followed_team(one) == team]
+
+    @cached_property
+    def shared_sections(self) -> Mapping[AuthorId, frozenset[str]]:
+        """The sections that each other person shares with the user."""
+        found: dict[AuthorId, frozenset[str]] = {}
+        for audience in (one.id for one in self.circles.values() if followed_team(one)):
+            for person in self.colleagues[audience]:
+                found[person] = found.get(person, frozenset()) | {audience}
+        return found
 
     def former_members(self, circle: str) -> frozenset[AuthorId]:
         return self.circles[circle].former if circle in self.circles else frozenset()
@@ -186,7 +200,9 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int) 
     near = distances(me, trusted, blocked, given)
     known = known_circles(db)
     due = _due(known)
-    mine, offered = _circles(db, me, {name: one for name, one in known.items() if me not in due.get(name, ())})
+    mine, offered = _circles(
+        db, me, {name: one for name, one in known.items() if me not in due.get(name, ())}
+    )
     return PeopleView(
         me=me,
         opinions=held,
@@ -201,6 +217,9 @@ def read_view(db: sqlite3.Connection, me: AuthorId, *, max_disk: int, now: int) 
         offered=offered,
         teams=dict(sorted(teams(db).items(), key=lambda one: one[1].follows is not None)),
         due=due,
+        picked=frozenset[AuthorId]().union(
+            *(picked_since(one, me, now - _TELLING_MS) for one in mine.values())
+        ),
         removed=removed_devices(db),
         joined=frozenset(circle for circle, is_in in choices_of_circles(db).items() if is_in),
         chosen=chosen_petnames(db),
@@ -245,7 +264,9 @@ def _due(known: Mapping[str, AnyCircle]) -> dict[str, frozenset[AuthorId]]:
     }
 
 
-def _circles(db: sqlite3.Connection, me: AuthorId, known: Mapping[str, AnyCircle]) -> tuple[dict[str, AnyCircle], dict[str, AnyCircle]]:
+def _circles(
+    db: sqlite3.Connection, me: AuthorId, known: Mapping[str, AnyCircle]
+) -> tuple[dict[str, AnyCircle], dict[str, AnyCircle]]:
     """Read the circles that the user is in, and those that the user could join."""
     mine: dict[str, AnyCircle] = {}
     offered: dict[str, AnyCircle] = {}
