@@ -188,11 +188,12 @@ def _from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditReques
     if detail.editing == NOT_AT_ALL:
         raise Failure(ErrorCode.CONFLICT, "you cannot change it, because you are no longer in its circle")
     if detail.editing == BY_SUGGESTION and not suggest:
-        raise Failure(
-            ErrorCode.NOT_YOURS,
-            f"this {harmless(detail.kind)} is not yours, and only its author can edit it",
-            f"send them your change: {app.typed(f'edit {item_ref(detail.item)} --suggest')}",
-        )
+        editors = "its author or an admin" if detail.in_circle else "its author"
+        problem = f"this {harmless(detail.kind)} is not yours, and only {editors} can edit it"
+        if detail.reader:
+            problem = f"you are a reader in {harmless(detail.audience)}, so you cannot edit it"
+        suggesting = app.typed(f"edit {item_ref(detail.item)} --suggest")
+        raise Failure(ErrorCode.NOT_YOURS, problem, f"suggest your change: {suggesting}")
     # An admin decides on other people's items too, and may still prefer to suggest.
     is_own = detail.trust is Trust.SELF if detail.begun_by is None else detail.begun_by.own
     if detail.decides and is_own and suggest:

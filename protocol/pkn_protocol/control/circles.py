@@ -18,6 +18,8 @@ class CircleMember:
     claimed: bool = False
     past: bool = True
     admin: bool = False
+    reader: bool = False
+    """They only read, comment and suggest. A member who is neither admin nor reader is a writer."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,6 +62,8 @@ class Circle:
     continuations: tuple[Continuation, ...] = ()
     older: tuple[CircleMember, ...] = ()
     """Members with a device that this machine last met on a release before 0.4."""
+    reader: bool = False
+    """The user is a reader in it."""
     team: str | None = None
     """For a section: the name of its team."""
     sections: tuple[str, ...] = ()

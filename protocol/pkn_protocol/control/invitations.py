@@ -25,6 +25,8 @@ class InviteRequest:
     petname: str | None = None
     addresses: tuple[str, ...] = ()
     circle: str | None = None
+    reader: bool = False
+    """The link admits readers."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +58,8 @@ class Invitation:
     open_port: str | None = None
     circle: str | None = None
     suspended: bool = False
+    reader: bool = False
+    """The link admits readers."""
 
 
 @dataclass(frozen=True, slots=True)

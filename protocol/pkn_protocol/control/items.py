@@ -349,6 +349,8 @@ class ItemDetail:
     """It is for a named circle that the user is in."""
     admin: bool = False
     """The user is an admin of its circle."""
+    reader: bool = False
+    """The user is a reader in its circle, and so can only comment and suggest."""
 
     def for_editor(self) -> ItemDetail:
         if (waiting := self.waiting) is None:

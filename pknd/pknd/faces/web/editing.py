@@ -14,7 +14,7 @@ from pkn_protocol.control.items import BY_SUGGESTION, NOT_AT_ALL, EditRequest, I
 from pkn_protocol.text.conflicts import MOST_WORDINGS, after_choice
 from pknd.base.errors import DomainError
 from pknd.faces.web.editor import Sheet, submitted, takes_files, values_of
-from pknd.faces.web.face import FACE, Face, field
+from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.faces.web.writing import as_new
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.headings import heading_of
@@ -58,8 +58,10 @@ async def editable(face: Face, ref: str) -> ItemDetail:
 async def _open(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     item = await editable(face, request.match_info["item"])
+    if item.reader:
+        return go_to(f"/items/{item.item}/suggest")
     if item.editing == BY_SUGGESTION:
-        raise refusal(item.kind, item.item)
+        raise refusal(item.kind, item.item, in_circle=item.in_circle)
     if item.id not in item.heads:
         # The old text takes the place of the current one.
         current = await face.services.items.show(item.item, fetch=True, timeout_s=_FETCH_SECONDS)
@@ -88,7 +90,11 @@ async def _edit(request: web.Request) -> web.StreamResponse:
             raise DomainError(ErrorCode.CONFLICT, _READERS_CHANGED if has_moved else _BASE_GONE) from error
         return f"/items/{published.item}", published.warnings
 
-    return await submitted(request, save, "edit.html", **await context_of(face, item))
+    context = await context_of(face, item)
+    if item.reader:
+        # The user became a reader while typing. The refused text comes back as a suggestion.
+        return await submitted(request, save, "suggest.html", action=f"/items/{ref}/suggest", **context)
+    return await submitted(request, save, "edit.html", **context)
 
 
 async def change_in(sheet: Sheet, item: ItemDetail) -> EditRequest:

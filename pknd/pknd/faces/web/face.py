@@ -223,8 +223,12 @@ class Face:
         return Near(near.people, item.audience) if is_in_circle else near
 
     async def circles(self) -> list[Circle]:
-        """The circles for which the user can write."""
+        """List the circles that the user is in."""
         return [one for one in (await self.services.circles.circles()).circles if one.joined]
+
+    async def writable_circles(self) -> list[Circle]:
+        """List the circles to which the user can add items."""
+        return [one for one in await self.circles() if not one.reader]
 
     async def readers(self, item: ItemDetail, near: Near) -> str:
         """Say who can read an item, in a sentence."""

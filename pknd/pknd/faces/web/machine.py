@@ -68,7 +68,7 @@ async def _show(
         for one in settings.settings
     }
     values |= {"name": status.name} | (typed or {})
-    circles = {values["default_audience"], *(one.name for one in await face.circles())}
+    circles = {values["default_audience"], *(one.name for one in await face.writable_circles())}
     try:
         at_login, no_login = await run_service(status.home, "show"), ""
     except DomainError as error:

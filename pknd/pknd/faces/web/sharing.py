@@ -40,7 +40,7 @@ async def _show(request: web.Request, **told: Any) -> web.StreamResponse:
         "readers.html",
         item=item,
         readers=readers,
-        circles=circles,
+        circles=[one for one in circles if not one.reader],
         people=people,
         is_own=is_own,
         **told,
@@ -71,7 +71,7 @@ async def _open_folder(request: web.Request) -> web.StreamResponse:
 async def _show_folder(request: web.Request, given: Mapping[str, Any], **told: Any) -> web.StreamResponse:
     face = request.app[FACE]
     typed = {name: field(given, name) for name in ("circle", "path", "to", "folder", "keep")}
-    circles = [one for one in await face.circles() if one.name != typed["circle"]]
+    circles = [one for one in await face.writable_circles() if one.name != typed["circle"]]
     return face.render(request, "folder_readers.html", circles=circles, typed=typed, **told)
 
 

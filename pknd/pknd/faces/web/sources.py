@@ -211,7 +211,7 @@ async def _is_for_circle(face: Face, fields: _Fields) -> bool:
 
 
 async def _circles(face: Face) -> list[str]:
-    return [one.name for one in (await face.services.circles.circles()).circles if one.joined]
+    return [one.name for one in await face.writable_circles()]
 
 
 async def _audiences(face: Face) -> dict[str, object]:

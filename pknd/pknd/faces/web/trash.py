@@ -30,7 +30,13 @@ async def _trash(request: web.Request) -> web.StreamResponse:
     wanted = ListFilter(audience=name, cursor=request.query.get("after") or None, trash=True)
     found, circle = await face.services.items.listed(wanted), await face.services.circles.circle(name)
     return face.render(
-        request, "trash.html", circle=name, is_admin=circle.admin, found=found, near=await face.speakers()
+        request,
+        "trash.html",
+        circle=name,
+        is_admin=circle.admin,
+        is_reader=circle.reader,
+        found=found,
+        near=await face.speakers(),
     )
 
 

@@ -21,7 +21,7 @@ class TreeView:
     def __init__(self, branch: Branch, near: Near) -> None:
         self.levels, self.circle, self._near = branch.levels, branch.circle, near
         self.folder = branch.levels[-1]
-        self.is_writable = True
+        self.is_writable = not branch.is_read_only
         if branch.circle is not None:
             self.name, self.query = branch.circle, urlencode({"circle": branch.circle})
             self._top = "/circle?" + urlencode({"name": branch.circle})

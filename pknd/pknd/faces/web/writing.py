@@ -37,11 +37,14 @@ async def _blank(request: web.Request) -> web.StreamResponse:
 
 async def _preselected(face: Face, asked: str) -> str:
     """Choose the readers that the form shows first. `asked` comes from the address."""
-    circles = [one.name for one in await face.circles()]
+    circles = [one.name for one in await face.writable_circles()]
     # An address may come from anywhere, so it cannot make a text public.
     if asked in (PRIVATE, *circles):
         return asked
     default = await face.services.config.setting("default_audience")
+    if any(one.reader and one.name in (asked, default.value) for one in await face.circles()):
+        # A text that was meant for a circle must not go to other people instead.
+        return PRIVATE
     is_unchosen = not asked and default.source is SettingSource.DEFAULT
     # An invitation link makes nobody trust anybody, so the usual readers would be nobody.
     if is_unchosen and len(circles) == 1 and not (await face.speakers()).trusted:
@@ -93,7 +96,7 @@ async def as_new(request: web.Request, reason: str) -> web.StreamResponse:
 
 
 async def _context(face: Face) -> dict[str, Any]:
-    return {"near": await face.speakers(), "circles": await face.circles()}
+    return {"near": await face.speakers(), "circles": await face.writable_circles()}
 
 
 def _check_same_readers(text: str, chosen: str) -> None:

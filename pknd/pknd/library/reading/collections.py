@@ -27,6 +27,7 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.library.reading.whereabouts import note_of
 from pknd.library.references import find_item
+from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.references import find_person
@@ -59,6 +60,8 @@ class Branch:
     circle: str | None
     author: str | None
     levels: list[Level]
+    is_read_only: bool = False
+    """The user is a reader in the circle."""
 
 
 class Collections:
@@ -172,8 +175,9 @@ class Collections:
             found = reader.children(path, limit=limit + 1, skip=skip if path == folder else 0)
             levels.append(Level(path, reader.folder(path).label, found[:limit], len(found) > limit))
         view = self._publisher.people
-        circle = None if request.circle is None else audience_label(view, find_audience(view, request.circle))
-        return Branch(circle, request.author, levels)
+        audience = None if request.circle is None else find_audience(view, request.circle)
+        circle = None if audience is None else audience_label(view, audience)
+        return Branch(circle, request.author, levels, only_reads(view, audience))
 
     def _reader(self, db: sqlite3.Connection, request: TreeRequest) -> TreeReader:
         view = self._publisher.people

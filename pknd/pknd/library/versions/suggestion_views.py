@@ -14,6 +14,7 @@ from pkn_protocol.records.suggestions import ACCEPTED, HEADING
 from pknd.library.versions.editors import accepting_device, governs, is_admin, way_to_edit
 from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.suggestions import OPEN, edits_by, suggestions_among, with_edits
+from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.states import state_of
@@ -58,6 +59,7 @@ def with_editors(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: P
         waiting=_waiting(db, held, detail, view) if way == THROUGH_AUTHOR and held.head else None,
         decides=governs(state, view),
         admin=is_admin(state, view),
+        reader=only_reads(view, state.circle),
         friends_edit=accepting_device(db, state) is not None,
     )
 

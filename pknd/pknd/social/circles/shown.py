@@ -8,7 +8,7 @@ from dataclasses import replace
 from pkn_protocol.control.circles import Circle, CircleMember, Continuation
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.teams.sections import followed_team
-from pkn_protocol.teams.team import AnyCircle
+from pkn_protocol.teams.team import AnyCircle, readers_of
 from pknd.social.circles.continuations import offers
 from pknd.social.circles.older_members import seen_older
 from pknd.social.circles.section_checks import waiting_words
@@ -24,7 +24,9 @@ def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) ->
     def member(person: AuthorId) -> CircleMember:
         name, claimed = view.name(person)
         past = circle.has_past(person) or person not in circle.people
-        return CircleMember(did_key(person), name, claimed, past, person in circle.admins)
+        return CircleMember(
+            did_key(person), name, claimed, past, person in circle.admins, reader=person in readers_of(circle)
+        )
 
     members, team = map(member, circle.members), view.teams.get(circle.id)
     outer, due = followed_team(circle), view.due.get(circle.id, frozenset())
@@ -34,6 +36,7 @@ def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) ->
         mine=circle.owner == view.me,
         joined=circle.id in view.circles,
         members=tuple(sorted(members, key=lambda one: (one.name.casefold(), one.id))),
+        reader=view.me in readers_of(circle),
         items=notes_in_circle(db, circle.id),
         leavers=tuple(map(member, sorted(circle.leavers))),
         admin=view.me in circle.admins and circle.id in view.circles,

@@ -1,0 +1,33 @@
+"""Links that admit readers (SPEC, Roles, Links)."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record
+from pkn_protocol.teams.changes import READER, ReaderLink
+from pkn_protocol.teams.team import AnyCircle, Team
+from pknd.social.circles.membership import Membership
+from pknd.social.circles.team_membership import invitation_act
+from pknd.social.circles.team_writer import TeamWriter
+from pknd.storage.environment import Environment
+from pknd.storage.store.social.invitations import SavedInvitation
+
+
+def add_reader_link(
+    db: sqlite3.Connection, env: Environment, members: Membership, saved: SavedInvitation
+) -> list[Record]:
+    """Write a link for readers, and return the records to send. Rosters know no roles, so they end here."""
+    link, team = invitation_act(saved), members.as_team(db, env).team
+    return TeamWriter(db, env, team.id).finish(ReaderLink(link.key, link.until))
+
+
+def admits_readers(team: Team | None, saved: SavedInvitation) -> bool:
+    return team is not None and invitation_act(saved).key in team.reader_links
+
+
+def role_by_link(circle: AnyCircle, key: bytes, guest: AuthorId) -> str | None:
+    """Return the `role` of a guest's seat. No link changes the role of a member."""
+    is_for_readers = isinstance(circle, Team) and key in circle.reader_links
+    return READER if is_for_readers and guest not in circle.people else None
