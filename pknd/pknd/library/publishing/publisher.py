@@ -49,6 +49,7 @@ from pknd.library.publishing.drafts import item_body, wording_of
 from pknd.library.publishing.next_version import time_after, version_time, with_lasting
 from pknd.library.publishing.web_pages import with_web_page, with_web_page_of
 from pknd.social.circles.membership import stored_membership, writing_key
+from pknd.social.circles.read_only import check_may_sign
 from pknd.social.circles.section_checks import check_not_waiting
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.people.service import People
@@ -514,6 +515,7 @@ class Publisher:
         time: int | None = None,
         extra: dict[str, Value] | None = None,
     ) -> tuple[Record, Record]:
+        check_may_sign(self._env.store, self.people, kind, audience, item)
         keys = self._env.keys
         try:
             record = sign_record(

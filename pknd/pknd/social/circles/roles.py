@@ -12,12 +12,13 @@ from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams.changes import ADMIN, READER, ROLES, WRITER, Add, Remove
-from pkn_protocol.teams.team import AnyCircle, Team, readers_of
+from pkn_protocol.teams.team import AnyCircle, readers_of
 from pknd.base.errors import DomainError
 from pknd.social.circles.commands import People, stored
 from pknd.social.circles.departures import write_departure
 from pknd.social.circles.membership import Membership, find_own_circle, membership
 from pknd.social.circles.older_members import seen_older
+from pknd.social.circles.sections import sections_to_demote_in
 from pknd.social.circles.service import NamedCircles
 from pknd.social.circles.shown import with_warnings
 from pknd.social.circles.team_membership import conflict, question, refuse
@@ -63,8 +64,8 @@ class Roles:
             if not request.yes:
                 _ask(db, view, before, person, role, is_alone=is_alone)
             said.extend(_consequences(db, view, before, person, role, now=env.now()))
-            for section in _sections(view, before) if person in before.admins else ():
-                if {view.me, person} <= stored(db, section).admins:
+            if person in before.admins:
+                for section in sections_to_demote_in(db, view.me, before.id, person):
                     sections[section.id] = _write_role(db, env, section.id, person, role)
             return _write_role(db, env, members.as_team(db, env).team.id, person, role)
 
@@ -139,16 +140,12 @@ def _consequences(
         yield "the circle's links no longer work; make a new link for newcomers"
 
 
-def _sections(view: PeopleView, team: AnyCircle) -> list[Team]:
-    return [one for one in view.circles.values() if isinstance(one, Team) and one.follows == team.id]
-
-
 def _in_sections(
     view: PeopleView, team: AnyCircle, person: AuthorId, role: str, changed: set[str]
 ) -> Iterator[str]:
     """Say which sections took the new role over, and where the person still has more rights."""
     name = view.listed([person])
-    for section in _sections(view, team):
+    for section in view.sections_of(team.id):
         label, held = circle_label(view, section), section.role_of(person)
         if section.id in changed:
             yield f"{name} is now a {role} in the section {label} too"
