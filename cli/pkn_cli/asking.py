@@ -30,12 +30,10 @@ def widening(send: Callable[[bool], _T], *, yes: bool) -> _T:
     return _asked(send, ErrorCode.WIDENS, "Give it more readers?", "it was not published", yes=yes)
 
 
-def confirming(send: Callable[[bool], _T], *, yes: bool) -> _T:
+def confirming(send: Callable[[bool], _T], *, yes: bool, question: str = "Do it anyway?") -> _T:
     """Send a request. If the daemon names a consequence, get the user's yes and send it again with that."""
     return (
-        send(True)
-        if yes
-        else _asked(send, ErrorCode.UNCONFIRMED, "Do it anyway?", "nothing was changed", yes=False)
+        send(True) if yes else _asked(send, ErrorCode.UNCONFIRMED, question, "nothing was changed", yes=False)
     )
 
 

@@ -32,6 +32,7 @@ from pkn_protocol.control.circles import (
     CircleMember,
     CircleRequest,
 )
+from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, SET_ROLE, RoleRequest
 from pkn_system import system
 
 _YES = click.option("--yes", "-y", is_flag=True, help="Do not ask.")
@@ -106,6 +107,8 @@ def show(app: App, name: str) -> None:
     _print(app, shown)
     if shown.older:
         app.note(f"with a pkn before 0.4: {', '.join(map(_called, shown.older))}. {OLDER_MEMBERS_MISS}")
+        if any(one.reader for one in (shown.owner, *shown.members)):
+            app.note(OLDER_MEMBERS_IGNORE_ROLES)
     if shown.work is not None:
         for line in work_lines(shown.work):
             app.say(line)
@@ -172,13 +175,44 @@ def remove(app: App, name: str, people: tuple[str, ...], strict: bool, yes: bool
 @command("admin", prints="the circle's name and its people.", examples=["pkn circle admin aero Bruno"])
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
-def admin(app: App, name: str, people: tuple[str, ...]) -> None:
+@_YES
+def admin(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
     """Make members admins of a circle.
 
     Admins are equal. Each adds, invites and removes people, also the one who made the circle, and reads all
-    of it. Only a removal takes that right away.
+    of it. On a terminal, the command asks first. To undo it: pkn circle role.
     """
+    if not yes and can_ask() and (shown := app.client.call(CIRCLE.of(name))).admin:
+        confirm(
+            f"An admin reads all of {harmless(shown.name)}, and can remove anybody, you too."
+            f" Give that right to {harmless(', '.join(people))}?",
+            otherwise="nothing was changed",
+        )
     _changed(app, app.answer(NAME_ADMINS.of(name), CircleRequest(people)))
+
+
+@command(
+    "role",
+    prints="the circle's name and its people.",
+    examples=["pkn circle role aero Dario reader", "pkn circle role aero Bruno writer"],
+)
+@click.argument("name")
+@click.argument("person")
+@click.argument("new_role", metavar="admin|writer|reader", type=click.Choice(("admin", "writer", "reader")))
+@_YES
+def role(app: App, name: str, person: str, new_role: str, yes: bool) -> None:
+    """Make a member an admin, a writer or a reader.
+
+    A reader reads, searches, comments, rates and suggests changes. A writer also adds, edits, moves and
+    deletes pages. An admin also decides who is in the circle.
+
+    It asks before it makes or demotes an admin. A demotion ends the circle's links, and is repeated in the
+    sections of which you are both admins. Only another admin can change your own role.
+    """
+    _changed(
+        app,
+        confirming(lambda sure: app.answer(SET_ROLE.of(name), RoleRequest(person, new_role, sure)), yes=yes),
+    )
 
 
 @command("unlink", prints="the circle's name and its people.", examples=["pkn circle unlink aero"])
@@ -195,7 +229,7 @@ def unlink(app: App, name: str) -> None:
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
 def accept(app: App, name: str, people: tuple[str, ...]) -> None:
-    """Accept late changes by former members.
+    """Accept changes by former members or readers.
 
     Notes, edits and retractions that came after a removal have no effect until then. See them first with pkn
     circle show: an accepted retraction deletes for good.
@@ -205,11 +239,19 @@ def accept(app: App, name: str, people: tuple[str, ...]) -> None:
 
 @command("delete", prints="the name of the circle.", examples=["pkn circle delete garden"])
 @click.argument("name")
-def delete(app: App, name: str) -> None:
+@_YES
+def delete(app: App, name: str, yes: bool) -> None:
     """Delete your circle.
 
-    Its members get nothing new, and keep what they have. Your items stay on this machine.
+    Its members get nothing new, and keep what they have. Your items stay on this machine. On a terminal, the
+    command asks first.
     """
+    if not yes and can_ask() and (shown := app.client.call(CIRCLE.of(name))).admin:
+        others = count(len(shown.members) - shown.owner_left, "other person", "other people")
+        confirm(
+            f"This ends {harmless(shown.name)} for you and {others}, and cannot be undone. Delete it?",
+            otherwise="nothing was changed",
+        )
     _changed(app, app.answer(DELETE_CIRCLE.of(name)), "deleted")
 
 
@@ -220,13 +262,14 @@ def leave(app: App, name: str, yes: bool) -> None:
     """Leave a circle.
 
     Nothing of it reaches you any more, and what you wrote stays. You leave its list when your daemon next
-    reaches an admin. Undo: pkn circle join, unless you were an admin or are removed. An admin can leave while
-    another one is online.
+    reaches an admin. Then the circle's links no longer work, and only an admin can add you again. An admin
+    can leave while another one is online.
     """
     if not yes and can_ask():
         shown = app.client.call(CIRCLE.of(name))
-        if shown.admin and sum(one.admin for one in (shown.owner, *shown.members)) > 1:
-            confirm("Only another admin can bring you back. Leave?", otherwise="you are still in it")
+        is_last_admin = shown.admin and sum(one.admin for one in (shown.owner, *shown.members)) == 1
+        if shown.joined and not is_last_admin and all(one.name != name for one in shown.continuations):
+            confirm("Only an admin can bring you back. Leave?", otherwise="you are still in it")
     _changed(
         app,
         confirming(lambda sure: app.answer(LEAVE_CIRCLE.of(name), CircleRequest(yes=sure)), yes=yes),
@@ -234,29 +277,55 @@ def leave(app: App, name: str, yes: bool) -> None:
     )
 
 
-@command("join", prints="the circle's name and its people.", examples=["pkn circle join garden"])
-@click.argument("name")
-def join(app: App, name: str) -> None:
-    """Join a circle that you left or were invited to.
-
-    A circle of somebody whom you do not trust waits until you join it. Notes that say "audience: NAME" go to
-    another person's circle only after you have joined it.
-    """
-    _changed(app, app.answer(JOIN_CIRCLE.of(name)))
-
-
-@command("continue", prints="the circle's name and its people.", examples=["pkn circle continue aero"])
+@command(
+    "join",
+    prints="the circle's name and its people.",
+    examples=["pkn circle join garden", "pkn circle join Bruno/aero"],
+)
 @click.argument("name")
 @_YES
-def continue_(app: App, name: str, yes: bool) -> None:
+def join(app: App, name: str, yes: bool) -> None:
+    """Join a circle that you were added to.
+
+    A circle of somebody whom you do not trust waits until you join it. Notes that say "audience: NAME" go to
+    another person's circle only after you have joined it. If you were a member before, the command asks the
+    connected admins to add you again.
+
+    It also follows a person who has continued a circle, after a question that names the admins. In a script,
+    the full name or --yes is the answer.
+    """
+    ask = "/" in name and not yes and can_ask()
+    joined = confirming(
+        lambda sure: app.answer(JOIN_CIRCLE.of(name), CircleRequest(yes=sure, ask=ask)),
+        yes=yes,
+        question="Come along?",
+    )
+    _changed(app, joined)
+
+
+@command(
+    "continue",
+    prints="the circle's name and its people.",
+    examples=["pkn circle continue aero", "pkn circle continue aero Chiara Dario"],
+)
+@click.argument("name")
+@click.argument("people", nargs=-1)
+@_YES
+def continue_(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
     """Continue a circle whose admins have gone.
 
     You become its only admin. It keeps its name, its items and its other members. Each of them comes along
     with pkn circle join. This also works after an admin has removed everybody.
+
+    Earlier admins and former members stay out, unless you name them as PEOPLE or add them later.
     """
-    _changed(
-        app, confirming(lambda sure: app.answer(CONTINUE_CIRCLE.of(name), CircleRequest(yes=sure)), yes=yes)
+    ask = not yes and can_ask()
+    continued = confirming(
+        lambda sure: app.answer(CONTINUE_CIRCLE.of(name), CircleRequest(people, yes=sure, ask=ask)),
+        yes=yes,
+        question="Continue it?",
     )
+    _changed(app, continued)
 
 
 def _offers(app: App, shown: Circle) -> None:
@@ -288,8 +357,11 @@ def _print(app: App, shown: Circle) -> None:
     rows += [[_reads(one), _called(one), key_ref(one.id)] for one in shown.members]
     print_table(["", "person", "key"], rows, flexible=1)
     _offers(app, shown)
-    if shown.admin and shown.leavers:
-        app.note(f"left, and can come back until you remove them: {', '.join(map(_called, shown.leavers))}")
+    for one in shown.returning:
+        who = f"{system.shell_word(shown.name)} {key_ref(one.id)}"
+        app.note(f"{_called(one)}, a former member, asks to come back; their late changes would then count")
+        app.note(f"to agree: {app.typed(f'circle add {who} --past')}")
+        app.note(f"to decline, and end the circle's links: {app.typed(f'circle remove {who}')}")
     if shown.outdated:
         app.note(
             f"with an older pkn, which needs the founder for keys: {', '.join(map(_called, shown.outdated))}"
@@ -305,11 +377,14 @@ def _print(app: App, shown: Circle) -> None:
 def _founder(shown: Circle) -> str:
     if shown.owner_left:
         return "made it, is out"
+    if not shown.owner.admin and any(one.admin for one in shown.members):
+        return "made it, reader" if shown.owner.reader else "made it, writer"
     return "made it, admin" if shown.owner.admin and any(one.admin for one in shown.members) else "made by"
 
 
 def _reads(member: CircleMember) -> str:
-    return "admin" if member.admin else "reads all" if member.past else "reads what is newer"
+    reads = "reads all" if member.past else "reads what is newer"
+    return "admin" if member.admin else f"reader, {reads}" if member.reader else reads
 
 
 def _owner(shown: Circle) -> str:
@@ -327,6 +402,7 @@ for _subcommand in (
     add,
     remove,
     admin,
+    role,
     unlink,
     accept,
     delete,

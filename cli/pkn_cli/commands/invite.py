@@ -38,7 +38,12 @@ def invite() -> None:
 @command(
     "new",
     prints="the invitation, and on a terminal also its QR code.",
-    examples=["pkn invite new", "pkn invite new --name Bruno --expires 12h", "pkn invite new --circle aero"],
+    examples=[
+        "pkn invite new",
+        "pkn invite new --name Bruno --expires 12h",
+        "pkn invite new --circle aero",
+        "pkn invite new --circle aero --reader",
+    ],
 )
 @click.option(
     "--expires",
@@ -50,8 +55,14 @@ def invite() -> None:
 @options.petname
 @options.addresses
 @click.option("--circle", metavar="CIRCLE", help="Make a link with which many people join your circle.")
+@click.option("--reader", is_flag=True, help="With --circle: the people join as readers, who cannot edit.")
 def new(
-    app: App, minutes: int | None, name: str | None, addresses: tuple[str, ...], circle: str | None
+    app: App,
+    minutes: int | None,
+    name: str | None,
+    addresses: tuple[str, ...],
+    circle: str | None,
+    reader: bool,
 ) -> None:
     """Make an invitation for one person, or a link for a circle.
 
@@ -61,12 +72,12 @@ def new(
     An invitation works once, and for the first person who has it. So send it on a way that you trust.
 
     A link works for all who have it, until it expires or you remove a member. They read and write in the
-    circle, earlier items too. It makes nobody trust anybody.
+    circle, earlier items too. With --reader they only read, comment and suggest. It makes nobody trust anybody.
 
     It has the addresses of this machine, and of up to two friends who can pass the guest on from the
     internet. Undo: pkn invite remove.
     """
-    request = InviteRequest(minutes, name, addresses, circle)
+    request = InviteRequest(minutes, name, addresses, circle, reader)
     with StatusLine("asking your router for a port", enabled=not app.json):
         reply = app.client.json(INVITE, request)
     print_invitation(app, app.result(Invitation, reply))
@@ -93,7 +104,7 @@ def list_invitations(app: App) -> None:
 
 def _name(one: Invitation) -> str:
     if one.circle is not None:
-        return f"the circle {harmless(one.circle)}"
+        return f"{'readers of ' if one.reader else ''}the circle {harmless(one.circle)}"
     return "a device of yours" if one.kind == "device" else person_name(one.petname, one.name)
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from pkn_cli import options
+from pkn_cli.asking import confirming
 from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
@@ -18,6 +19,7 @@ from pkn_cli.output.references import person_ref
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.circles import Circle
+from pkn_protocol.control.codec import Json
 from pkn_protocol.control.invitations import GIVE_UP_JOIN, JOIN, JOINS, Joining, JoinRequest, JoinState
 from pkn_protocol.control.status import SET_SETTING, SettingRequest
 from pkn_system import system
@@ -36,13 +38,15 @@ from pkn_system import system
 @click.option(
     "--give-up", "number", type=click.IntRange(1), metavar="N", help="Give up a waiting invitation."
 )
-def join(app: App, words: tuple[str, ...], name: str | None, number: int | None) -> None:
+@click.option("--yes", "-y", is_flag=True, help="Follow a link to other admins of a circle without asking.")
+def join(app: App, words: tuple[str, ...], name: str | None, number: int | None, yes: bool) -> None:
     """Accept an invitation, or list those that are waiting.
 
     Then you and the inviter trust each other: each can read what the other publishes to trusted people,
     earlier items too. You need not compare fingerprints. Undo: pkn untrust.
 
-    A circle's link makes you a member instead, and nobody trusts anybody. Undo: pkn circle leave.
+    A circle's link makes you a member instead, and nobody trusts anybody. Undo: pkn circle leave. If the link
+    is from a person who has continued your circle, you are asked first. A former member waits for an admin.
 
     If the inviter cannot be reached, the command says why. Your daemon goes on trying until the invitation
     expires, also after a restart.
@@ -52,14 +56,17 @@ def join(app: App, words: tuple[str, ...], name: str | None, number: int | None)
             raise click.UsageError("give an invitation or --give-up, not both")
         _give_up(app, number)
     elif words:
-        _join(app, " ".join(words), name)
+        _join(app, " ".join(words), name, yes=yes)
     else:
         _list(app)
 
 
-def _join(app: App, invitation: str, name: str | None) -> None:
-    with StatusLine("connecting to the inviter; Ctrl-C leaves it to your daemon", enabled=not app.json):
-        reply = app.client.json(JOIN, JoinRequest(invitation, name))
+def _join(app: App, invitation: str, name: str | None, *, yes: bool) -> None:
+    def send(sure: bool) -> Json:
+        with StatusLine("connecting to the inviter; Ctrl-C leaves it to your daemon", enabled=not app.json):
+            return app.client.json(JOIN, JoinRequest(invitation, name, sure))
+
+    reply = confirming(send, yes=yes, question="Come along?")
     found = read(Joining, reply)
     if app.json:
         app.print_json(reply)

@@ -16,7 +16,7 @@ def work_lines(work: CircleWork) -> Iterator[str]:
     for heading, named, total in (
         ("On one machine only", work.single, work.single_total),
         ("No member is known to have", work.lost, work.lost_total),
-        ("Late changes by former members, without effect", work.withheld, work.withheld_total),
+        ("Late changes by former members or readers, without effect", work.withheld, work.withheld_total),
     ):
         if total:
             yield from ("", f"{heading}:")

@@ -26,7 +26,7 @@ def print_invitation(app: App, one: Invitation) -> None:
         )
         again = app.typed("device invite" if one.kind == "device" else "invite")
         if one.circle is not None:
-            again += f" --circle {system.shell_word(one.circle)}"
+            again += f" --circle {system.shell_word(one.circle)}{' --reader' if one.reader else ''}"
         app.note(f"it {event}; to make another one: {again}")
         return
     code = qr_code(one.invitation, beside=_OTHER_LINES)
@@ -38,6 +38,8 @@ def print_invitation(app: App, one: Invitation) -> None:
         app.note("give it to nobody else: the machine that uses it reads all your items and acts as you")
     elif one.circle is not None:
         app.note(f"each person types: pkn join LINK; it works many times, until {moment(one.expires)}")
+        if one.reader:
+            app.note("they join as readers, who comment and suggest but cannot edit")
         ending = app.typed(f"invite remove {one.number}")
         app.note(f"anybody who has it can read all of {harmless(one.circle)}; to end it: {ending}")
     else:

@@ -49,7 +49,7 @@ class Circle:
     work: CircleWork | None = None
     """Absent in the list of circles, and unless the user is in it."""
     leavers: tuple[CircleMember, ...] = ()
-    """People who left by themselves. They can come back until an admin removes them."""
+    """Always empty, since only an admin brings a leaver back."""
     admin: bool = False
     """The user may change who is in it."""
     owner_left: bool = False
@@ -64,6 +64,8 @@ class Circle:
     """Members with a device that this machine last met on a release before 0.4."""
     reader: bool = False
     """The user is a reader in it."""
+    returning: tuple[CircleMember, ...] = ()
+    """For an admin: former members who ask to come back. Adding them agrees, and removing them declines."""
     team: str | None = None
     """For a section: the name of its team."""
     sections: tuple[str, ...] = ()
@@ -91,6 +93,8 @@ class CircleRequest:
     """The answer to the error `unconfirmed`."""
     strict: bool = False
     """For a removal: only their records that this machine holds count. Otherwise all earlier ones do."""
+    ask: bool = False
+    """A person is there to answer, so each change of admins by `join` or `continue` needs `yes`."""
     team: str | None = None
     """For a new circle: the team that it is a section of."""
 
@@ -120,6 +124,11 @@ CONTINUE_CIRCLE = Route(
     "POST /v1/circles/{circle}/continue",
     CircleRequest,
     Circle,
-    "Continue a circle as its admin; takes only `yes`",
+    "Continue a circle as its admin; `people` are earlier admins or former members who come along",
 )
-JOIN_CIRCLE = Route("POST /v1/circles/{circle}/join", NOTHING, Circle, "Join another person's circle")
+JOIN_CIRCLE = Route(
+    "POST /v1/circles/{circle}/join",
+    CircleRequest,
+    Circle,
+    "Join another person's circle; reads only `yes` and `ask`",
+)

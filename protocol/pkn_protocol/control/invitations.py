@@ -75,6 +75,8 @@ class JoinRequest:
 
     invitation: str
     petname: str | None = None
+    yes: bool = False
+    """The answer to the error `unconfirmed`, for a link that gives a known circle other admins."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -42,6 +42,11 @@ class Step(StrEnum):
     BLOCK_PERSON = "block-person"  # keep everything by `person` off this machine
     UNBLOCK_PERSON = "unblock-person"  # no longer block `person`
     LIST_CIRCLES = "list-circles"  # see the circles that the user is in
+    FOLLOW_CONTINUATION = "follow-continuation"  # say yes to the other admins of `circle`, a full name
+    CONTINUE_CIRCLE = "continue-circle"  # become the admin of `circle`, whose admins are out
+    JOIN_CIRCLE = "join-circle"  # take the members' list of `circle`
+    ADD_MEMBER = "add-member"  # add a person to `circle`
+    ANSWER_RETURN = "answer-return"  # add the former member `person` to `circle` again, or remove them
     LIST_INVITATIONS = "list-invitations"  # see the invitations that the user has made
     LIST_JOINS = "list-joins"  # see the invitations of others that are waiting
     # Other machines

@@ -13,11 +13,12 @@ from pkn_protocol.control.circles import OLDER_MEMBERS_MISS, Circle, CircleReque
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Person, Trust
+from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, RoleRequest
 from pknd.base.errors import DomainError
 from pknd.faces.web.collections import folder_context
 from pknd.faces.web.face import FACE, Face, Near, field, go_to
 
-_ACTS = "new|add|remove|admin|unlink|accept|delete|leave|join|continue|default"
+_ACTS = "new|add|remove|admin|role|unlink|accept|delete|leave|join|continue|default"
 _Said = dict[str, list[str]]
 """The consequences of the last act in each circle, until its view has shown them."""
 
@@ -35,7 +36,14 @@ def routes() -> list[web.RouteDef]:
 async def _all(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     near, found = await face.near(), await face.services.circles.circles()
-    return face.render(request, "circles.html", circles=found.circles, near=near, others=_candidates(near))
+    return face.render(
+        request,
+        "circles.html",
+        circles=found.circles,
+        near=near,
+        others=_candidates(near),
+        back=request.query.get("back", ""),
+    )
 
 
 async def _one(said: _Said, request: web.Request) -> web.StreamResponse:
@@ -55,11 +63,12 @@ async def _one(said: _Said, request: web.Request) -> web.StreamResponse:
         request,
         "circle.html",
         people=sorted(people, key=lambda one: not one.admin),
-        namesakes=Counter(one.name for one in (*people, *circle.leavers, *circle.voided)),
+        namesakes=Counter(one.name for one in (*people, *circle.returning, *circle.voided)),
         said=said.pop(circle.name, ()),
         invitations=invitations,
         is_default=is_default,
         older_members_miss=OLDER_MEMBERS_MISS,
+        older_members_ignore_roles=OLDER_MEMBERS_IGNORE_ROLES,
         circle=circle,
         near=near,
         others=others,
@@ -78,14 +87,24 @@ async def _act(said: _Said, request: web.Request) -> web.StreamResponse:
         field(fields, "called") or None,
         field(fields, "sure") == "yes",
         field(fields, "strict") == "yes",
+        ask=True,
     )
     try:
-        circle = await _carry_out(face, act, name, wanted)
+        if act == "role":
+            role = RoleRequest(field(fields, "person"), field(fields, "role"), wanted.yes)
+            circle = await face.services.roles.set_role(name, role)
+        else:
+            circle = await _carry_out(face, act, name, wanted)
     except DomainError as error:
         if error.code != ErrorCode.UNCONFIRMED:
             raise
         return face.render(
-            request, "circle_confirm.html", message=error.message, act=act, name=name, fields=fields.items()
+            request,
+            "circle_confirm.html",
+            message=error.message,
+            action=request.path,
+            back="/circles" if act in ("join", "continue") else "/circle?" + urlencode({"name": name}),
+            fields=fields.items(),
         )
     if act == "join" and not circle.joined:
         raise DomainError(ErrorCode.CONFLICT, f"you are not in {circle.name} yet", "; ".join(circle.warnings))
@@ -102,17 +121,35 @@ async def _carry_out(face: Face, act: str, name: str, wanted: CircleRequest) -> 
         circle = await circles.circle(name)
         await face.services.config.set("default_audience", circle.name)
         return circle
-    plain = {"delete": circles.delete, "join": circles.join, "unlink": circles.unlink}
+    if act in ("admin", "delete") and not wanted.yes:
+        await _ask_first(face, act, name, wanted)
+    plain = {"delete": circles.delete, "unlink": circles.unlink}
     with_request: dict[str, Callable[[str, CircleRequest], Awaitable[Circle]]] = {
         "new": circles.new,
         "add": circles.add,
         "remove": circles.remove,
         "admin": circles.admin,
         "accept": circles.accept,
+        "join": circles.join,
         "leave": circles.leave,
         "continue": circles.continue_,
     }
     return await (plain[act](name) if act in plain else with_request[act](name, wanted))
+
+
+async def _ask_first(face: Face, act: str, name: str, wanted: CircleRequest) -> None:
+    """Raise the question before an admin is named or a circle deleted. The service asks no script."""
+    circle = await face.services.circles.circle(name)
+    if act == "delete":
+        text = f"deleting {circle.name} ends it for all its people, and cannot be undone"
+    else:
+        chosen = [one.name for one in (circle.owner, *circle.members) if one.id in wanted.people]
+        text = (
+            f"as an admin, {', '.join(chosen or wanted.people)} reads all of {circle.name},"
+            " and can remove anybody, you too"
+        )
+    if circle.admin:
+        raise DomainError(ErrorCode.UNCONFIRMED, text)
 
 
 def _candidates(near: Near) -> list[Person]:

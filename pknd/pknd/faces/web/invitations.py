@@ -8,10 +8,12 @@ from urllib.parse import urlencode
 from aiohttp import web
 from markupsafe import Markup
 
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.invitations.invitation import BadInvitation, Flaw
 from pkn_protocol.invitations.text import read_invitation
+from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, field, go_to
 
 _DIAL_SECONDS = 15.0
@@ -34,7 +36,9 @@ async def _invite(request: web.Request) -> web.StreamResponse:
     fields = await face.form(request)
     name = " ".join(field(fields, "name").split()) or None
     minutes, circle = _MINUTES.get(field(fields, "lasts")), field(fields, "circle") or None
-    made = await face.services.invitations.invite(InviteRequest(minutes, name, circle=circle))
+    made = await face.services.invitations.invite(
+        InviteRequest(minutes, name, circle=circle, reader=field(fields, "role") == "reader")
+    )
     return go_to(f"/invitations/{made.number}")
 
 
@@ -60,7 +64,19 @@ async def _connect(request: web.Request) -> web.StreamResponse:
     fields = await face.form(request)
     given = field(fields, "address").strip()
     if _is_invitation(given):
-        joining = await face.services.joins.join(JoinRequest(given))
+        try:
+            joining = await face.services.joins.join(JoinRequest(given, yes=field(fields, "sure") == "yes"))
+        except DomainError as error:
+            if error.code != ErrorCode.UNCONFIRMED:
+                raise
+            return face.render(
+                request,
+                "circle_confirm.html",
+                message=error.message,
+                action=request.path,
+                back="/circles",
+                fields=fields.items(),
+            )
         if joining.circle is not None:
             return go_to("/circle?" + urlencode({"name": joining.circle.name}))
         return go_to("/people#invite" if joining.person is None else f"/people/{joining.person.id}")

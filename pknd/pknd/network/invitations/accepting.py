@@ -13,10 +13,13 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.invitations.invitation import REMEMBERED_MS, BadInvitation, Flaw, Invitation, Kind
 from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.ids import did_key
+from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
 from pknd.network.invitations.joining import CLOCKS_DIFFER_MS, EXPIRED, FULL, Attempt, Joining
 from pknd.network.invitations.reaching import ANOTHER_PERSON, CROWDED, NO_ANSWER
 from pknd.network.peers.service import join_address
+from pknd.social.circles.consent import following_question
+from pknd.social.circles.continuations import follow
 from pknd.social.circles.shown import shown_circle
 from pknd.social.people.petnames import checked_petname
 from pknd.social.people.service import People
@@ -28,6 +31,7 @@ from pknd.storage.store.social.invitations import (
     save_invitation,
     saved_invitations,
 )
+from pknd.storage.store.social.teams import known_circle
 
 MOST_JOINS = 32
 """Invitations that are tried or ended. Each is dialled again and again."""
@@ -94,6 +98,8 @@ class Joins:
                 "the pkn of another person answers at the address of this link",
                 "use it on the inviter's network, or ask for a new one",
             )
+        if attempt.rival is not None:
+            await self._follow(attempt, attempt.rival, yes=request.yes)
         shape = await self._shape(attempt.saved, attempt)
         if attempt.is_over:
             # The user gets to know it now. What happens later is news.
@@ -125,6 +131,17 @@ class Joins:
         shape = await self._shape(saved, self._joining.attempts.get(number))
         await self._joining.give_up(number)
         return shape
+
+    async def _follow(self, attempt: Attempt, rival: AnyCircle, *, yes: bool) -> None:
+        """Follow the continuation that a link led to, or raise the question."""
+        store = self._env.store
+        if not yes:
+            await self._joining.give_up(attempt.saved.number)
+            held = await store.read(lambda db: known_circle(db, rival.id))
+            raise following_question(self._people.view, held, rival)
+        await store.write(lambda db: follow(db, rival.id, rival.root))
+        await self._people.circles_changed(())
+        attempt.ended, attempt.circle, attempt.inviter = None, rival.id, rival.owner
 
     def _read(self, text: str) -> Invitation:
         content = checked_invitation(text)

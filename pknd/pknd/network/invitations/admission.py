@@ -90,7 +90,7 @@ class Host:
                     return await self._circles.answer(circle, peer, message)
             async with self._turn:
                 if isinstance(message, m.Seat):
-                    return await answer_member(self._env, self._people, peer.author, message)
+                    return await answer_member(self._env, self._people, self._tasks, peer.author, message)
                 return await self._decide(peer, message)
         except DomainError as error:
             log.event("invitation.failed", LogLevel.WARNING, error=error.line())

@@ -9,6 +9,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.invitations.invitation import Address, Invitation
 from pkn_protocol.invitations.links import (
+    pin_of,
     proves_link,
     read_referral,
     read_welcome,
@@ -20,13 +21,14 @@ from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.fields import BadField
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
+from pkn_protocol.teams.team import AnyCircle
 from pknd.base import log
 from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
 from pknd.network.peers.service import parse_address
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.grants import GrantKeeper
-from pknd.social.circles.continuations import follow_invitation
+from pknd.social.circles.continuations import follow, link_needs_consent, rival_of_link
 from pknd.social.circles.membership import membership
 from pknd.social.circles.rosters import keys_for
 from pknd.social.circles.seats import admit_guest, managed_circle
@@ -51,6 +53,14 @@ from pknd.storage.store.social.teams import (
 
 _ANNOUNCE_SECONDS = 2.0
 """A guest's answer waits at most so long for the members to be told, and a crowd is gathered so long."""
+
+
+class NeedsConsent(Exception):
+    """A link that leads to other admins of a circle, whom the user has not agreed to."""
+
+    def __init__(self, rival: AnyCircle) -> None:
+        super().__init__(rival.name)
+        self.rival = rival
 
 
 class CircleAdmission:
@@ -137,6 +147,11 @@ def referred_to(invitation: Invitation, host: Connection, reply: m.Joined) -> li
     ]
 
 
+def was_member(db: sqlite3.Connection, me: AuthorId, link: Invitation) -> bool:
+    """Tell whether the user has been in the circle of a link."""
+    return any(pin_of(link.secret, circle) == link.pin for circle in noted_circles(db, me))
+
+
 def _newest_key(
     db: sqlite3.Connection, env: Environment, audience: str, peer: PeerAuthenticated
 ) -> list[bytes]:
@@ -159,7 +174,7 @@ async def enter_circle(
     """Join the circle of an invitation, and return its audience; None if the host's records do not let us in.
 
     Raises:
-        ConnectionClosed, TimeoutError.
+        ConnectionClosed, TimeoutError, NeedsConsent.
     """
     try:
         audience, blocks = read_welcome(data, saved.content)
@@ -171,9 +186,14 @@ async def enter_circle(
         await changes.pull(host, audience, wanted=True)
 
     def join(db: sqlite3.Connection) -> bool:
-        follow_invitation(db, env.keys.author, audience, saved.content, invitation_act(saved).key)
+        me, key = env.keys.author, invitation_act(saved).key
+        if (rival := rival_of_link(db, me, audience, saved.content, key)) is not None:
+            if link_needs_consent(db, me, audience):
+                raise NeedsConsent(rival)
+            follow(db, audience, rival.root)
         circle = known_circle(db, audience)
-        if circle is None or env.keys.author not in circle.people:
+        # Any other host has added the user to a continuation that was not stored.
+        if circle is None or me not in circle.people or host.peer.author not in circle.removers:
             return False
         choose_circle(db, audience, is_in=True)
         note_circle(db, saved.number, audience)

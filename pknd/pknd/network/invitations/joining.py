@@ -23,6 +23,7 @@ from pkn_protocol.invitations.invitation import (
 from pkn_protocol.invitations.links import link_proof
 from pkn_protocol.invitations.proof import proof_of
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.teams.team import AnyCircle
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -31,7 +32,7 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.invitations.admission import Spend, trust_by_invitation
-from pknd.network.invitations.circles import enter_circle, referred_to
+from pknd.network.invitations.circles import NeedsConsent, enter_circle, referred_to, was_member
 from pknd.network.invitations.introducers import Introducers
 from pknd.network.invitations.reaching import (
     ENDED_EARLY,
@@ -43,6 +44,7 @@ from pknd.network.invitations.reaching import (
 from pknd.network.peers.service import join_address
 from pknd.network.sync.changes import ChangeExchange
 from pknd.social.people.service import People
+from pknd.social.trust.audiences import full_circle_name
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import (
     SavedInvitation,
@@ -124,6 +126,8 @@ class Attempt:
     ended: str | None = None
     inviter: AuthorId | None = None
     circle: str | None = None
+    rival: AnyCircle | None = None
+    """The continuation that a link led to, and that waits for the user's yes."""
     admins: tuple[Address, ...] = ()
     """Addresses that members have named for an invitation."""
     round_over: asyncio.Event = field(default_factory=asyncio.Event)
@@ -304,6 +308,12 @@ class Joining:
             )
         except (ConnectionClosed, TimeoutError):
             raise InviterNotReached((Unreached(join_address(*connection.remote), ENDED_EARLY),)) from None
+        except NeedsConsent as error:
+            attempt.rival, name = error.rival, full_circle_name(self._people.view, error.rival)
+            await self._end(
+                attempt, f"this link leads to other admins; to follow them, join the circle {name}"
+            )
+            return True
         attempt.circle = attempt.circle or circle
         if attempt.circle is not None:
             attempt.problems, attempt.inviter = (), connection.peer.author
@@ -353,6 +363,8 @@ class Joining:
             ):
                 attempt.admins = tuple(dict.fromkeys((*admins, *attempt.admins)))[:MOST_ADDRESSES]
                 problem = "pknd there cannot admit you now, and no other admin was reached"
+                if await self._env.store.read(lambda db: was_member(db, view.me, content)):
+                    problem = "you were in this circle before, so an admin must add you; ask one"
         raise InviterNotReached((Unreached(join_address(*connection.remote), problem),))
 
     async def _end(self, attempt: Attempt, reason: str) -> None:

@@ -1,4 +1,4 @@
-"""Leaving a circle and coming back: a member tells an admin, whose daemon makes the change."""
+"""Leaving a circle: a member tells an admin, whose daemon makes the change."""
 
 from __future__ import annotations
 
@@ -9,11 +9,14 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.invitations.links import pin_of
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.team import AnyCircle
+from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.social.circles.membership import membership
-from pknd.social.circles.seats import change_seat
+from pknd.social.circles.older_members import seen_older
+from pknd.social.circles.returns import needs_admin, note_request
+from pknd.social.circles.seats import let_leave
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -28,18 +31,29 @@ _ANSWER_SECONDS = 5.0
 """A request without an answer is made again on the next connection."""
 
 
-async def answer_member(env: Environment, people: People, person: AuthorId, request: m.Seat) -> m.Joined:
-    """Let a member leave, or a leaver come back. An earlier state of the database decides nothing."""
-    circle = people.view.circles.get(request.circle)
-    if circle is None or person not in circle.people.union(circle.leavers):
+async def answer_member(
+    env: Environment, people: People, tasks: Tasks, person: AuthorId, request: m.Seat
+) -> m.Joined:
+    """Let a member leave, or refuse a return. An earlier state of the database decides nothing."""
+    view = people.view
+    circle = view.circles.get(request.circle)
+    if circle is None or view.me not in circle.admins or person not in circle.people | circle.former:
         return m.Joined(m.JoinState.UNKNOWN)
     if env.store.pause.is_on:
         return m.Joined(m.JoinState.NOT_NOW)
-    state, grants = await env.store.write(
-        lambda db: change_seat(db, env, request.circle, person, back=request.back)
-    )
+    if request.back:
+        if person in circle.people:
+            return m.Joined(m.JoinState.ADMITTED)
+        # Older releases ask by themselves, also after a removal.
+        if needs_admin(circle, person) and not await env.store.read(
+            lambda db: seen_older(db, view, [person])
+        ):
+            await env.store.write(lambda db: note_request(db, circle, person))
+        return m.Joined(m.JoinState.UNKNOWN)
+    state, grants = await env.store.write(lambda db: let_leave(db, env, request.circle, person))
     if grants is not None:
-        await people.circles_changed(grants)
+        # The reply goes first, since the new view closes the leaver's connection.
+        tasks.begin(people.circles_changed(grants))
     return m.Joined(state)
 
 
@@ -62,12 +76,12 @@ class SeatRequests:
         return states[0] if states and m.JoinState.NOT_NOW not in states else m.JoinState.NOT_NOW
 
     async def run(self) -> None:
-        """Tell admins of the choices that their circles do not show, once a connection and change."""
+        """Tell admins that the user has left their circles, once a connection and change."""
         while True:
             await self._changed.wait(gather=_GATHER_SECONDS)
             await self._env.store.pause.wait()
-            for circle, back in await self._env.store.read(self._due):
-                question = membership(circle).version(), back
+            for circle in await self._env.store.read(self._due):
+                question = membership(circle).version()
                 asked = [
                     self._asked.setdefault(connection, {})
                     for connection in self._connections_to_admins(circle)
@@ -75,13 +89,13 @@ class SeatRequests:
                 if any(one.get(circle.id) != question for one in asked):
                     for one in asked:
                         one[circle.id] = question
-                    await self.tell(circle, m.Seat(circle.id, back))
+                    await self.tell(circle, m.Seat(circle.id))
 
     def _connections_to_admins(self, circle: AnyCircle) -> list[Connection]:
         admins = membership(circle).approvers() - {self._env.keys.author}
         return [one for one in self._network.connections.values() if one.peer.author in admins]
 
-    def _due(self, db: sqlite3.Connection) -> list[tuple[AnyCircle, bool]]:
+    def _due(self, db: sqlite3.Connection) -> list[AnyCircle]:
         choices, me = choices_of_circles(db), self._env.keys.author
         if not choices:
             return []
@@ -90,10 +104,10 @@ class SeatRequests:
             one.content for one in saved_invitations(db, own=False) if not (one.joined or one.ended)
         ]
         return [
-            (circle, choices[audience])
+            circle
             for audience, circle in known_circles(db).items()
-            if audience in choices
-            and membership(circle).is_request_due(db, me, back=choices[audience])
+            if choices.get(audience) is False
+            and membership(circle).is_leaving_due(db, me)
             and all(one.pin != pin_of(one.secret, audience) for one in invitations)
         ]
 

@@ -23,6 +23,7 @@ from pkn_protocol.invitations.invitation import (
 from pkn_protocol.invitations.links import pin_of
 from pkn_protocol.invitations.text import write_invitation
 from pkn_protocol.records.ids import did_key
+from pkn_protocol.records.model import Record
 from pknd.base.errors import DomainError
 from pknd.network.invitations.addresses import is_local
 from pknd.network.invitations.circles import admin_addresses
@@ -30,6 +31,7 @@ from pknd.network.invitations.introducers import Introducers
 from pknd.network.peers.service import join_address, parse_address
 from pknd.network.port_mapping.mapper import PortMapper
 from pknd.social.circles.membership import find_own_circle, stored_membership
+from pknd.social.circles.reader_links import add_reader_link, admits_readers
 from pknd.social.circles.seats import is_suspended
 from pknd.social.people.petnames import checked_petname
 from pknd.social.people.service import People
@@ -90,11 +92,20 @@ class InvitationDesk:
             kind, circle = Kind.CIRCLE, find_own_circle(self._people.view, request.circle).id
             if petname is not None:
                 raise DomainError(ErrorCode.BAD_REQUEST, "a link is for many people", "leave out the name")
+        elif request.reader:
+            raise DomainError(ErrorCode.BAD_REQUEST, "only a circle has readers", "name the circle")
         async with self._mapper.inviting():
-            return await self._make(kind, minutes, petname, given, circle)
+            return await self._make(kind, minutes, petname, given, circle, reader=request.reader)
 
     async def _make(
-        self, kind: Kind, minutes: int, petname: str | None, given: tuple[Address, ...], circle: str | None
+        self,
+        kind: Kind,
+        minutes: int,
+        petname: str | None,
+        given: tuple[Address, ...],
+        circle: str | None,
+        *,
+        reader: bool,
     ) -> shapes.Invitation:
         now, secret = self._env.now(), self._env.random_bytes(SECRET_BYTES)
         pin = b"" if circle is None else pin_of(secret, circle)
@@ -119,6 +130,8 @@ class InvitationDesk:
                 "give fewer or shorter addresses",
             )
 
+        records: list[Record] = []
+
         def work(db: sqlite3.Connection) -> SavedInvitation:
             forget_old_invitations(db, own=True, before=now - REMEMBERED_MS)
             if len(saved_invitations(db, own=True)) >= MOST_SAVED:
@@ -129,11 +142,16 @@ class InvitationDesk:
                 )
             saved = save_invitation(db, write_invitation(content), own=True, petname=petname, now=now)
             if circle is not None and (members := stored_membership(db, circle)):
-                saved = replace(saved, circle=circle, basis=members.add_invitation(db, self._env, saved))
+                if reader:
+                    records.extend(add_reader_link(db, self._env, members, saved))
+                basis = None if reader else members.add_invitation(db, self._env, saved)
+                saved = replace(saved, circle=circle, basis=basis)
                 note_circle(db, saved.number, circle, saved.basis)
             return saved
 
         made = await self._change(work)
+        if records:
+            await self._people.circles_changed(records)
         await self._env.store.pause.allow(f"invitation {made.number}")
         return made
 
@@ -203,4 +221,5 @@ class InvitationDesk:
             open_port=self._mapper.notice if state is shapes.InvitationState.OPEN else None,
             circle=saved.circle and audience_label(self._people.view, saved.circle),
             suspended=suspended,
+            reader=admits_readers(self._people.view.teams.get(saved.circle or ""), saved),
         )

@@ -14,7 +14,7 @@ from pkn_protocol.invitations.invitation import Invitation
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import named_circles
-from pkn_protocol.teams.changes import Add, Link, sign_change
+from pkn_protocol.teams.changes import Add, Link, ReaderLink, sign_change
 from pkn_protocol.teams.continuing import carried_over, may_offer
 from pkn_protocol.teams.log import ORIGINAL
 from pkn_protocol.teams.team import AnyCircle, Team
@@ -27,14 +27,19 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.settings import get_setting, put_setting
 from pknd.storage.store.social.circles import choose_circle, rosters
-from pknd.storage.store.social.people import claimed_names, device_block
+from pknd.storage.store.social.people import claimed_names, device_block, devices_of
 from pknd.storage.store.social.teams import add_changes, choose_root, continuations, known_circle, team_from
 
 _C = TypeVar("_C", bound=AnyCircle)
 
 
-def continue_circle(db: sqlite3.Connection, env: Environment, old: AnyCircle) -> list[Record]:
-    """Take over a circle with the user as its only admin, and return the records to send."""
+def continue_circle(
+    db: sqlite3.Connection, env: Environment, old: AnyCircle, brought: Collection[AuthorId] = ()
+) -> list[Record]:
+    """Take over a circle with the user as its only admin, and return the records to send.
+
+    `brought` are earlier admins or former members who come along as plain members.
+    """
     me, now, names = env.keys.author, env.now(), {**claimed_names(db), **old.names}
     seat = Add(me, names.get(me, ""), admin=True, continues=True)
     first = sign_change(seat, circle=old.id, author=me, key=env.keys.device_key, time=now)
@@ -43,12 +48,23 @@ def continue_circle(db: sqlite3.Connection, env: Environment, old: AnyCircle) ->
     note_compared(db, old.id, now)
     writer = TeamWriter(db, env, old.id)
     writer.write(*carried_over(old, me, names))
+    writer.write(*(_seat_again(old, one, names.get(one, "")) for one in brought))
     key = writer.key()
     return [
         record
-        for person in sorted(writer.team.former)
+        for person in sorted(writer.team.former | writer.team.readers)
         for record in carry_over_departure(db, env, old, key, person)
     ]
+
+
+def _seat_again(old: AnyCircle, person: AuthorId, name: str) -> Add:
+    """Give a person the past only if they had it, and keep a reader a reader."""
+    if not isinstance(old, Team):
+        return Add(person, name, past=person == old.owner)
+    seats = sorted(old.log.all_seats(person), key=lambda seat: old.log.order(seat[0].id))
+    adds = [add for seat, add in seats if not old.log.is_void(seat.id)]
+    role = next((add.role for add in reversed(adds) if add.role or add.admin), None)
+    return Add(person, name, past=any(add.past for add in adds), role=role)
 
 
 def follow(db: sqlite3.Connection, circle: str, root: bytes) -> None:
@@ -91,15 +107,26 @@ def _alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
     ]
 
 
-def follow_invitation(
+def rival_of_link(
     db: sqlite3.Connection, me: AuthorId, circle: str, invitation: Invitation, key: bytes
-) -> None:
-    """Accept a member's takeover of a circle when the user joins by an invitation from the new admins."""
-    for one in continuations(db):
-        # The inviter must have signed the invitation into this takeover's log of member changes.
-        is_invited = any(act.key == key and invitation.is_by(made.author) for made, act in one.log.acts(Link))
-        if one.id == circle and is_invited and may_offer(one, known_circle(db, circle), me):
-            follow(db, circle, one.root)
+) -> AnyCircle | None:
+    """Find the variant of a circle that a link leads to, unless the user follows that already."""
+
+    def has_link(one: AnyCircle) -> bool:
+        if not isinstance(one, Team):
+            return invitation.is_by(one.owner)
+        # The inviter must have signed the invitation into this log, since anybody can repeat its key.
+        links = [*one.log.acts(Link), *one.log.admin_acts(ReaderLink)]
+        return any(act.key == key and invitation.is_by(made.author) for made, act in links)
+
+    if isinstance(held := known_circle(db, circle), Team) and has_link(held):
+        return None
+    return next((one for one in reversed(_alternatives(db, me)) if one.id == circle and has_link(one)), None)
+
+
+def link_needs_consent(db: sqlite3.Connection, me: AuthorId, circle: str) -> bool:
+    """Tell whether following a link could replace a member list that one of the user's machines knows."""
+    return known_circle(db, circle) is not None or len(devices_of(db, me)) > 1
 
 
 def doubts(
@@ -125,19 +152,18 @@ def offer_called(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | N
     return found[-1] if len({one.owner for one in found}) == 1 else None
 
 
-def continuation_to_join(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle | None:
+def continuation_to_join(
+    db: sqlite3.Connection, view: PeopleView, ref: str, *, asked: bool
+) -> AnyCircle | None:
     """Find which of several rival circles the user means by `pkn circle join REF`.
 
     A circle gets a rival when a member takes it over as new admin. Return None for an ordinary join.
+    `asked`: the user gets a question or has answered it, so a name that fits several may mean a rival.
     """
-    offer, meant = (
-        offer_called(db, view, ref),
-        circles_called({**view.offered, **view.circles}, view, ref, members=True),
-    )
+    offer, meant = offer_called(db, view, ref), _present_called(view, ref)
     if "/" in ref:
-        return offer or (
-            None if meant else next(reversed(_called(view, ref, _alternatives(db, view.me))), None)
-        )
+        stored = next(reversed(_called(view, ref, _alternatives(db, view.me))), None)
+        return offer or (stored if asked or not meant else None)
     # Somebody whom an admin has added means that admin's circle, and may not have seen the offer.
     if any(one.admins and one.id in view.offered for one in meant):
         return None
@@ -145,6 +171,15 @@ def continuation_to_join(db: sqlite3.Connection, view: PeopleView, ref: str) -> 
     if offer is not None and all(one.id == offer.id and offer.people <= one.people for one in meant):
         return offer
     return None
+
+
+def names_only_a_rival(view: PeopleView, ref: str) -> bool:
+    """Tell whether `ref` is a full name that none of the user's present circles has."""
+    return "/" in ref and not _present_called(view, ref)
+
+
+def _present_called(view: PeopleView, ref: str) -> list[AnyCircle]:
+    return circles_called({**view.offered, **view.circles}, view, ref, members=True)
 
 
 def _called(view: PeopleView, ref: str, circles: Iterable[_C]) -> list[_C]:

@@ -3,23 +3,27 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Collection
 
 from pkn_protocol.channel.messages import JoinState, Seat
 from pkn_protocol.control.circles import Circle, CircleRequest
-from pkn_protocol.records.ids import did_key
+from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams.team import AnyCircle
 from pknd.social.circles import continuations
+from pknd.social.circles.arguments import found_people
 from pknd.social.circles.commands import CircleCommands, stored
+from pknd.social.circles.consent import following_question, founding_facts, named
 from pknd.social.circles.continuations import offer_called
 from pknd.social.circles.membership import membership
 from pknd.social.circles.shown import with_warnings
-from pknd.social.circles.team_membership import conflict, question
+from pknd.social.circles.team_membership import check_size, conflict, question, refuse
 from pknd.social.circles.work_report import circle_work
 from pknd.social.trust.audiences import circles_called, find_circle, full_circle_name
+from pknd.social.trust.view import PeopleView
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.social.circles import choose_circle
-from pknd.storage.store.social.teams import known_circles
+from pknd.storage.store.social.circles import choices_of_circles, choose_circle
+from pknd.storage.store.social.teams import known_circle, known_circles
 
 _ROSTER_SECONDS = 5.0
 """Time that `join` waits for the new member list after an admin has agreed."""
@@ -38,22 +42,27 @@ class Participation(CircleCommands):
         found = find_circle(view, ref, view.circles if is_member else await env.store.read(known_circles))
         await self._compare(found.id)
 
-        def work(db: sqlite3.Connection) -> tuple[AnyCircle, list[Record]]:
-            old = stored(db, found)
+        def work(db: sqlite3.Connection) -> tuple[AnyCircle, list[AuthorId], list[Record]]:
+            old, view = stored(db, found), self._people.view
             if view.me in old.admins:
                 raise conflict(f"you are an admin of {old.name}", "it needs no other beginning")
-            if not request.yes and (
-                doubts := "; ".join(continuations.doubts(db, env, self._people.view, old, online))
-            ):
-                raise question(doubts, "talk to the members first")
-            return old, continuations.continue_circle(db, env, old)
+            people = found_people(db, view, request.people)
+            refuse(view, set(people) - old.people - old.former, f"not in {old.name}", "add them afterwards")
+            brought = [one for one in people if one in old.admins or one in old.former]
+            check_size(len({view.me, *brought, *(old.people - old.admins)}))
+            doubts = list(continuations.doubts(db, env, view, old, online))
+            if not request.yes and (doubts or request.ask):
+                facts = [*doubts, founding_facts(view, old, brought), *_left_out(view, old, brought)]
+                raise question("; ".join(facts), "talk to the members first")
+            return old, brought, continuations.continue_circle(db, env, old, brought)
 
-        old, records = await env.store.write(work)
+        old, brought, records = await env.store.write(work)
         await self.announce(old.id, records)
+        view = self._people.view
         said = ["you are its admin; each member is asked to come along, and gets your new items only then"]
-        if old.admins:
-            said.append(f"earlier admins are out until you add them: {self._people.view.listed(old.admins)}")
-        return with_warnings(await self.present(old), *said)
+        if admins := old.admins.difference(brought):
+            said.append(f"earlier admins are out until you add them: {view.listed(admins)}")
+        return with_warnings(await self.present(old), *said, *_left_out(view, old, brought))
 
     async def leave(self, ref: str, request: CircleRequest = _UNCONFIRMED) -> Circle:
         """Leave a circle, or decline a member's offer to become the circle's new admin."""
@@ -64,7 +73,8 @@ class Participation(CircleCommands):
             return with_warnings(await self.present(offer), said)
         circle = find_circle(view, ref)
         await self._hand_over(circle, yes=request.yes)
-        await store.write(lambda db: membership(circle).note_choice(db, view.me, is_in=False))
+        await store.write(lambda db: membership(circle).note_leaving(db, view.me))
+        is_connected = not (circle.admins - {view.me}).isdisjoint(self._people.online())
         # The new view ends the connections to the members.
         state = await self._tell_admins(circle, Seat(circle.id))
         if is_refused := state is JoinState.UNKNOWN and view.me in circle.admins:
@@ -77,38 +87,59 @@ class Participation(CircleCommands):
             )
         notes = ["what you wrote until now stays in the circle"]
         if state is JoinState.NOT_NOW:
-            notes.append("no admin is connected; you leave its list when this machine reaches one")
+            notes.append(
+                "an admin is connected, but has not confirmed it; this machine goes on asking"
+                if is_connected
+                else "no admin is connected; you leave its list when this machine reaches one"
+            )
+        notes.append(
+            "once you are off its list, its links no longer work and only an admin can add you again"
+        )
         return with_warnings(await self.present(circle), *notes)
 
-    async def join(self, ref: str) -> Circle:
-        """Join or rejoin a circle, or accept a member's offer to become the circle's new admin."""
-        store, view = self._env.store, self._people.view
-        if chosen := await store.read(lambda db: continuations.continuation_to_join(db, view, ref)):
-            await store.write(lambda db: continuations.follow(db, chosen.id, chosen.root))
-            await self.announce(chosen.id, [])
-            admins = self._people.view.listed(chosen.admins) or "none"
-            said = [f"the admins of {chosen.name} are now: {admins}"]
-            if (before := view.circles.get(chosen.id)) is not None:
-                said.append(f"to go back, join {full_circle_name(view, before)}")
-            return with_warnings(await self.present(chosen), *said)
-        known = view.offered if circles_called(view.offered, view, ref) else view.circles
-        circle = find_circle(view, ref, known)
-        await store.write(lambda db: membership(circle).note_choice(db, view.me, is_in=True))
+    async def join(self, ref: str, request: CircleRequest = _UNCONFIRMED) -> Circle:
+        """Join a circle, ask to come back to it, or follow a member who has continued it."""
+        store, view, asked = self._env.store, self._people.view, request.ask or request.yes
+        if rival := await store.read(
+            lambda db: continuations.continuation_to_join(db, view, ref, asked=asked)
+        ):
+            # In a script, the full name is the yes.
+            yes = request.yes or (not request.ask and continuations.names_only_a_rival(view, ref))
+            return await self._follow(rival, yes=yes)
+        circle = await store.read(lambda db: _circle_to_join(db, view, ref))
+        had_left = (await store.read(choices_of_circles)).get(circle.id) is False
+        await store.write(lambda db: choose_circle(db, circle.id, is_in=True))
         await self._people.circles_changed(())
         joined = await self.present(circle)
-        if view.me in circle.admins:
+        if view.me in circle.admins and not had_left:
             return joined
-        # Also if the roster here lists the user: the one that does not may be on its way.
+        # Also if the list here has the user: the one without them may be on its way.
         state = await self._tell_admins(circle, Seat(circle.id, back=True))
-        if joined.joined or state is JoinState.ADMITTED:
+        admin = membership(circle).approver_name(view)
+        if state is JoinState.ADMITTED:
             await store.changes.until(
                 lambda: circle.id in self._people.view.circles, Topic.PEOPLE, seconds=_ROSTER_SECONDS
             )
             return await self.present(circle)
-        admin = membership(circle).approver_name(view)
-        if state is JoinState.NOT_NOW:
-            return with_warnings(joined, f"you are back as soon as this machine reaches {admin}")
+        if joined.joined and not (had_left and state is JoinState.UNKNOWN):
+            doubt = f"if you were taken off its list meanwhile, ask {admin} to add you"
+            return with_warnings(joined, doubt) if had_left and circle.admins != {view.me} else joined
         raise conflict(f"you cannot come back to {circle.name} by yourself", f"ask {admin} to add you")
+
+    async def _follow(self, rival: AnyCircle, *, yes: bool) -> Circle:
+        view = self._people.view
+
+        def work(db: sqlite3.Connection) -> None:
+            if not yes and (held := known_circle(db, rival.id)) is not None:
+                raise following_question(view, held, rival)
+            continuations.follow(db, rival.id, rival.root)
+
+        await self._env.store.write(work)
+        await self.announce(rival.id, [])
+        said = [f"the admins of {rival.name} are now: {self._people.view.listed(rival.admins) or 'none'}"]
+        if (before := view.circles.get(rival.id)) is not None:
+            said.append(f"to go back, join {full_circle_name(view, before)}")
+        return with_warnings(await self.present(rival), *said)
 
     async def _hand_over(self, circle: AnyCircle, *, yes: bool) -> None:
         """Check that the user may leave a circle. If the user is an admin, wait for copies of their items."""
@@ -132,3 +163,21 @@ class Participation(CircleCommands):
                 f"some of your items in {circle.name} are on this machine only",
                 "wait until the circle lists none",
             )
+
+
+def _circle_to_join(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle:
+    """Find a circle that waits for the user, else one that they are in, else one that they were in."""
+    for known in (view.offered, view.circles):
+        if circles_called(known, view, ref):
+            return find_circle(view, ref, known)
+    return find_circle(
+        view, ref, {one.id: one for one in known_circles(db).values() if view.me in one.former}
+    )
+
+
+def _left_out(view: PeopleView, old: AnyCircle, brought: Collection[AuthorId]) -> list[str]:
+    """Name the former members of a circle that has lost its admins, or the user."""
+    people = old.former.difference(brought, [view.me])
+    if not people or (old.admins and view.me in old.people):
+        return []
+    return [f"former members stay out until you add them: {named(view, people, old.names)}"]

@@ -12,6 +12,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.membership import mark
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import MOST_MEMBERS, NamedCircle
 from pkn_protocol.teams.changes import Add, Link
@@ -26,11 +27,9 @@ from pknd.social.trust.view import PeopleView, is_in
 from pknd.storage.environment import Environment
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.removed_devices import removed_devices
+from pknd.storage.store.settings import get_setting, put_setting
 from pknd.storage.store.social.circles import choose_circle, rosters
 from pknd.storage.store.social.invitations import SavedInvitation, saved_invitations
-
-MOST_RETURNS = 5
-"""Limit on how often a person can rejoin without the owner's consent. Each exit forces a new key."""
 
 
 @value_class
@@ -68,7 +67,7 @@ class RosterMembership:
     def remove(
         self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], how: CircleRequest
     ) -> list[Record]:
-        known = self.circle.members.union(self.circle.leavers)
+        known = self.circle.members | self.circle.former
         refuse(view, [one for one in people if one not in known][:1], f"not in {self.circle.name}")
         staying = without(self.circle, people)
         return write_roster(db, env, self._name(), staying, begin=True, barred=people, strict=how.strict)
@@ -79,7 +78,7 @@ class RosterMembership:
 
     def as_team(self, db: Connection, env: Environment) -> TeamMembership:
         """Convert the circle into a team, which can have several admins and more members."""
-        needs = f"a second admin, or more than {MOST_MEMBERS} members,"
+        needs = f"a second admin, a reader, or more than {MOST_MEMBERS} members,"
         if env.store.pause.is_on:
             raise conflict(f"{needs} must wait while sharing is paused", "review this machine's state first")
         if outdated(db, [env.keys.author]):
@@ -133,7 +132,7 @@ class RosterMembership:
     def admit(self, db: Connection, env: Environment, add: Add) -> Decision:
         circle = self.circle
         if len(circle.members | {add.person}) <= MOST_MEMBERS:
-            members = {**circle.last.members, add.person: add.first or circle.last.start}
+            members = {**circle.last.members, add.person: circle.last.start}
             names = {add.person: add.name} if add.name else {}
             return JoinState.ADMITTED, write_roster(db, env, circle.name, members, begin=False, names=names)
         # Only the user decides to leave earlier programs behind.
@@ -143,29 +142,29 @@ class RosterMembership:
             return JoinState.NOT_NOW, None
         return self.as_team(db, env).admit(db, env, add)
 
-    def change_seat(self, db: Connection, env: Environment, person: AuthorId, *, back: bool) -> Decision:
-        circle = self.circle
-        if not back:
-            staying = without(circle, [person])
-            return JoinState.ADMITTED, write_roster(db, env, circle.name, staying, begin=True, quits=True)
-        stays = {one.membership.joined.get(person) for one in rosters(db) if one.circle == circle.id} - {None}
-        if len(stays) > MOST_RETURNS:
-            return JoinState.UNKNOWN, None
-        first = circle.leavers[person]
-        return self.admit(db, env, Add(person, past=first <= circle.last.start, first=first))
+    def let_leave(self, db: Connection, env: Environment, person: AuthorId) -> Decision:
+        staying = without(self.circle, [person])
+        return JoinState.ADMITTED, write_roster(db, env, self.circle.name, staying, begin=True)
 
     def check_leaving(self, db: Connection, view: PeopleView, connected: set[AuthorId], *, yes: bool) -> None:
         if self.circle.owner == view.me:
             raise conflict(f"{self.circle.name} is your own circle", "delete it, or name another admin first")
 
-    def note_choice(self, db: Connection, me: AuthorId, *, is_in: bool) -> None:
-        choose_circle(db, self.circle.id, is_in=is_in)
+    def note_leaving(self, db: Connection, me: AuthorId) -> None:
+        choose_circle(db, self.circle.id, is_in=False)
+        put_setting(db, f"given-up:{self.circle.id}", self._seat(me))
 
-    def is_request_due(self, db: Connection, me: AuthorId, *, back: bool) -> bool:
-        return me not in self.circle.people if back else me in self.circle.members
+    def is_leaving_due(self, db: Connection, me: AuthorId) -> bool:
+        circle = self.circle
+        if me not in circle.members:
+            return False
+        # A later place on the roster is an offer to come back.
+        if (given_up := get_setting(db, f"given-up:{circle.id}")) is not None:
+            return given_up == self._seat(me)
+        return not any(mark(me) in one.membership.left for one in rosters(db) if one.circle == circle.id)
 
     def is_offered(self, db: Connection, me: AuthorId) -> bool:
-        return self.circle.owner != me
+        return me in self.circle.members
 
     def approvers(self) -> frozenset[AuthorId]:
         return frozenset({self.circle.owner})
@@ -175,6 +174,10 @@ class RosterMembership:
 
     def version(self) -> object:
         return self.circle.last.id
+
+    def _seat(self, me: AuthorId) -> bytes:
+        """Identify the user's present place on the roster by the time at which it began."""
+        return b"%d" % self.circle.last.membership.joined.get(me, 0)
 
     def _name(self) -> str:
         """Return the circle's name."""

@@ -40,7 +40,7 @@ from pknd.storage.store.social.teams import roster_circles
 MOST_CIRCLES = 256
 """Limit on stored circles. Above it, only trusted people can add the user to another circle."""
 _FIELD_BYTES = 64
-"""Space reserved in a roster for encoding the fields `names` and `quit`."""
+"""Space reserved in a roster for encoding the field `names`."""
 
 
 def write_roster(
@@ -52,7 +52,6 @@ def write_roster(
     begin: bool,
     start: int = 0,
     names: Mapping[AuthorId, str] | None = None,
-    quits: bool = False,
     barred: Collection[AuthorId] = (),
     strict: bool = False,
 ) -> list[Record]:
@@ -67,7 +66,7 @@ def write_roster(
     if before is None:
         membership = Membership().changed((), members, time)
     else:
-        # People in `barred` may not rejoin.
+        # People in `barred` count as removed now, also if they were out before.
         membership = before.last.membership.changed(before.members.union(barred), members, time)
         begin |= before.is_forked
         start = max(start, before.last.start)
@@ -101,7 +100,6 @@ def write_roster(
                 membership=membership,
                 start=start,
                 names=called,
-                quit_at=time if quits else 0,  # `quits` marks a removal as voluntary.
             )
         },
         # The last roster counts, also if the clock was set back.
@@ -170,10 +168,8 @@ def remove_from_circles(db: sqlite3.Connection, env: Environment, person: Author
     """Remove a person from all circles that the user alone manages, and return the records to send."""
     grants: list[Record] = []
     for circle in roster_circles(db, env.keys.author).values():
-        if person in circle.members.union(circle.leavers):
-            grants += write_roster(
-                db, env, circle.name, without(circle, [person]), begin=True, barred=[person]
-            )
+        if person in circle.members:
+            grants += write_roster(db, env, circle.name, without(circle, [person]), begin=True)
     return grants
 
 

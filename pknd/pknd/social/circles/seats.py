@@ -1,4 +1,4 @@
-"""An admin's answers to invited guests, and to members who ask to leave or return."""
+"""An admin's answers to invited guests, and to members who ask to leave."""
 
 from __future__ import annotations
 
@@ -7,9 +7,12 @@ import sqlite3
 from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.changes import Add
-from pkn_protocol.teams.team import AnyCircle
+from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.circles.membership import membership, stored_membership
+from pknd.social.circles.reader_links import role_by_link
+from pknd.social.circles.returns import has_asked, needs_admin, note_request
 from pknd.social.circles.team_membership import Decision, invitation_act
+from pknd.social.trust.member_names import unused_name
 from pknd.social.trust.view import is_in
 from pknd.storage.environment import Environment
 from pknd.storage.store.social.invitations import SavedInvitation, saved_invitations
@@ -52,21 +55,27 @@ def admit_guest(
             state = JoinState.SUSPENDED if members.is_suspended(db, me, saved) else JoinState.ADMITTED
     if not is_admin:
         return JoinState.NOT_NOW if state is JoinState.ADMITTED else state, None
-    if circle.has_past(guest):
-        # The first answer may have been lost.
+    if circle.has_past(guest) or (guest in circle.people and _is_back(db, circle, guest)):
+        # The first answer may have been lost. The admin who brought a person back chose what they read.
         return JoinState.ADMITTED, None
     if state is not JoinState.ADMITTED:
         return state, None
-    return members.admit(db, env, Add(guest, circle.names.get(guest) or name))
+    if needs_admin(circle, guest):
+        note_request(db, circle, guest)
+        return JoinState.NOT_NOW, None
+    name = circle.names.get(guest) or unused_name(circle, name)
+    return members.admit(db, env, Add(guest, name, role=role_by_link(circle, key, guest)))
 
 
-def change_seat(
-    db: sqlite3.Connection, env: Environment, audience: str, person: AuthorId, *, back: bool
-) -> Decision:
-    """Answer a member's request to leave or, with `back`, to return."""
+def _is_back(db: sqlite3.Connection, circle: AnyCircle, member: AuthorId) -> bool:
+    return has_asked(db, circle, member) or (isinstance(circle, Team) and bool(circle.log.removals(member)))
+
+
+def let_leave(db: sqlite3.Connection, env: Environment, audience: str, person: AuthorId) -> Decision:
+    """Answer a member's request to leave."""
     circle = managed_circle(db, env.keys.author, audience)
-    if circle is None or person == env.keys.author or person not in circle.people.union(circle.leavers):
+    if circle is None or person == env.keys.author or person not in circle.people | circle.former:
         return JoinState.UNKNOWN, None
-    if back == (person in circle.people):
+    if person not in circle.people:
         return JoinState.ADMITTED, None
-    return membership(circle).change_seat(db, env, person, back=back)
+    return membership(circle).let_leave(db, env, person)

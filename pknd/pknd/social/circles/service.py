@@ -15,7 +15,7 @@ from pkn_protocol.records.rosters import (
     named_circle,
     named_circles,
 )
-from pkn_protocol.teams.team import AnyCircle
+from pkn_protocol.teams.team import AnyCircle, readers_of
 from pknd.base.errors import DomainError
 from pknd.social.circles.arguments import checked_member_name, checked_name, found_people
 from pknd.social.circles.commands import stored
@@ -150,8 +150,11 @@ class NamedCircles(Participation):
                 "connect to a member first",
             )
         await self.change_members(circle, lambda db, members: members.remove(db, env, view, people, request))
-        if is_alone:
-            said.append(_NOT_TOLD)
+        if is_alone and not circle.people.isdisjoint(people):
+            said.append(
+                "no member is connected, so the removal still has to travel: keep this machine running;"
+                f" members write for {view.listed(people)} until they hear of it"
+            )
         old = await env.store.read(lambda db: outdated(db, circle.people.difference(people)))
         if old and not (view.me == circle.owner and has_rosters(circle)):
             said.append(
@@ -170,8 +173,8 @@ class NamedCircles(Participation):
             key = membership(stored(db, circle)).ensure_key(db, env)
             if not people or key is None:
                 raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
-            others = [one for one in people if one not in circle.former]
-            refuse(view, others[:1], f"no former member of {circle.name}")
+            others = [one for one in people if one not in circle.former | readers_of(circle)]
+            refuse(view, others[:1], f"no reader or former member of {circle.name}")
             # Records that arrive after their author's removal stay hidden until an admin lists them.
             return [
                 one

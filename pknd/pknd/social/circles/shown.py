@@ -11,6 +11,7 @@ from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import AnyCircle, readers_of
 from pknd.social.circles.continuations import offers
 from pknd.social.circles.older_members import seen_older
+from pknd.social.circles.returns import returning
 from pknd.social.circles.section_checks import waiting_words
 from pknd.social.circles.team_rosters import outdated
 from pknd.social.trust.audiences import audience_label, circle_label, full_circle_name
@@ -38,7 +39,7 @@ def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) ->
         members=tuple(sorted(members, key=lambda one: (one.name.casefold(), one.id))),
         reader=view.me in readers_of(circle),
         items=notes_in_circle(db, circle.id),
-        leavers=tuple(map(member, sorted(circle.leavers))),
+        returning=tuple(map(member, returning(db, view, circle))),
         admin=view.me in circle.admins and circle.id in view.circles,
         continuations=tuple(
             Continuation(full_circle_name(view, one), member(one.owner))

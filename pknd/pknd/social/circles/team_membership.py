@@ -15,7 +15,7 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import MOST_MEMBERS
-from pkn_protocol.teams.changes import Act, Add, Link, Remove
+from pkn_protocol.teams.changes import Act, Add, Former, Link, Remove
 from pkn_protocol.teams.log import MOST_PEOPLE
 from pkn_protocol.teams.team import Team
 from pkn_protocol.values import value_class
@@ -86,7 +86,7 @@ class TeamMembership:
     ) -> list[Record]:
         """Remove people from the circle, and replace the circle's key."""
         team = self.team
-        refuse(view, set(people).difference(team.people, team.leavers, team.voided), f"not in {team.name}")
+        refuse(view, set(people).difference(team.people, team.former), f"not in {team.name}")
         admins, others = team.admins.intersection(people), team.people.difference(people, [view.me])
         is_current = is_recent(db, compared_at(db, team.id), env.now(), _JUST_COMPARED_MS)
         if admins and others and not (how.yes or is_current):
@@ -136,7 +136,7 @@ class TeamMembership:
         """Revoke an invitation in the team's log, so that no admin accepts it."""
         key = invitation_act(saved).key
         if key in self.team.open_links(0 if env.keys.author in self.team.admins else env.now()):
-            TeamWriter(db, env, self.team.id).write(Link(key, 0))
+            TeamWriter(db, env, self.team.id).write(self.team.link_act(key, 0))
 
     def end_invitations(self, db: Connection, env: Environment, view: PeopleView) -> list[Record]:
         return self._write(db, env, view, self._revocations(), yes=False)
@@ -166,13 +166,11 @@ class TeamMembership:
             return JoinState.FULL, None
         return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(add)
 
-    def change_seat(self, db: Connection, env: Environment, person: AuthorId, *, back: bool) -> Decision:
-        """Carry out a member's request to leave the circle or to return to it."""
+    def let_leave(self, db: Connection, env: Environment, person: AuthorId) -> Decision:
+        """Carry out a member's request to leave the circle. Like any removal, it suspends the links."""
         if not may_act(db, env, self.team):
             return JoinState.NOT_NOW, None
-        if back:
-            return self.admit(db, env, Add(person, past=self.team.leavers[person]))
-        return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(Remove(person, quit=True))
+        return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(Remove(person, asked=True))
 
     def check_leaving(self, db: Connection, view: PeopleView, connected: set[AuthorId], *, yes: bool) -> None:
         """Raise DomainError if the user may not leave the circle now."""
@@ -190,33 +188,27 @@ class TeamMembership:
                 f"try again when one is online, or ask one to remove you: {view.listed(team.admins - {me})}",
             )
 
-    def note_choice(self, db: Connection, me: AuthorId, *, is_in: bool) -> None:
-        """Store the user's choice to join (`is_in=True`) or leave this circle."""
-        team = self.team
-        choose_circle(db, team.id, is_in=is_in)
+    def note_leaving(self, db: Connection, me: AuthorId) -> None:
+        """Store the user's choice to leave this circle."""
+        choose_circle(db, self.team.id, is_in=False)
         # The user gives up the seats that they know of. A later seat is an offer to come back.
-        if not (is_in and me in team.people):
-            seats = " ".join(one.id.hex() for one, _ in team.log.all_seats(me))
-            put_setting(db, f"leaving:{team.id}", seats.encode())
+        seats = " ".join(one.id.hex() for one, _ in self.team.log.all_seats(me))
+        put_setting(db, f"leaving:{self.team.id}", seats.encode())
 
-    def is_request_due(self, db: Connection, me: AuthorId, *, back: bool) -> bool:
-        """Tell whether the user's request to leave or rejoin the circle still waits for an answer."""
+    def is_leaving_due(self, db: Connection, me: AuthorId) -> bool:
+        """Tell whether the user, who chose to be out, still has to tell an admin."""
         log, given_up = self.team.log, (get_setting(db, f"leaving:{self.team.id}") or b"").decode().split()
-        if back:
-            # A choice from a backup may be older than the user's last seat.
-            return me not in self.team.people and all(
-                one.id.hex() in given_up for one, _ in log.all_seats(me)
-            )
-        return any(one.id.hex() in given_up or not log.removals(me) for one, _ in log.seats(me))
+        was_out = log.removals(me) or any(act.person == me for _, act in log.acts(Former))
+        return any(one.id.hex() in given_up or not was_out for one, _ in log.seats(me))
 
     def is_offered(self, db: Connection, me: AuthorId) -> bool:
         """Tell whether to list the circle among those that the user can join."""
         team = self.team
-        has_left = choices_of_circles(db).get(team.id) is False and self.is_request_due(db, me, back=False)
-        return me in team.people.union(team.leavers) and not (has_left and me in team.admins)
+        has_left = choices_of_circles(db).get(team.id) is False and self.is_leaving_due(db, me)
+        return me in team.people and not (has_left and me in team.admins)
 
     def approvers(self) -> frozenset[AuthorId]:
-        """Return the circle's admins, who answer members' requests to leave or rejoin it."""
+        """Return the circle's admins, who answer members' requests to leave it."""
         return self.team.admins
 
     def approver_name(self, view: PeopleView) -> str:
@@ -228,7 +220,7 @@ class TeamMembership:
 
     def _revocations(self) -> list[Act]:
         # Expired ones too: the clock of this machine may be ahead.
-        return [Link(key, 0) for key in self.team.open_links(0)]
+        return [self.team.link_act(key, 0) for key in self.team.open_links(0)]
 
     def _write(
         self,

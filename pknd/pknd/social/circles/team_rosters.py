@@ -53,7 +53,7 @@ def missed_in_rosters(db: sqlite3.Connection, team: Team) -> list[Act]:
         return []
     # A removal shows as an unlisted epoch, or as a `former` after a second first change.
     out = {act.person for one, act in log.acts(Former) if not (act.quit or log.is_void(one.id))}
-    out |= circle.former - circle.leavers.keys() if epochs else set()
+    out |= circle.former if epochs else set()
     return [
         *(Remove(one) for one in sorted(out) if any(add.first is not None for _, add in log.seats(one))),
         *epochs,

@@ -1,0 +1,62 @@
+"""The question before a user exchanges a circle's member list for a rival one."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.teams.team import AnyCircle
+from pknd.base.errors import DomainError
+from pknd.social.trust.audiences import full_circle_name
+from pknd.social.trust.member_names import with_key
+from pknd.social.trust.view import PeopleView
+
+_MOST_NAMED = 20
+"""People in one list of a question. The others are counted."""
+
+
+def following_question(view: PeopleView, old: AnyCircle | None, new: AnyCircle) -> DomainError:
+    """Build the error that asks whether to follow `new`. `old` is None if this machine lacks the circle."""
+    names = new.names
+    facts = [f"{named(view, [new.owner], names)} {'continues' if new.root else 'made'} {new.name}"]
+    admins = named(view, new.admins, names)
+    if old is None:
+        facts += [f"admins: {admins}", "your other machines follow too, also if they know other admins of it"]
+    else:
+        names = {**names, **old.names}
+        facts += [
+            f"admins now: {named(view, old.admins, names)}",
+            f"admins afterwards: {admins}",
+            f"added: {named(view, new.people - old.people, names)}",
+            f"dropped: {named(view, old.people - new.people, names)}",
+        ]
+    facts.append("these admins then decide who reads all that you write there")
+    step = NextStep(Step.FOLLOW_CONTINUATION, {"circle": full_circle_name(view, new)})
+    return DomainError(ErrorCode.UNCONFIRMED, "; ".join(facts), Notice("nothing was changed", step))
+
+
+def founding_facts(view: PeopleView, old: AnyCircle, brought: Collection[AuthorId]) -> str:
+    """Say what changes if the user continues a circle, and brings some admins or former members along."""
+    added = {view.me, *brought} - old.people
+    return (
+        f"you would continue {old.name} as its only admin; admins now: {named(view, old.admins, old.names)};"
+        f" added: {named(view, added, old.names)};"
+        f" dropped: {named(view, old.admins.difference(brought), old.names)}"
+    )
+
+
+def named(view: PeopleView, people: Collection[AuthorId], names: Mapping[AuthorId, str]) -> str:
+    """List people. A name that only `names` or the person gives may be anybody's, and gets the key."""
+
+    def one(person: AuthorId) -> str:
+        if person == view.me:
+            return "you"
+        if view.petname(person) or person in view.member_names.shown:
+            return view.name(person)[0]
+        return with_key(names.get(person) or view.names.get(person, "no name"), person)
+
+    listed = sorted(map(one, people))
+    more = f" and {len(listed) - _MOST_NAMED} more" if len(listed) > _MOST_NAMED else ""
+    return ", ".join(listed[:_MOST_NAMED]) + more or "nobody"

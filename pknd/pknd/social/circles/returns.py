@@ -1,0 +1,67 @@
+"""Requests of former members to come back. Only an admin's command grants one."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.records.membership import mark
+from pkn_protocol.teams.team import AnyCircle, Team
+from pknd.social.trust.audiences import circle_label
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.settings import get_setting, put_setting
+
+_MOST_ALERTS = 5
+"""Requests of one circle in the status. The circle lists all."""
+
+
+def needs_admin(circle: AnyCircle, person: AuthorId) -> bool:
+    """Tell whether a person was a member, and so cannot use a link."""
+    # The guest of a removed admin never was one, unless an admin has removed them too.
+    return person in circle.former and not (person in circle.never_seated and person in circle.voided)
+
+
+def note_request(db: sqlite3.Connection, circle: AnyCircle, person: AuthorId) -> None:
+    put_setting(db, _key(circle, person), _absence(circle, person))
+
+
+def has_asked(db: sqlite3.Connection, circle: AnyCircle, person: AuthorId) -> bool:
+    """Tell whether a person has ever asked this machine to come back."""
+    return get_setting(db, _key(circle, person)) is not None
+
+
+def returning(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> list[AuthorId]:
+    """List the former members who wait for the user's answer."""
+    if view.me not in circle.admins or circle.id not in view.circles:
+        return []
+    return [
+        one
+        for one in sorted(circle.former - view.blocked)
+        if (noted := get_setting(db, _key(circle, one))) and noted == _absence(circle, one)
+    ]
+
+
+def return_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
+    return [
+        Alert(
+            "circle-return",
+            f"{view.name(person)[0]}, a former member of {name}, asks to come back",
+            Notice("", NextStep(Step.ANSWER_RETURN, {"circle": name, "person": did_key(person)})),
+        )
+        for circle in view.circles.values()
+        for name in [circle_label(view, circle)]
+        for person in returning(db, view, circle)[:_MOST_ALERTS]
+    ]
+
+
+def _key(circle: AnyCircle, person: AuthorId) -> str:
+    return f"returning:{circle.id}:{person.hex()}"
+
+
+def _absence(circle: AnyCircle, person: AuthorId) -> bytes:
+    """Identify a person's present absence. Any admin's answer changes the value, and so ends the request."""
+    if isinstance(circle, Team):
+        return circle.root + b"removals %d" % len(circle.log.removals(person))
+    return b"left %d" % circle.last.membership.left.get(mark(person), 0)
