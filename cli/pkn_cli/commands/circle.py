@@ -12,6 +12,7 @@ from pkn_cli.output.circle_work import work_lines
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
+from pkn_cli.output.sections import listed_name, section_lines
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.circles import (
@@ -49,19 +50,27 @@ def circle() -> None:
 @command(
     "new",
     prints="the circle's name and its people.",
-    examples=["pkn circle new garden anna bruno", "pkn circle new aero"],
+    examples=[
+        "pkn circle new garden anna bruno",
+        "pkn circle new aero",
+        "pkn circle new board --in aero Bruno Chiara",
+    ],
 )
 @click.argument("name")
 @click.argument("people", nargs=-1)
-def new(app: App, name: str, people: tuple[str, ...]) -> None:
+@click.option("--in", "team", metavar="TEAM", help="Make it a restricted section of this team.")
+def new(app: App, name: str, people: tuple[str, ...], team: str | None) -> None:
     """Make a circle of you and these people.
 
     They need not trust each other. What a member publishes to the circle goes to all of them. People who
     trust you see the circle at once; others have to join it. For a team, name nobody, and send
     them the link from pkn invite --circle NAME.
+
+    With --in, a team's admin makes a section for some of its members. A removal from the team also takes a
+    person out of the section.
     """
-    _changed(app, app.answer(NEW_CIRCLE.of(name), CircleRequest(people)))
-    if not people:
+    _changed(app, app.answer(NEW_CIRCLE.of(name), CircleRequest(people, team=team)))
+    if not people and team is None:
         app.note(f"to let people join by a link: {app.typed(f'invite --circle {system.shell_word(name)}')}")
 
 
@@ -78,7 +87,7 @@ def list_circles(app: App) -> None:
         print_table(
             ["circle", "made by", "people", "items"],
             [
-                [harmless(one.name), _owner(one), ", ".join(map(_called, one.members)), one.items]
+                [listed_name(one), _owner(one), ", ".join(map(_called, one.members)), one.items]
                 for one in joined
             ],
             flexible=2,
@@ -356,6 +365,8 @@ def _print(app: App, shown: Circle) -> None:
     rows = [[_founder(shown), _owner(shown), "" if shown.mine else key_ref(shown.owner.id)]]
     rows += [[_reads(one), _called(one), key_ref(one.id)] for one in shown.members]
     print_table(["", "person", "key"], rows, flexible=1)
+    for line in section_lines(shown):
+        app.note(line)
     _offers(app, shown)
     for one in shown.returning:
         who = f"{system.shell_word(shown.name)} {key_ref(one.id)}"

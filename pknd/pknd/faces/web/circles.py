@@ -52,7 +52,11 @@ async def _one(said: _Said, request: web.Request) -> web.StreamResponse:
     folder = await folder_context(face, TreeRequest(circle.name), near) if circle.joined else {}
     people = circle.members if circle.owner_left else (circle.owner, *circle.members)
     members = {one.id for one in people}
-    others = [one for one in _candidates(near) if one.id not in members]
+    others = [one for one in _candidates(near) if one.id not in members and not circle.team]
+    team = (
+        next((one for one in await face.circles() if one.name == circle.team), None) if circle.team else None
+    )
+    team_people = () if team is None else team.members if team.owner_left else (team.owner, *team.members)
     invitations = [
         one
         for one in (await face.services.invitations.invitations()).invitations
@@ -72,6 +76,7 @@ async def _one(said: _Said, request: web.Request) -> web.StreamResponse:
         circle=circle,
         near=near,
         others=others,
+        team_others=[one for one in team_people if one.id not in members],
         **folder,
     )
 
@@ -87,6 +92,7 @@ async def _act(said: _Said, request: web.Request) -> web.StreamResponse:
         field(fields, "called") or None,
         field(fields, "sure") == "yes",
         field(fields, "strict") == "yes",
+        team=field(fields, "team") or None,
         ask=True,
     )
     try:
@@ -102,6 +108,7 @@ async def _act(said: _Said, request: web.Request) -> web.StreamResponse:
             request,
             "circle_confirm.html",
             message=error.message,
+            choices=error.candidates if act == "continue" else (),
             action=request.path,
             back="/circles" if act in ("join", "continue") else "/circle?" + urlencode({"name": name}),
             fields=fields.items(),

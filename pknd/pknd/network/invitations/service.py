@@ -33,6 +33,7 @@ from pknd.network.port_mapping.mapper import PortMapper
 from pknd.social.circles.membership import find_own_circle, stored_membership
 from pknd.social.circles.reader_links import add_reader_link, admits_readers
 from pknd.social.circles.seats import is_suspended
+from pknd.social.circles.section_checks import check_linkable
 from pknd.social.people.petnames import checked_petname
 from pknd.social.people.service import People
 from pknd.social.trust.audiences import audience_label
@@ -90,6 +91,7 @@ class InvitationDesk:
         circle = None
         if request.circle is not None:
             kind, circle = Kind.CIRCLE, find_own_circle(self._people.view, request.circle).id
+            check_linkable(self._people.view, self._people.view.circles[circle])
             if petname is not None:
                 raise DomainError(ErrorCode.BAD_REQUEST, "a link is for many people", "leave out the name")
         elif request.reader:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import sqlite3
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
@@ -17,6 +18,7 @@ from pknd.base.errors import DomainError
 from pknd.social.circles.arguments import any_circle, found_people
 from pknd.social.circles.continuations import offers
 from pknd.social.circles.membership import Membership, membership
+from pknd.social.circles.section_checks import under_their_teams
 from pknd.social.circles.shown import shown_circle
 from pknd.social.circles.work_report import circle_work
 from pknd.social.trust.view import CurrentView
@@ -62,7 +64,7 @@ class CircleCommands:
             listed = {one.id for one in known}
             known += [one for one in offers(db, view.me, view.blocked) if one.id not in listed]
             known.sort(key=lambda one: (one.id not in view.circles, one.name.casefold(), one.owner))
-            return Circles(tuple(shown_circle(db, view, one) for one in known))
+            return Circles(tuple(shown_circle(db, view, one) for one in under_their_teams(known)))
 
         return await self._env.store.read(work)
 
@@ -99,7 +101,10 @@ class CircleCommands:
     async def announce(self, circle: str, records: Sequence[Record]) -> set[AuthorId]:
         await self._people.circles_changed(records)
         await self._people.release_circles([circle])
-        return await self._compare(circle)
+        told = await self._compare(circle)
+        # A removal or a demotion may have changed the sections too.
+        await asyncio.gather(*(self._compare(one.id) for one in self._people.view.sections_of(circle)))
+        return told
 
 
 def stored(db: sqlite3.Connection, circle: AnyCircle) -> AnyCircle:

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Mapping, Sequence
 
-from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.teams.team import AnyCircle
+from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.teams.disputes import disputed_people
+from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.base.errors import DomainError
 from pknd.social.trust.audiences import full_circle_name
 from pknd.social.trust.member_names import with_key
@@ -47,6 +48,20 @@ def founding_facts(view: PeopleView, old: AnyCircle, brought: Collection[AuthorI
     )
 
 
+def left_out(view: PeopleView, old: AnyCircle, brought: Collection[AuthorId]) -> tuple[Candidate, ...]:
+    """List the former members whom the founder of a continuation may want to bring along."""
+    removers = disputed_people(old.log) if isinstance(old, Team) else {}
+    # Without a dispute, a founder who is out may be one of many whom an admin removed.
+    people = set(removers or (() if view.me in old.people else old.former))
+
+    def label(person: AuthorId) -> str:
+        by = f" (removed by {named(view, removers[person], old.names)})" if person in removers else ""
+        return named(view, [person], old.names) + by
+
+    found = (Candidate(did_key(one), label(one)) for one in people - {view.me, *brought} - view.blocked)
+    return tuple(sorted(found, key=lambda one: one.label))
+
+
 def named(view: PeopleView, people: Collection[AuthorId], names: Mapping[AuthorId, str]) -> str:
     """List people. A name that only `names` or the person gives may be anybody's, and gets the key."""
 
@@ -57,6 +72,9 @@ def named(view: PeopleView, people: Collection[AuthorId], names: Mapping[AuthorI
             return view.name(person)[0]
         return with_key(names.get(person) or view.names.get(person, "no name"), person)
 
-    listed = sorted(map(one, people))
-    more = f" and {len(listed) - _MOST_NAMED} more" if len(listed) > _MOST_NAMED else ""
-    return ", ".join(listed[:_MOST_NAMED]) + more or "nobody"
+    return few(sorted(map(one, people))) or "nobody"
+
+
+def few(names: Sequence[str]) -> str:
+    more = f" and {len(names) - _MOST_NAMED} more" if len(names) > _MOST_NAMED else ""
+    return ", ".join(names[:_MOST_NAMED]) + more

@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection
+from collections.abc import Sequence
 
 from pkn_protocol.channel.messages import JoinState, Seat
 from pkn_protocol.control.circles import Circle, CircleRequest
+from pkn_protocol.control.errors import Candidate
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams.team import AnyCircle
 from pknd.social.circles import continuations
 from pknd.social.circles.arguments import found_people
 from pknd.social.circles.commands import CircleCommands, stored
-from pknd.social.circles.consent import following_question, founding_facts, named
+from pknd.social.circles.consent import few, following_question, founding_facts, left_out
 from pknd.social.circles.continuations import offer_called
+from pknd.social.circles.disputes import forget_refused, forgetting_question, refused_team
 from pknd.social.circles.membership import membership
+from pknd.social.circles.section_checks import check_leaving_team
 from pknd.social.circles.shown import with_warnings
 from pknd.social.circles.team_membership import check_size, conflict, question, refuse
 from pknd.social.circles.work_report import circle_work
@@ -52,17 +55,19 @@ class Participation(CircleCommands):
             check_size(len({view.me, *brought, *(old.people - old.admins)}))
             doubts = list(continuations.doubts(db, env, view, old, online))
             if not request.yes and (doubts or request.ask):
-                facts = [*doubts, founding_facts(view, old, brought), *_left_out(view, old, brought)]
-                raise question("; ".join(facts), "talk to the members first")
+                out = left_out(view, old, brought)
+                facts = [*doubts, founding_facts(view, old, brought), *_staying_out(out, "name them too")]
+                raise question("; ".join(facts), "talk to the members first", out)
             return old, brought, continuations.continue_circle(db, env, old, brought)
 
         old, brought, records = await env.store.write(work)
         await self.announce(old.id, records)
         view = self._people.view
+        out = left_out(view, old, brought)
         said = ["you are its admin; each member is asked to come along, and gets your new items only then"]
         if admins := old.admins.difference(brought):
             said.append(f"earlier admins are out until you add them: {view.listed(admins)}")
-        return with_warnings(await self.present(old), *said, *_left_out(view, old, brought))
+        return with_warnings(await self.present(old), *said, *_staying_out(out, "add them"))
 
     async def leave(self, ref: str, request: CircleRequest = _UNCONFIRMED) -> Circle:
         """Leave a circle, or decline a member's offer to become the circle's new admin."""
@@ -106,6 +111,13 @@ class Participation(CircleCommands):
             # In a script, the full name is the yes.
             yes = request.yes or (not request.ask and continuations.names_only_a_rival(view, ref))
             return await self._follow(rival, yes=yes)
+        if team := await store.read(lambda db: refused_team(db, view, ref)):
+            if not request.yes:
+                raise question(forgetting_question(view, team), "talk to the members first")
+            await store.write(lambda db: forget_refused(db, view.me, team.id))
+            await self.announce(team.id, [])
+            said = "this machine has forgotten the refused removals, and takes the members' list"
+            return with_warnings(await self.present(await store.read(lambda db: stored(db, team))), said)
         circle = await store.read(lambda db: _circle_to_join(db, view, ref))
         had_left = (await store.read(choices_of_circles)).get(circle.id) is False
         await store.write(lambda db: choose_circle(db, circle.id, is_in=True))
@@ -145,6 +157,7 @@ class Participation(CircleCommands):
         """Check that the user may leave a circle. If the user is an admin, wait for copies of their items."""
         store, reached, view = self._env.store, await self._compare(circle.id), self._people.view
         circle = await store.read(lambda db: stored(db, circle))
+        check_leaving_team(view, circle)
         await store.read(lambda db: membership(circle).check_leaving(db, view, reached, yes=yes))
 
         def is_copied(db: sqlite3.Connection) -> bool:
@@ -175,9 +188,6 @@ def _circle_to_join(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCi
     )
 
 
-def _left_out(view: PeopleView, old: AnyCircle, brought: Collection[AuthorId]) -> list[str]:
-    """Name the former members of a circle that has lost its admins, or the user."""
-    people = old.former.difference(brought, [view.me])
-    if not people or (old.admins and view.me in old.people):
-        return []
-    return [f"former members stay out until you add them: {named(view, people, old.names)}"]
+def _staying_out(people: Sequence[Candidate], remedy: str) -> list[str]:
+    names = few([one.label for one in people])
+    return [f"these former members stay out unless you {remedy}: {names}"] if people else []

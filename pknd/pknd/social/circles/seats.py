@@ -7,6 +7,7 @@ import sqlite3
 from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.changes import Add
+from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.circles.membership import membership, stored_membership
 from pknd.social.circles.reader_links import role_by_link
@@ -40,7 +41,8 @@ def admit_guest(
 ) -> Decision:
     """Add an invited guest to a circle if the invitation is valid. The guest may read earlier items."""
     me, circle = env.keys.author, known_circle(db, audience)
-    if circle is None:
+    # Release 0.3 can make a link into a section.
+    if circle is None or followed_team(circle):
         return JoinState.UNKNOWN, None
     made_here = (one for one in saved_invitations(db, own=True) if one.circle == audience)
     saved = next((one for one in made_here if invitation_act(one).key == key), None)

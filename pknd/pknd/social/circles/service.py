@@ -23,6 +23,9 @@ from pknd.social.circles.departures import write_departure
 from pknd.social.circles.membership import Membership, find_own_circle, membership
 from pknd.social.circles.participation import Participation
 from pknd.social.circles.rosters import next_number, write_roster
+from pknd.social.circles.section_checks import check_newcomers, check_not_waiting, other_circles
+from pknd.social.circles.section_commands import SectionCommands
+from pknd.social.circles.sections import repeat_removal
 from pknd.social.circles.shown import with_warnings
 from pknd.social.circles.team_membership import check_size, conflict, question, refuse, removal_rule
 from pknd.social.circles.team_rosters import has_rosters, outdated
@@ -35,11 +38,13 @@ from pknd.storage.store.social.teams import known_circle
 _NOT_TOLD = "no member is connected; they learn of it when this machine reaches one"
 
 
-class NamedCircles(Participation):
+class NamedCircles(SectionCommands, Participation):
     """The `pkn circle` commands."""
 
     async def new(self, name: str, request: CircleRequest) -> Circle:
         """Create a circle with the user as its owner."""
+        if request.team is not None:
+            return await self.new_section(name, request.team, request)
         view, name = self._people.view, checked_name(name)
         audience = named_circle(view.me, name)
         if name.casefold() in {one.name.casefold() for one in view.circles.values() if one.owner == view.me}:
@@ -109,6 +114,7 @@ class NamedCircles(Participation):
             # The member may have left, or been removed, since the view was read.
             if is_rename and people[0] not in stored(db, circle).people:
                 refuse(view, people, f"not in {circle.name}")
+            check_newcomers(db, view, circle, people)
             return members.add(db, env, view, people, request)
 
         await self.change_members(circle, work)
@@ -149,7 +155,13 @@ class NamedCircles(Participation):
                 f" {view.listed(people)}; {removal_rule(strict=True)}{guests}",
                 "connect to a member first",
             )
-        await self.change_members(circle, lambda db, members: members.remove(db, env, view, people, request))
+
+        def work(db: sqlite3.Connection, members: Membership) -> list[Record]:
+            records = members.remove(db, env, view, people, request)
+            return records + repeat_removal(db, env, circle.id, people, strict=request.strict)
+
+        await self.change_members(circle, work)
+        said += other_circles(view, self._people.view, circle, people)
         if is_alone and not circle.people.isdisjoint(people):
             said.append(
                 "no member is connected, so the removal still has to travel: keep this machine running;"
@@ -170,6 +182,7 @@ class NamedCircles(Participation):
 
         def work(db: sqlite3.Connection) -> list[Record]:
             people = found_people(db, view, request.people)
+            check_not_waiting(db, view, circle.id)
             key = membership(stored(db, circle)).ensure_key(db, env)
             if not people or key is None:
                 raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")

@@ -8,7 +8,7 @@ from typing import ClassVar
 
 from pkn_protocol.channel.messages import JoinState
 from pkn_protocol.control.circles import CircleRequest
-from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.invitations.links import link_key
 from pkn_protocol.records.circles import EpochKey
@@ -272,9 +272,9 @@ def refuse(
         raise conflict(f"{view.name(min(people))[0]} is {fact}", hint)
 
 
-def question(consequence: str, otherwise: str) -> DomainError:
+def question(consequence: str, otherwise: str, choices: tuple[Candidate, ...] = ()) -> DomainError:
     """Build the error that asks the user to confirm a risky action."""
-    return DomainError(ErrorCode.UNCONFIRMED, consequence, Notice(otherwise, NextStep(Step.CONFIRM)))
+    return DomainError(ErrorCode.UNCONFIRMED, consequence, Notice(otherwise, NextStep(Step.CONFIRM)), choices)
 
 
 def _ask_for_outdated(db: Connection, view: PeopleView, team: Team) -> None:
