@@ -21,13 +21,14 @@ from tests.support.sharing import keep_up, keys_at
 from tests.support.titles import titles
 
 YES = CircleRequest(yes=True)
+QUESTION = "Bruno continues aero; admins now: Anna; admins afterwards: Bruno; added: nobody; dropped: Anna"
 Team = tuple[Inside, Inside, Inside, str, AsyncExitStack]
 
 
-async def admit(admin: Inside, *guests: Inside) -> None:
+async def admit(admin: Inside, *guests: Inside, yes: bool = False) -> None:
     link = await admin.daemon.network.invitations.invite(InviteRequest(circle="aero"))
     for one in guests:
-        assert (await one.daemon.network.joins.join(JoinRequest(link.invitation))).circle
+        assert (await one.daemon.network.joins.join(JoinRequest(link.invitation, yes=yes))).circle
 
 
 async def aero(person: Inside) -> Circle:
@@ -81,7 +82,14 @@ async def test_a_circle_goes_on_without_its_owner_and_a_newcomer_edits_her_page(
     assert (await aero(chiara)).owner.name == "Anna"
     with pytest.raises(DomainError, match="Bruno already continued"):
         await chiara.daemon.social.circles.continue_("aero", CircleRequest())
-    assert (await chiara.daemon.social.circles.join("aero")).owner.name == "Bruno"
+    with pytest.raises(DomainError, match=QUESTION):
+        await chiara.daemon.social.circles.join("aero")
+    with pytest.raises(DomainError, match=QUESTION):
+        await chiara.daemon.social.circles.join("Bruno/aero", CircleRequest(ask=True))
+    with pytest.raises(DomainError, match=QUESTION):
+        await admit(bruno, chiara)
+    assert (await aero(chiara)).owner.name == "Anna"
+    assert (await chiara.daemon.social.circles.join("aero", YES)).owner.name == "Bruno"
     await settle()
     assert "Plans" in readable(chiara)
     assert not await chiara.daemon.network.mirror.alerts()
@@ -121,8 +129,10 @@ async def test_removed_members_continue_a_circle_that_an_admin_has_emptied(team:
     await bruno.daemon.social.circles.remove("aero", CircleRequest(("Anna", "Chiara"), yes=True))
     await settle()
     assert size(anna) == size(chiara) == 0
-    await anna.daemon.social.circles.continue_("aero", CircleRequest())
-    await admit(anna, chiara)
+    with pytest.raises(DomainError, match=r"dropped: Bruno.*stay out unless you name them too: Chiara"):
+        await anna.daemon.social.circles.continue_("aero", CircleRequest(ask=True))
+    await anna.daemon.social.circles.continue_("aero", CircleRequest(("Chiara",)))
+    await admit(anna, chiara, yes=True)
     await write(chiara, "Again", "aero")
     await settle()
     assert titles(anna) == titles(chiara) == {"Handbook", "Again"}
@@ -138,7 +148,8 @@ async def test_a_removed_member_lures_nobody_out_of_a_sound_circle(team: Team) -
     await bruno.daemon.social.circles.continue_("aero", YES)
     await settle()
     assert is_offered(chiara)
-    await admit(bruno, chiara)
+    with pytest.raises(DomainError, match=r"added: Bruno; dropped: Anna"):
+        await admit(bruno, chiara)
     shown = await chiara.daemon.social.circles.join("aero")
     assert (shown.owner.name, shown.continuations) == ("Anna", ())
 
@@ -163,6 +174,8 @@ async def test_a_member_declines_comes_along_and_goes_back_and_gains_no_past(
         await write(bruno, "Plans", "aero")
         await settle()
         assert titles(dario) == {"Plans"}
+        with pytest.raises(DomainError, match="Anna made aero; admins now: Bruno; admins afterwards: Anna"):
+            await admit(anna, dario)
         assert (await d.social.circles.join("Anna/aero")).owner.name == "Anna"
         await write(dario, "Back", "aero")
         await settle()
@@ -203,7 +216,7 @@ async def test_a_second_machine_follows_a_founder_who_joined_while_it_was_off(
     async with nadia.running() as n:
         await admit(chiara, nadia)
         await n.social.circles.continue_("aero", YES)
-        await admit(nadia, chiara)
+        await admit(nadia, chiara, yes=True)
         await write(nadia, "Plans", "aero")
         await settle()
         assert "Plans" in readable(chiara)

@@ -21,7 +21,7 @@ from pknd.social.circles.rosters import write_roster
 from pknd.storage.store.settings import get_setting
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside
-from tests.support.machines import befriend, key, meet, opinions, readable, write
+from tests.support.machines import befriend, key, opinions, readable, write
 from tests.support.people import Person
 from tests.support.settling import settle
 from tests.support.titles import titles
@@ -151,30 +151,19 @@ async def test_a_host_who_did_not_make_the_link_admits_by_records_or_is_foreign(
     assert (await join(chiara, write_invitation(content))).state is JoinState.JOINED
 
 
-async def test_a_leaver_leaves_the_list_and_can_come_back_until_removed(team: Team) -> None:
+async def test_a_leaver_leaves_the_list_and_ends_the_links(team: Team) -> None:
     anna, bruno, chiara, link = team
     await join(chiara, link)
     await befriend(bruno, chiara)
-    await bruno.daemon.social.circles.leave("aero")
+    left = await bruno.daemon.social.circles.leave("aero")
+    assert not any("connected" in one for one in left.warnings)
     await settle()
     assert await members(anna) == ["Chiara"]
     assert await news(chiara) == [("Bruno", False, True)]
-    await write(anna, "Meanwhile", "aero")
-    await bruno.daemon.social.circles.join("aero")
-    await settle()
-    assert "Meanwhile" in readable(bruno)
-    await bruno.daemon.social.circles.leave("aero")
-    await settle()
-    assert await members(anna) == ["Chiara"]
-    await anna.daemon.social.circles.remove("aero", CircleRequest(("Bruno",)))
     with pytest.raises(DomainError, match="no longer works"):
         await join(bruno, link)
     await settle()
-    offered = bruno.daemon.social.people.view.offered.values()
-    assert not any(bruno.env.keys.author in one.people for one in offered)
-    await meet(bruno, anna)
-    with pytest.raises(DomainError, match="cannot come back"):
-        await bruno.daemon.social.circles.join("aero")
+    assert not (await bruno.daemon.social.circles.circles()).circles
 
 
 async def test_the_largest_roster_fits_into_a_grant_and_the_circle_outgrows_it(team: Team) -> None:
@@ -186,9 +175,7 @@ async def test_the_largest_roster_fits_into_a_grant_and_the_circle_outgrows_it(t
             write_roster(db, anna.env, "aero", {}, begin=True)
         for group in (people[:50], people[50:]):
             names = {one.author: "n" * 32 for one in group}
-            grants = write_roster(
-                db, anna.env, "aero", dict.fromkeys(names, 0), begin=True, names=names, quits=True
-            )
+            grants = write_roster(db, anna.env, "aero", dict.fromkeys(names, 0), begin=True, names=names)
         # No device of theirs is known, so the grant has 8 boxes of 82 bytes.
         assert len(grants[-1].block) + (GRANT_BOXES - 8) * 82 <= RECORD_BYTES
 

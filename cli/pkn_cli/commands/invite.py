@@ -71,8 +71,9 @@ def new(
 
     An invitation works once, and for the first person who has it. So send it on a way that you trust.
 
-    A link works for all who have it, until it expires or you remove a member. They read and write in the
-    circle, earlier items too. With --reader they only read, comment and suggest. It makes nobody trust anybody.
+    A link works for all who have it, until it expires, or a member leaves or is removed. They read and write
+    in the circle, earlier items too. With --reader they only read, comment and suggest. It makes nobody trust
+    anybody. A former member needs an admin to add them.
 
     It has the addresses of this machine, and of up to two friends who can pass the guest on from the
     internet. Undo: pkn invite remove.
