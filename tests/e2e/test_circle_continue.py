@@ -111,6 +111,8 @@ async def test_a_circle_goes_on_without_its_owner_and_a_newcomer_edits_her_page(
             == {"Manual", "Plans", "Meanwhile"}
         )
         assert not titles(anna) & {"Manual", "Plans"}
+        with pytest.raises(DomainError, match="made aero; admins now: Bruno; admins afterwards: Anna"):
+            await admit(anna, chiara)
         assert keys_at(nadia) - keys_at(anna)
         await bruno.daemon.social.circles.add("aero", CircleRequest((key(anna),), past=True))
         await meet(anna, bruno)
@@ -126,12 +128,12 @@ async def test_a_circle_goes_on_without_its_owner_and_a_newcomer_edits_her_page(
 async def test_removed_members_continue_a_circle_that_an_admin_has_emptied(team: Team) -> None:
     anna, bruno, chiara, _, _ = team
     await anna.daemon.social.circles.admin("aero", CircleRequest(("Bruno",)))
-    await bruno.daemon.social.circles.remove("aero", CircleRequest(("Anna", "Chiara"), yes=True))
+    await bruno.daemon.social.circles.remove("aero", CircleRequest(("Chiara", "Anna"), yes=True))
     await settle()
     assert size(anna) == size(chiara) == 0
     with pytest.raises(DomainError, match=r"dropped: Bruno.*stay out unless you name them too: Chiara"):
         await anna.daemon.social.circles.continue_("aero", CircleRequest(ask=True))
-    await anna.daemon.social.circles.continue_("aero", CircleRequest(("Chiara",)))
+    await anna.daemon.social.circles.continue_("aero", CircleRequest((key(chiara),)))
     await admit(anna, chiara, yes=True)
     await write(chiara, "Again", "aero")
     await settle()
@@ -174,8 +176,6 @@ async def test_a_member_declines_comes_along_and_goes_back_and_gains_no_past(
         await write(bruno, "Plans", "aero")
         await settle()
         assert titles(dario) == {"Plans"}
-        with pytest.raises(DomainError, match="Anna made aero; admins now: Bruno; admins afterwards: Anna"):
-            await admit(anna, dario)
         assert (await d.social.circles.join("Anna/aero")).owner.name == "Anna"
         await write(dario, "Back", "aero")
         await settle()
@@ -215,7 +215,7 @@ async def test_a_second_machine_follows_a_founder_who_joined_while_it_was_off(
     await chiara.daemon.social.circles.continue_("aero", YES)
     async with nadia.running() as n:
         await admit(chiara, nadia)
-        await n.social.circles.continue_("aero", YES)
+        await n.social.circles.continue_("aero", CircleRequest(("Chiara",), yes=True))
         await admit(nadia, chiara, yes=True)
         await write(nadia, "Plans", "aero")
         await settle()
