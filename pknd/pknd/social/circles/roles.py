@@ -12,7 +12,7 @@ from pkn_protocol.control.roles import RoleRequest
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.teams.changes import ADMIN, READER, ROLES, WRITER, Add, Remove
-from pkn_protocol.teams.team import AnyCircle, readers_of
+from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.base.errors import DomainError
 from pknd.social.circles.commands import People, stored
 from pknd.social.circles.departures import write_departure
@@ -97,9 +97,18 @@ def _write_role(
 
 def _check_change(view: PeopleView, circle: AnyCircle, person: AuthorId, role: str) -> None:
     refuse(view, {person} - circle.people, f"not in {circle.name}", "add them first")
-    present = ADMIN if person in circle.admins else READER if person in readers_of(circle) else WRITER
-    if present == role:
-        refuse(view, [person], f"already {'an' if role == ADMIN else 'a'} {role} of {circle.name}")
+    if _role_in(circle, person) == role:
+        refuse(view, [person], f"already {_with_article(role)} of {circle.name}")
+
+
+def _role_in(circle: AnyCircle, person: AuthorId) -> str:
+    return (
+        circle.role_of(person) if isinstance(circle, Team) else ADMIN if person in circle.admins else WRITER
+    )
+
+
+def _with_article(role: str) -> str:
+    return f"an {role}" if role == ADMIN else f"a {role}"
 
 
 def _ask(
@@ -146,8 +155,8 @@ def _in_sections(
     """Say which sections took the new role over, and where the person still has more rights."""
     name = view.listed([person])
     for section in view.sections_of(team.id):
-        label, held = circle_label(view, section), section.role_of(person)
+        label, held = circle_label(view, section), _role_in(section, person)
         if section.id in changed:
             yield f"{name} is now a {role} in the section {label} too"
         elif person in section.people and ROLES.index(held) < ROLES.index(role):
-            yield f"{name} is still {'an' if held == ADMIN else 'a'} {held} in the section {label}"
+            yield f"{name} is still {_with_article(held)} in the section {label}"

@@ -1,0 +1,103 @@
+"""Roles, links for readers and `follows`, as the changes of a circle make them."""
+
+from __future__ import annotations
+
+import random
+
+import pytest
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.teams.changes import Act, Add, Change, Follows, Key, Link, ReaderLink, Remove
+from pkn_protocol.teams.continuing import carried_over
+from pkn_protocol.teams.log import ChangeLog
+from pkn_protocol.teams.team import Team
+from tests.protocol.teams.history import CIRCLE, Machine
+
+OTHER_TEAM = CIRCLE.replace("aero", "firm")
+
+
+def write(at: Machine, *acts: Act) -> None:
+    for act in acts:
+        at.log = at.log.signed(act, author=at.person, key=at.signer, time=len(at.log.changes))
+
+
+def founded(names: str, admins: str) -> list[Machine]:
+    machines = [Machine(one) for one in names]
+    write(machines[0], *(Add(one.person, admin=one.name in admins) for one in machines))
+    for one in machines:
+        one.log = machines[0].log
+    return machines
+
+
+def ancestors(log: ChangeLog, change: Change) -> set[bytes]:
+    found, due = set[bytes](), list(change.parents)
+    while due:
+        if (one := due.pop()) not in found:
+            found.add(one)
+            due += log[one].parents
+    return found
+
+
+def stated_role(log: ChangeLog, person: AuthorId) -> str:
+    """Apply the specification's words to the live seats."""
+    seats = log.seats(person)
+    if any(add.admin for _, add in seats):
+        return "admin"
+    known = set[bytes]().union(*(ancestors(log, seat) for seat, add in seats if add.role))
+    return "reader" if any(add.role == "reader" and seat.id not in known for seat, add in seats) else "writer"
+
+
+@pytest.mark.parametrize("seed", range(12))
+def test_any_order_of_arrival_gives_the_same_roles(seed: int) -> None:
+    chance, machines = random.Random(seed), founded("ABCDEF", admins="ABC")
+    for _ in range(50):
+        at, other = chance.sample(machines, 2)
+        if chance.random() < 0.5:
+            at.log = at.log.extended(other.log.changes)
+        if at.person not in at.team.admins:
+            continue
+        role = chance.choice(["reader", "reader", "writer", None, "admin", "out"])
+        if role == "out" or (other.person in at.team.admins and role in ("reader", "writer")):
+            write(at, Remove(other.person))
+        if role != "out":
+            write(at, Add(other.person, admin=role == "admin", role=None if role == "admin" else role))
+            # An admin who has all changes gets the role that they asked for.
+            assert role is None or at.team.role_of(other.person) == role
+        if chance.random() < 0.2:
+            write(at, ReaderLink(chance.randbytes(32), 9))
+    changes, outcomes = list({one: None for at in machines for one in at.log.changes}), []
+    for _ in range(6):
+        chance.shuffle(changes)
+        team = Team(ChangeLog(CIRCLE).extended(changes), {})
+        roles = {one: team.role_of(one) for one in team.people}
+        assert roles == {one: stated_role(team.log, one) for one in team.people}
+        outcomes.append((roles, team.readers, team.links, team.reader_links))
+    assert all(one == outcomes[0] for one in outcomes)
+
+
+def test_reader_wins_at_the_same_time_and_a_rename_keeps_it() -> None:
+    anna, bruno, dario = founded("ABD", admins="AB")
+    write(anna, Key(b"1" * 32), Add(dario.person, role="reader"), Key(b"2" * 32))
+    keys = {act.hash[:1]: one.id for one, act in anna.log.acts(Key)}
+    assert Team(anna.log, keys).epochs_before_reader(dario.person) == {b"1"}
+    write(bruno, Add(dario.person, role="writer"))
+    bruno.log = bruno.log.extended(anna.log.changes)
+    write(bruno, Add(dario.person, "Dario D"))
+    assert bruno.team.readers == {dario.person}
+    write(bruno, Add(dario.person, role="writer"))
+    assert not bruno.team.readers
+
+
+def test_only_admins_make_links_for_readers_and_sections_and_a_continuation_keeps_both() -> None:
+    anna, chiara, dario = founded("ACD", admins="A")
+    write(dario, ReaderLink(b"d" * 32, 9), Follows(OTHER_TEAM))
+    assert (dario.team.links, dario.team.follows) == ({}, None)
+    write(anna, ReaderLink(b"r" * 32, 9), Link(b"w" * 32, 9), Follows(OTHER_TEAM))
+    write(anna, Add(dario.person, role="reader"))
+    assert anna.team.open_links(0) == [b"w" * 32, b"r" * 32] and anna.team.reader_links == {b"r" * 32}
+    assert anna.team.link_act(b"r" * 32, 0) == ReaderLink(b"r" * 32, 0)
+    acts = list(carried_over(anna.team, chiara.person, {}))
+    assert Follows(OTHER_TEAM) in acts
+    assert [(one.person, one.role) for one in acts if isinstance(one, Add)] == [(dario.person, "reader")]
+    write(anna, Remove(chiara.person))
+    assert not anna.team.open_links(0)
