@@ -88,10 +88,7 @@ class TeamWriter:
         self.write(Add(circle.owner, names.get(circle.owner, ""), admin=True))
         self.write(
             *unlisted_epochs(self._db, self.team),
-            *(
-                Former(one, names.get(one, ""), one in circle.leavers, circle.leavers.get(one, 0) <= start)
-                for one in sorted(circle.former)
-            ),
+            *(Former(one, names.get(one, "")) for one in sorted(circle.former)),
             *(
                 Add(one, names.get(one, ""), past=first <= start, first=first)
                 for one, first in circle.last.members.items()
