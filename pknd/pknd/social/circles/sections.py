@@ -8,9 +8,9 @@ from sqlite3 import Connection
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import named_circle
-from pkn_protocol.teams.changes import Add, Follows, Remove
+from pkn_protocol.teams.changes import READER, Add, Follows, Remove
 from pkn_protocol.teams.sections import due_people, followed_team, removals_by
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 from pknd.social.circles.team_upkeep import is_behind, may_act, note_compared
 from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.trust.view import is_in
@@ -23,16 +23,16 @@ from pknd.storage.store.social.teams import known_circle, teams
 def write_section(
     db: Connection, env: Environment, name: str, team: AnyCircle, people: Sequence[AuthorId]
 ) -> list[Record]:
-    """Begin a section. The team's admins among `people` become its admins. Return the records to send."""
+    """Begin a section. People have the role that they have in the team. Return the records to send."""
     me, names = env.keys.author, {**claimed_names(db), **team.names}
-    audience = named_circle(me, name)
+    audience, roles = named_circle(me, name), dict.fromkeys(readers_of(team), READER)
     choose_circle(db, audience, is_in=True)
     note_compared(db, audience, env.now())
     # The seats know `follows`, so no member ever holds the section as a plain circle.
     return TeamWriter(db, env, audience).finish(
         Add(me, names.get(me, ""), admin=True),
         Follows(team.id),
-        *(Add(one, names.get(one, ""), admin=one in team.admins) for one in people),
+        *(Add(one, names.get(one, ""), admin=one in team.admins, role=roles.get(one)) for one in people),
     )
 
 
