@@ -45,6 +45,7 @@ BENCHMARKS = (
     "reconciliation",
     "simulation",
     "large_team",
+    "sections",
     "retraction",
     "busy_item",
     "page",

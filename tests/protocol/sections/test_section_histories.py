@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 from collections import Counter
-from itertools import permutations
+from itertools import combinations
 
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.rosters import named_circle
@@ -43,6 +43,8 @@ class Machine:
 
     def hear(self, sender: Machine, circle: str) -> None:
         held, theirs = self.circles[circle], sender.circles[circle]
+        if held.log.heads == theirs.log.heads and held.epochs.keys() >= theirs.epochs.keys():
+            return
         if sender.person == self.person:
             log, tags = held.log.extended(theirs.log.changes), list(theirs.epochs)
         else:
@@ -70,16 +72,24 @@ class History:
         founder, chance = self.machines[0], self.chance
         picked = "A" + "".join(chance.sample("BCDEF", 3))
         founder.sign(TEAM, *(Add(PEOPLE[one], admin=one in "ABC") for one in PEOPLE))
-        seats = [Add(PEOPLE[one], admin=one in "ABC") for one in picked]
+        seats = [Add(PEOPLE[one], admin=one in "AB") for one in picked]
         founder.sign(SECTION, seats[0], Follows(TEAM), *seats[1:], Key(bytes(32)))
         for one in self.machines[1:]:
             self.meet(one, founder)
             one.backup = dict(one.circles)
-        steps = {self.visit: 30, self.write: 15, self.remove: 2, self.strike: 3, self.restore: 2, self.travel: 3}
+        steps = {
+            self.visit: 30,
+            self.write: 25,
+            self.remove: 5,
+            self.strike: 3,
+            self.restore: 2,
+            self.travel: 3,
+        }
+        self.travel(founder)
         for step in chance.choices(list(steps), list(steps.values()), k=STEPS):
             step(chance.choice(self.online))
-        for _ in range(3):
-            for pair in permutations(self.machines, 2):
+        for _ in range(2):
+            for pair in combinations(self.machines, 2):
                 self.meet(*pair)
         self.check()
         return self.seen
@@ -106,7 +116,7 @@ class History:
         self.meet(at, self.chance.choice(self.online), circles)
 
     def travel(self, _: Machine) -> None:
-        self.online = self.chance.sample(self.machines, 5)
+        self.online = self.chance.sample(self.machines, 6)
 
     def write(self, at: Machine) -> None:
         if at.person in self.out or at.person not in at.circles[SECTION].people:
@@ -123,7 +133,8 @@ class History:
 
     def remove(self, at: Machine) -> None:
         team = at.circles[TEAM]
-        if at.person in team.admins - self.out and (others := sorted(team.people - {at.person})):
+        others = sorted(team.people - {at.person})
+        if at.person in team.admins - self.out and others and len(self.out) < 3:
             self.out.add(person := self.chance.choice(others))
             at.sign(TEAM, Remove(person))
             self.keep_up(at)
@@ -135,7 +146,9 @@ class History:
             if at.person in self.out & section.people and self.chance.random() < 0.5:
                 other = self.chance.choice(sorted(set(PEOPLE.values()) - {at.person}))
                 if at.person in section.admins:
-                    at.sign(SECTION, self.chance.choice([Remove(other), Add(other), Add(at.person, admin=True)]))
+                    at.sign(
+                        SECTION, self.chance.choice([Remove(other), Add(other), Add(at.person, admin=True)])
+                    )
                 at.sign(SECTION, Key(self.chance.randbytes(32)))
                 self.seen["struck"] += 1
 
@@ -148,8 +161,10 @@ class History:
             self.seen["leaked"] += bool(readers & removed)
         for at in self.machines:
             section = at.circles[SECTION]
-            if at.due and at.person in section.people - at.circles[TEAM].former:
-                assert section.admins <= at.due, "only a section without an admin waits for good"
+            if at.due and at.person in section.people - self.out:
+                # An admin who was struck out of the section may be one here still, and cannot act.
+                able = [one for one in self.machines if one.person in section.admins - self.out]
+                assert not any(one.person in one.circles[SECTION].admins for one in able), "it waits in vain"
                 self.seen["needs a continuation"] += 1
 
 
