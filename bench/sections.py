@@ -1,4 +1,4 @@
-"""A circle of 500 in virtual time, with ten sections of 30 and without. A third is online, writes and idles."""
+"""A circle of 500 in virtual time, with ten sections of 30 and without. A third of it is online."""
 
 from __future__ import annotations
 

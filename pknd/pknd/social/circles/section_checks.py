@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from sqlite3 import Connection
 
+from pkn_protocol.control.status import Alert
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.teams.sections import followed_team
@@ -86,6 +87,14 @@ def waiting_words(view: PeopleView, section: AnyCircle, due: frozenset[AuthorId]
     if admins:
         return fact, f"it waits for {view.listed(admins, ' or ')} to come online, whose machine removes them"
     return fact, f"no other admin is left, so a member has to continue the circle {section.name}"
+
+
+def waiting_alerts(view: PeopleView) -> list[Alert]:
+    return [
+        Alert("circle-waiting", "; ".join(waiting_words(view, view.circles[audience], due)))
+        for audience, due in view.due.items()
+        if audience in view.circles
+    ]
 
 
 def other_circles(

@@ -1,0 +1,243 @@
+"""Restricted sections of a team: one removal ends them all, and no writer who knows of it feeds the leaver."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack
+from itertools import combinations
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import Circle, CircleRequest
+from pkn_protocol.control.folders import FollowRequest
+from pkn_protocol.control.invitations import InviteRequest, JoinRequest
+from pkn_protocol.control.work import ImportSummary
+from pknd.base.errors import DomainError
+from tests.support.harness import AnyNode, running, wait_for
+from tests.support.inside import Inside
+from tests.support.inside_node import InsideNode
+from tests.support.inside_node import settle as settle_nodes
+from tests.support.machines import another_machine, join, key, meet, write
+from tests.support.page import browser_of
+from tests.support.released import ReleasedNode
+from tests.support.settling import settle
+from tests.support.sharing import keys_at
+from tests.support.titles import titles
+from tests.support.wiki import Member
+
+YES = CircleRequest(yes=True)
+
+
+async def shown(person: Inside, name: str = "board") -> Circle:
+    return await person.daemon.social.circles.circle(name)
+
+
+async def listed(person: Inside) -> list[tuple[str, str | None]]:
+    circles = (await person.daemon.social.circles.circles()).circles
+    return [(one.name, one.team) for one in circles if one.joined]
+
+
+async def all_meet(*people: Inside) -> None:
+    for one, other in combinations(people, 2):
+        await meet(one, other)
+    await settle()
+
+
+@pytest.fixture
+async def team(tmp_path: Path) -> AsyncIterator[list[Member]]:
+    """Five colleagues who do not trust each other. Anna and Bruno are admins."""
+    people = [Member(name, tmp_path) for name in ("Anna", "Bruno", "Chiara", "Dario", "Elena")]
+    async with AsyncExitStack() as stack:
+        for one in people:
+            stack.push_async_callback(one.stop)
+            await one.start()
+        anna = people[0].daemon
+        await anna.social.circles.new("aero", CircleRequest())
+        link = await anna.network.invitations.invite(InviteRequest(circle="aero"))
+        for one in people[1:]:
+            await one.daemon.network.joins.join(JoinRequest(link.invitation))
+        await anna.social.circles.admin("aero", CircleRequest(("Bruno",), yes=True))
+        await all_meet(*people)
+        yield people
+
+
+async def test_writers_wait_for_an_admin_who_is_away_and_lose_nothing(
+    team: list[Member], tmp_path: Path
+) -> None:
+    anna, bruno, chiara, dario, elena = team
+    await anna.daemon.social.circles.new("board", CircleRequest(("Chiara", "Dario"), team="aero"))
+    await settle()
+    minutes = await write(chiara, "Minutes", "board")
+    await settle()
+    assert await listed(dario) == [("aero", None), ("board", "aero")] and "Minutes" in titles(dario)
+    assert await listed(bruno) == await listed(elena) == [("aero", None)] and "Minutes" not in titles(bruno)
+    laptop = another_machine(anna)
+    await join(laptop, anna)
+    async with laptop.running():
+        await all_meet(laptop, anna, chiara)
+    await anna.stop()
+
+    await write(dario, "Handover", "board")
+    await settle()
+    await dario.daemon.social.circles.leave("aero", YES)
+    await settle()
+    assert await listed(dario) == []
+    assert [one.name for one in (await shown(chiara)).due] == ["Dario"]
+    assert "circle-waiting" in [one.code for one in await chiara.daemon.network.mirror.alerts()]
+    with pytest.raises(DomainError, match="Dario, no longer in aero") as refusal:
+        await write(chiara, "Salaries", "board")
+    assert "waits for Anna" in refusal.value.line()
+    async with browser_of(chiara.daemon) as browser:
+        assert "waits for Anna" in (await browser.get("/circle?name=board"))[1]
+        for path, fields in (("/write", {"to": "board"}), (f"/items/{minutes}/comments", {})):
+            _, page = await browser.send(path, text="Typed with care.", **fields)
+            assert "waits for Anna" in page and "Typed with care." in page
+    (notes := tmp_path / "notes").mkdir()
+    (notes / "budget.md").write_text("# Budget\n\nTight.\n")
+    (notes / "diary.md").write_text("---\naudience: private\n---\n# Diary\n\nRain.\n")
+    following = chiara.daemon.transfer.folders.follow(FollowRequest(str(notes), "board", rest_s=0.1))
+    [summary] = [step async for step in following if isinstance(step, ImportSummary)]
+    [failed] = summary.failed
+    assert failed.path.endswith("budget.md") and "waits for Anna" in failed.error
+    await settle()
+    assert "Diary" in titles(chiara) and "Budget" not in titles(chiara)
+
+    had = keys_at(dario)
+    async with laptop.running():
+        await all_meet(laptop, chiara, dario)
+        assert [one.name for one in (await shown(chiara)).members] == ["Chiara"]
+        assert {"Handover", "Budget"} <= titles(laptop)
+        assert "Budget" not in titles(dario) and keys_at(dario) == had
+        await bruno.daemon.social.circles.add("aero", CircleRequest((key(dario),), yes=True))
+        await settle()
+        await dario.daemon.social.circles.join("aero", YES)
+        assert await listed(dario) == [("aero", None)]
+
+
+async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continues_it(
+    team: list[Member],
+) -> None:
+    anna, bruno, chiara, dario, _ = team
+    await bruno.daemon.social.circles.new("board", CircleRequest(("Chiara", "Dario"), team="aero"))
+    with pytest.raises(DomainError, match="last admin of the section board"):
+        await bruno.daemon.social.circles.leave("aero", YES)
+    await settle()
+    await bruno.stop()
+    await chiara.stop()
+    await dario.stop()
+    await anna.daemon.social.circles.remove("aero", CircleRequest(("Bruno",), yes=True))
+    await anna.stop()
+    # Chiara writes before she has heard of it, and passes nothing on afterwards.
+    await chiara.start()
+    await write(chiara, "Offline", "board")
+    await anna.start()
+    await dario.start()
+    await all_meet(anna, chiara, dario)
+    await anna.stop()
+    for one in (chiara, dario):
+        await one.stop()
+    await bruno.start()
+    await bruno.daemon.social.circles.remove("board", CircleRequest(("Dario",), yes=True))
+    await write(bruno, "Revenge", "board")
+    for one in (chiara, dario):
+        await one.start()
+    await all_meet(bruno, chiara, dario)
+    assert "Offline" in titles(dario) - titles(bruno) and "Revenge" not in titles(chiara)
+    assert "no other admin is left" in ((await shown(dario)).waiting or "")
+
+    assert (await chiara.daemon.social.circles.continue_("board", YES)).team == "aero"
+    await settle()
+    await dario.daemon.social.circles.join("board", YES)
+    await write(dario, "Afresh", "board")
+    await settle()
+    assert "Afresh" in titles(chiara) - titles(bruno)
+
+
+async def test_a_section_is_made_and_changed_in_the_browser(team: list[Member]) -> None:
+    anna, _, chiara, dario, _ = team
+    async with browser_of(anna.daemon) as browser:
+        assert "Make a restricted section" in (await browser.get("/circle?name=aero"))[1]
+        _, page = await browser.send("/circles/new", name="<board>", team="aero", person=key(chiara))
+        assert "A restricted section of" in page and "<board>" not in page
+        assert "Add a member of aero" in page and key(dario) in page and "Make a link" not in page
+        assert "section of aero" in (await browser.get("/circles"))[1]
+        _, page = await browser.send("/circles/remove", name="aero", person=key(chiara), sure="yes")
+        assert "also out of its section &lt;board&gt;" in page
+
+
+def _join_aero(admin: AnyNode, *guests: AnyNode) -> None:
+    admin.pkn("circle", "new", "aero")
+    link = admin.pkn("invite", "--circle", "aero")["invitation"]
+    for one in guests:
+        one.pkn("join", link)
+
+
+def test_one_removal_ends_the_sections_and_names_the_other_circles(tmp_path: Path) -> None:
+    anna, bruno, chiara = (InsideNode(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
+    with running(anna, bruno, chiara):
+        _join_aero(anna, bruno, chiara)
+        anna.pkn("circle", "new", "board", "--in", "aero", "Bruno", "Chiara")
+        anna.pkn("circle", "new", "band", "Chiara")
+        settle_nodes()
+        rows = anna.run("circle", "list").stdout
+        assert rows.index("aero") < rows.index("board (in aero)") < rows.index("band")
+        for node, words, refusal in [
+            (bruno, "circle new plot --in aero Chiara", "only Anna"),
+            (anna, "circle new inner --in board Bruno", "a section itself"),
+            (anna, "circle new band --in aero Bruno", "choose another name"),
+            (anna, "invite --circle board", "has no links"),
+        ]:
+            assert refusal in node.run(*words.split()).stderr
+        said = anna.run("circle", "remove", "aero", "Chiara").stderr
+        assert "also out of its section board" in said and "is still in band" in said
+        assert "not in aero" in anna.run("circle", "add", "board", chiara.id).stderr
+        bruno.publish("# Salaries", "--to", "board")
+        settle_nodes()
+        assert anna.titles("salaries") and not chiara.titles("salaries")
+
+
+@pytest.mark.long
+@pytest.mark.needs("release")
+def test_a_writer_on_the_last_release_writes_for_a_leaver_until_the_removal_arrives(tmp_path: Path) -> None:
+    anna, bruno, dario = (InsideNode(name, tmp_path) for name in ("Anna", "Bruno", "Dario"))
+    old = ReleasedNode("Chiara", tmp_path)
+
+    def people(node: AnyNode, circle: str) -> int:
+        found = [one for one in node.pkn("circle", "list")["circles"] if one["name"] == circle]
+        return 1 + len(found[0]["members"]) if found else 0
+
+    with running(anna, bruno, old, dario):
+        _join_aero(anna, bruno, old, dario)
+        anna.pkn("circle", "admin", "aero", "Bruno")
+        assert (
+            "older pkn of Chiara"
+            in anna.run("circle", "new", "board", "--in", "aero", "Chiara", "Dario").stderr
+        )
+        wait_for("the section to be offered", lambda: people(old, "board") == 3)
+        old.pkn("circle", "join", "board")
+        old.connect(bruno)
+        old.connect(dario)
+        anna.stop()
+        dario.stop()
+        bruno.pkn("circle", "remove", "aero", "Dario", "--yes")
+        wait_for("the removal from the team", lambda: people(old, "aero") == 3)
+        bruno.stop()
+        old.publish("# Early", "--to", "board")
+        dario.start()
+        old.connect(dario)
+        # His own daemon stays out of the section once it knows. So the key shows what he could read.
+        [(tag,)] = old.asked_of_disk(
+            "SELECT scope FROM record WHERE kind = 'sealed' ORDER BY rowid DESC LIMIT 1"
+        )
+        assert dario.asked_of_disk("SELECT 1 FROM epoch WHERE tag = ?", tag)
+        anna.start()
+        anna.connect(old)
+        wait_for("the removal from the section", lambda: people(old, "board") == 2)
+        old.publish("# Late", "--to", "board")
+        wait_for("both notes", lambda: bool(anna.titles("early") and anna.titles("late")))
+        [(tag,)] = old.asked_of_disk(
+            "SELECT scope FROM record WHERE kind = 'sealed' ORDER BY rowid DESC LIMIT 1"
+        )
+        assert not dario.asked_of_disk("SELECT 1 FROM epoch WHERE tag = ?", tag)
+        bruno.start()
