@@ -1,4 +1,4 @@
-"""Restricted sections of a team: one removal ends them all, and no writer who knows of it feeds the leaver."""
+"""Restricted sections of a team: one removal ends them all, and writers wait until it has."""
 
 from __future__ import annotations
 

@@ -45,6 +45,11 @@ def managed_sections(db: Connection, me: AuthorId, team: str | None = None) -> l
     ]
 
 
+def sections_to_demote_in(db: Connection, me: AuthorId, team: str, person: AuthorId) -> list[Team]:
+    """List the sections in which the user repeats the demotion of an admin of a team."""
+    return [one for one in managed_sections(db, me, team) if person in one.admins]
+
+
 def automatic_removals(db: Connection, env: Environment) -> dict[str, frozenset[AuthorId]]:
     """Map sections to the people whom this machine removes from them without a command."""
     me, found = env.keys.author, {}

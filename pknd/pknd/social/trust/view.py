@@ -274,7 +274,7 @@ def _circles(
     for name, circle in known.items():
         if me in circle.people:
             (mine if is_in(db, me, circle) else offered)[name] = circle
-        elif choices.get(name) is False or circle.offers_return(me):
-            # An admin has taken the user out at their wish, and may let them come back.
+        elif choices.get(name) is False:
+            # The user has left. An admin may add them again.
             offered[name] = circle
     return mine, offered
