@@ -25,7 +25,7 @@ from pkn_protocol.teams.changes import (
 from pkn_protocol.teams.log import ChangeLog
 
 MOST_RETURNS = 3
-"""Times that a leaver comes back unasked. Each costs three changes of an admin, and an epoch."""
+"""Times that a leaver came back unasked in release 0.3. Only `Team.leavers` has it, a released name."""
 
 
 @dataclass(frozen=True)
@@ -113,7 +113,7 @@ class Team:
 
     @cached_property
     def leavers(self) -> Mapping[AuthorId, bool]:
-        """The plain members who left by themselves and may come back, and whether they had the past."""
+        """The plain members whom release 0.3 lets come back, and whether they had the past."""
         log, out = self.log, self.former - self.removers
         return {
             act.person: act.past

@@ -217,7 +217,7 @@ def _trash(state: ItemState, view: PeopleView) -> Erasure:
         )
     if not state.heads:
         raise DomainError(ErrorCode.CONFLICT, "it has moved, so nothing is left to trash")
-    note = "goes into the trash for all members; nothing is erased, and any member can bring it back"
+    note = "goes into the trash for all members; nothing is erased, and any writer can bring it back"
     return Erasure(state, Act.TRASHED, trashes=True, notes=(note,))
 
 

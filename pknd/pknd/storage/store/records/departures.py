@@ -49,20 +49,24 @@ def apply_departure(
     _release(db, person)
     if since is None and reader_after is None:
         return False
-    late = withhold_unlisted(db, circle, person)
+    # Until the departure is complete, a reader's earlier deletions stay done.
+    late = withhold_unlisted(db, circle, person, spared=(reader_after or ()) if since is None else ())
     has_removed = db.execute("SELECT 1 FROM device_retraction WHERE author = ?", (person,)).fetchone()
     return has_removed is not None or any(held.record.kind in DELETING_KINDS for held in late)
 
 
-def withhold_unlisted(db: sqlite3.Connection, circle: str, person: AuthorId) -> list[Held]:
-    """Take the effect from a former member's records that no departure lists, and return them."""
+def withhold_unlisted(
+    db: sqlite3.Connection, circle: str, person: AuthorId, spared: Collection[bytes] = ()
+) -> list[Held]:
+    """Withhold a person's records that no departure lists, but for some epochs, and return them."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE author = ?1 AND audience = ?2 AND understood"  # noqa: S608
         " AND rowid NOT IN (SELECT inner FROM listed_record CROSS JOIN record USING (id)"
         "  WHERE listed_record.author = ?1 AND circle = ?2 AND inner NOT NULL)",
         (person, circle),
     )
-    late = [held for held in map(held_of_row, rows.fetchall()) if is_withheld(db, held.record)]
+    unlisted = map(held_of_row, rows.fetchall())
+    late = [held for held in unlisted if held.scope not in spared and is_withheld(db, held.record)]
     for held in late:
         _withhold(db, held)
     return late

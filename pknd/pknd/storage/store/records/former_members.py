@@ -60,7 +60,7 @@ def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Record | None
             continue
         if record.audience == circle:
             if earlier is not None and listed_from is None:
-                must_be_listed = not _is_sealed_under(db, record, sealed_in, earlier)
+                must_be_listed = deletes or not _is_sealed_under(db, record, sealed_in, earlier)
             else:
                 must_be_listed = deletes or (listed_from is not None and record.time >= listed_from)
             if must_be_listed and not _is_listed(db, record, circle, sealed_in):
