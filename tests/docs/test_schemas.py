@@ -16,6 +16,19 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import Stage, decode_message, encode_message
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.records.cbor import decode, encode
+from pkn_protocol.teams.changes import (
+    Act,
+    Add,
+    Follows,
+    Former,
+    Key,
+    Link,
+    Merge,
+    OldEpoch,
+    ReaderLink,
+    Remove,
+)
+from tests.protocol.teams.history import CIRCLE, Machine
 from tests.support.messages import HANDSHAKE, OPEN
 from tests.support.record_limits import TAKEN_AND_REFUSED, block
 
@@ -176,3 +189,24 @@ def test_fields_of_records_have_the_limits_of_the_schema(
         if name != "boxes" or len(value) % 80 == 0:
             with pytest.raises(pycddl.ValidationError):
                 check_record(block(kind, **{**others, name: value}))
+
+
+def test_each_act_of_a_change_has_its_rule() -> None:
+    at, other = Machine("A"), Machine("B")
+    acts: dict[str, Act] = {
+        "add": Add(other.person, "Bruno", past=False, first=2, role="reader"),
+        "remove": Remove(other.person, asked=True),
+        "key": Key(bytes(32)),
+        "link": Link(bytes(32), 9),
+        "epoch": OldEpoch(bytes(16), 0),
+        "former": Former(other.person),
+        "merge": Merge(),
+        "reader-link": ReaderLink(bytes(32), 9),
+        "follows": Follows(CIRCLE),
+    }
+    log = at.log.signed(Add(at.person, admin=True), author=at.person, key=at.signer, time=0)
+    for rule, act in acts.items():
+        change = log.signed(act, author=at.person, key=at.signer, time=1).changes[-1]
+        schema(RECORDS, f"{rule}-change").validate_cbor(change.block)
+        with pytest.raises(pycddl.ValidationError):
+            schema(RECORDS, "lost-change").validate_cbor(change.block)

@@ -44,7 +44,7 @@ def test_the_last_release_edits_as_a_reader_and_admits_nobody_by_a_link_for_read
             wait_for("the release to show the edit", lambda: "Never" in text(bruno, rota))
             assert "Monday" in text(anna, rota)
 
-        # The link names Bruno's address too.
+        # The link names Bruno's address too, and Anna is away.
         nadia.run("join", link)
         assert names(bruno) == {"Bruno", "Dario"} and not nadia.pkn("circle", "list")["circles"]
 

@@ -19,6 +19,7 @@ from pknd.social.circles.holders import kept_files
 from pknd.social.circles.membership import membership
 from pknd.social.circles.older_members import refusal_alerts
 from pknd.social.circles.returns import return_alerts
+from pknd.social.circles.section_checks import waiting_alerts
 from pknd.social.trust.audiences import circle_label
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.circle_contents import Content, missing_texts, uncopied_texts
@@ -70,7 +71,7 @@ def circle_alerts(db: sqlite3.Connection, view: PeopleView, *, without_room: Col
         "the rest comes when there is room",
         NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"}),
     )
-    alerts = refusal_alerts(db, view) + return_alerts(db, view)
+    alerts = refusal_alerts(db, view) + return_alerts(db, view) + waiting_alerts(view)
     for audience, circle in view.circles.items():
         name, cut = circle_label(view, circle), _cut(db, view, audience)
         # `without_room` names the circles whose texts did not fit on disk.
