@@ -74,22 +74,20 @@ async def test_a_newcomer_has_all_a_year_after_the_founder_and_the_author_have_g
         await circles(bruno).leave("aero")
 
 
-@pytest.mark.parametrize("way", ["the founder refers", "a member refers", "an address in the link"])
-async def test_any_admin_admits_by_a_link_of_the_founder_who_left(office: Office, way: str) -> None:
+@pytest.mark.parametrize("way", ["a member refers", "an address in the link"])
+async def test_any_admin_admits_by_a_link_of_the_founder_who_is_away(office: Office, way: str) -> None:
     anna, bruno, chiara, dario = office.people
     link = await invite(anna) if way == "an address in the link" else office.link
-    await circles(anna).leave("aero")
-    if way != "the founder refers":
-        await office.stop(anna)
+    await office.stop(anna)
     if way == "a member refers":
         await meet(dario, chiara)
     assert await join(dario, link) is JoinState.JOINED
     await settle()
-    assert office.members(chiara) == {bruno, chiara, dario}
+    assert office.members(chiara) == set(office.people)
     assert "Handbook" in readable(dario)
 
 
-async def test_links_end_for_all_admins_and_members_leave_and_return_without_the_founder(
+async def test_links_end_for_all_admins_and_members_leave_without_the_founder(
     office: Office,
 ) -> None:
     anna, bruno, chiara, dario = office.people
@@ -105,8 +103,13 @@ async def test_links_end_for_all_admins_and_members_leave_and_return_without_the
     await circles(chiara).leave("aero")
     await settle()
     assert office.members(bruno) == {anna, bruno}
-    await circles(chiara).join("aero")
+    with pytest.raises(DomainError, match="no longer works"):
+        await join(dario, link)
+    await circles(bruno).add("aero", CircleRequest(("Chiara",), past=True))
+    await meet(chiara, bruno)
     await settle()
+    await circles(chiara).join("aero")
+    link = await invite(bruno)
     assert office.members(bruno) == {anna, bruno, chiara}
     await circles(bruno).remove("aero", CircleRequest(("Anna",)))
     with pytest.raises(DomainError, match="member was removed"):

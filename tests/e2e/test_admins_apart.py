@@ -190,8 +190,9 @@ async def test_a_restore_does_not_bring_a_leaver_back(office: Office, tmp_path: 
     assert office.members(chiara) == set()
     assert not await chiara.env.store.read(chiara.daemon.network.seats._due)
     await office.stop(bruno)
-    assert not (await circles(chiara).join("aero")).joined
+    with pytest.raises(DomainError, match="cannot come back"):
+        await circles(chiara).join("aero")
     await office.start(bruno)
     await meet(chiara, bruno)
     await settle()
-    assert office.members(bruno) == {anna, bruno, chiara}
+    assert office.members(bruno) == {anna, bruno}

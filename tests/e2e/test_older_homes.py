@@ -138,7 +138,7 @@ def assert_whole_wiki(node: Node) -> None:
     assert node.pkn("verify")["bad"] == []
     team = node.pkn("circle", "show", "aero")
     assert [one["admin"] for one in (team["owner"], *team["members"])] == [True, True]
-    assert [one["name"] for one in team["leavers"]] == ["Dario"]
+    assert team["leavers"] == [] and "Dario" not in [one["name"] for one in team["members"]]
     assert node.run("list", "--tree", "--circle", "aero").stdout == TREE
 
     front, expenses, tunnel = show("Handbook"), show("Expenses"), show("Wind tunnel")

@@ -36,7 +36,9 @@ async def test_a_circle_is_made_written_for_changed_and_deleted(anna: Inside, br
     assert "reads what came after joining" in page
     await browser.send("/circles/remove", name=name, person=bruno)
     assert "Chiara; 1 note" in (await browser.get("/circles"))[1]
-    assert "in no circle" in (await browser.send("/circles/delete", name=name))[1]
+    assert "Chiara reads all of" in (await browser.send("/circles/admin", name=name, person=chiara))[1]
+    assert "cannot be undone" in (await browser.send("/circles/delete", name=name))[1]
+    assert "in no circle" in (await browser.send("/circles/delete", name=name, sure="yes"))[1]
     status, page = await browser.send("/write", title="Late", text="It stays in the form.", to=name)
     assert status == 422
     assert "It stays in the form." in page
@@ -74,6 +76,10 @@ async def test_links_are_made_and_pasted_and_a_circle_becomes_the_default(
         _, page = await browser.get("/people")
         assert "formerly in aero" in page and "a stranger" not in page
 
+        _, page = await browser.send("/invitations", circle="aero", lasts="day")
+        await b.network.joins.join(JoinRequest(page))
+        assert "asks to come back" in (await browser.get("/circle?name=aero"))[1]
+
         await b.social.circles.new("sales", CircleRequest())
         link = await b.network.invitations.invite(InviteRequest(circle="sales"))
         assert "by default" in (await browser.send("/connect", address=link.invitation))[1]
@@ -82,3 +88,20 @@ async def test_links_are_made_and_pasted_and_a_circle_becomes_the_default(
         assert 'value="sales" selected' in (await browser.get("/machine"))[1]
         await browser.send("/circles/leave", name="sales")
         assert "you are no longer in it" in (await browser.get("/"))[1]
+
+
+async def test_a_continuation_is_followed_and_begun_only_after_a_question(
+    anna: Inside, browser: Browser, tmp_path: Path
+) -> None:
+    async with Inside("Bruno", tmp_path).running() as b:
+        await browser.send("/circles/new", name="aero")
+        await b.network.joins.join(JoinRequest((await browser.send("/invitations", circle="aero"))[1]))
+        await b.social.circles.continue_("aero", CircleRequest(("Anna",), yes=True))
+        link = (await b.network.invitations.invite(InviteRequest(circle="aero"))).invitation
+        question = "admins now: you; admins afterwards: Bruno"
+        assert question in (await browser.send("/connect", address=link))[1]
+        assert question in (await browser.send("/circles/join", name="Bruno/aero"))[1]
+        assert (await anna.daemon.social.circles.circle("aero")).admin
+        await browser.send("/connect", address=link, sure="yes")
+        assert not (await anna.daemon.social.circles.circle("aero")).admin
+        assert "dropped: Bruno" in (await browser.send("/circles/continue", name="aero"))[1]

@@ -52,7 +52,7 @@ async def test_a_first_visit_ends_on_the_front_page_of_the_team(tmp_path, monkey
         await new.config.unset("default_audience")
         await browser.send("/circles/new", name="choir")
         assert await preselected() == ["trusted"], "one of two circles would be a guess"
-        await browser.send("/circles/delete", name="choir")
+        await browser.send("/circles/delete", name="choir", sure="yes")
         assert await preselected() == ["aero"]
         await new.daemon.social.people.trust(did_key(anna.env.keys.author), petname="Anna")
         assert await preselected() == ["trusted"]
