@@ -76,7 +76,7 @@ async def test_a_newcomer_has_all_a_year_after_the_founder_and_the_author_have_g
 
 @pytest.mark.parametrize("way", ["a member refers", "an address in the link"])
 async def test_any_admin_admits_by_a_link_of_the_founder_who_is_away(office: Office, way: str) -> None:
-    anna, bruno, chiara, dario = office.people
+    anna, _, chiara, dario = office.people
     link = await invite(anna) if way == "an address in the link" else office.link
     await office.stop(anna)
     if way == "a member refers":
