@@ -31,6 +31,7 @@ from pknd.library.references import find_item
 from pknd.library.sources.files import file_of
 from pknd.library.versions.editors import governs, is_admin, is_own
 from pknd.library.versions.item_text import held_versions, merged_text
+from pknd.social.circles.read_only import check_writer
 from pknd.social.trust.audiences import audience_of, find_audience, readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -99,6 +100,7 @@ def changeable_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Hel
     named = find_item(db, ref)
     held = current_version(db, present_id(db, named.record.item_id)) or named
     state = state_of(db, held.record.item_id)
+    check_writer(people, state.circle)
     if not governs(state, people):
         hint = "ask them, or an admin of its circle" if state.circle else "ask them"
         raise DomainError(ErrorCode.NOT_YOURS, "only its first author can change who reads it", hint)
@@ -122,6 +124,7 @@ def plan_audience_change(
 ) -> AudienceChangePlan:
     """Work out what must be copied and deleted to give an item new readers. It may move with a `folder`."""
     old, had, now = held.record.item_id, held.record.audience or PUBLIC, find_audience(people, asked.audience)
+    check_writer(people, now)
     kind, is_wider = ItemKind(asked.kind or held.record.kind), widens(had, now, people)
     if kind != held.record.kind and not {kind, ItemKind(held.record.kind)} <= _TEXT_KINDS:
         raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot become a {kind} here", "edit it")

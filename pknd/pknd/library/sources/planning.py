@@ -26,6 +26,7 @@ from pknd.library.sources.files import ADDED_TO, SHARED_WITH_PLACE, is_here, mer
 from pknd.library.sources.returned_items import has_content
 from pknd.library.versions.editors import governs, is_own, may_edit
 from pknd.library.versions.successors import replaced_with
+from pknd.social.circles.read_only import only_reads
 from pknd.social.trust.audiences import at_most, audience_label, audience_of, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -141,7 +142,8 @@ def plan_file(
     same = source.digest == file.digest and (
         is_fixed or not _needs_version(db, file, source, came, current, people.me, traces=traces)
     )
-    if is_locked and not same:
+    # A reader's file is refused when it is signed.
+    if is_locked and not same and not only_reads(people, state.circle):
         owner = people.name(state.begun_by or people.me)[0]
         caution = f"only {owner} and admins can edit its {state.kind}, so the file becomes a second item"
         return Plan(file, audience, why, is_erased=is_erased, caution=caution)

@@ -99,6 +99,12 @@ class Follower:
         finally:
             self._watch(frozenset())
 
+    def retry_failed(self) -> None:
+        """Try the files that could not be imported again now."""
+        if self._failed:
+            self._failed = {path: (stamp, 0.0, error) for path, (stamp, _, error) in self._failed.items()}
+            self._wake.set()
+
     async def planned(self) -> tuple[PlannedFile, ...] | None:
         """List the files that would be published now, with their audiences; None while the folder is away."""
         known = await self._env.store.read(partial(known_stamps, path=self.folder.path))

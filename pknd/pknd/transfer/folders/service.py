@@ -32,6 +32,7 @@ from pknd.library.sources.places import canonical
 from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.folders import (
     FollowedFolder,
@@ -63,8 +64,14 @@ class Folders:
         """Follow all folders until cancelled."""
         for folder in await self._env.store.read(followed_folders):
             self._begin(folder)
+        changed, waiting = self._env.store.changes.wakeup(Topic.PEOPLE), set(self._importer.people.due)
         try:
-            await asyncio.Event().wait()
+            while True:
+                await changed.wait()
+                # A section takes no files while it waits for a removal.
+                before, waiting = waiting, set(self._importer.people.due)
+                for follower in self._followers.values() if before - waiting else ():
+                    follower.retry_failed()
         finally:
             for path in list(self._tasks):
                 await self._end(path)

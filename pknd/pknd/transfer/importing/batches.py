@@ -97,8 +97,7 @@ class BatchWriter:
                 drafted = following
                 if at < len(batches):
                     following = await asyncio.to_thread(self._draft, batches[at])
-                audiences = {plans[number].audience for number in batch} - {PUBLIC}
-                epochs = {name: await self._publisher.epoch(name) for name in audiences}
+                epochs = await self._epochs(batch)
                 made = await asyncio.to_thread(self._sign, drafted, epochs)
                 if writing is not None:
                     await writing
@@ -123,6 +122,19 @@ class BatchWriter:
             if writing is not None:
                 # What was handed over is finished, also when nobody listens any more.
                 await asyncio.gather(writing, return_exceptions=True)
+
+    async def _epochs(self, batch: Sequence[int]) -> dict[str, EpochKey]:
+        """Get the keys of a batch. If an audience has none, only its files fail."""
+        epochs, plans = {}, self._plans
+        for name in {plans[number].audience for number in batch} - {PUBLIC}:
+            try:
+                epochs[name] = await self._publisher.epoch(name)
+            except DomainError as error:
+                if error.code != ErrorCode.CONFLICT:
+                    raise
+                for number in (one for one in batch if plans[one].audience == name):
+                    self.done.failed[number] = failure(plans[number].file.path, error)
+        return epochs
 
     def _batches(self) -> list[list[int]]:
         files = self._survey.files
@@ -172,6 +184,8 @@ class BatchWriter:
         survey, done = self._survey, self.done
         made: dict[int, Made] = {}
         for (number, (draft, note)), analysed in zip(batch.drafts.items(), batch.analysed, strict=True):
+            if draft.audience not in (PUBLIC, *epochs):
+                continue
             path = self._plans[number].file.path
             handle = self._handles.pop(number, None)
             targets = targets_of(survey, number, self._handle)

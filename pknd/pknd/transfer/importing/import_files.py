@@ -31,6 +31,7 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.sources.erased_words import ERASED
 from pknd.library.sources.places import ZIPPED_FOLDERS, canonical
 from pknd.library.sources.planning import Plan, as_page, plan_file
+from pknd.social.circles.read_only import check_writer
 from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
@@ -180,6 +181,8 @@ class Importer:
         del found
         roots = [Path(path) for path in request.paths]
         people = self._publisher.people
+        if chosen is None:
+            check_writer(people, request.audience)
         default = self._config.config.default_audience if chosen is None else chosen.usual
         survey = await self._env.store.read(
             lambda db: begin_survey(
