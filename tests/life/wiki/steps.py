@@ -5,6 +5,8 @@ from __future__ import annotations
 import threading
 from contextlib import contextmanager, suppress
 
+import pytest
+
 import pkn_client
 from tests.life.wiki.checks import all_words, meet
 from tests.life.wiki.team import (
@@ -188,6 +190,43 @@ def leave(team: Team, at: Node) -> None:
         page.lines = {line: who for line, who in page.lines.items() if who != "Cy" or line in read}
     team.start(team.admin)
     ask(team.admin, "POST", "circles", CIRCLE, "remove", people=[_key_of(team, "Cy")])
+    assert [one["name"] for one in ask(team.admin, "GET", "circles", BOARD)["members"]] == ["Ben"]
+
+
+def read_for_a_while(team: Team, at: Node) -> None:
+    """Make a member a reader while they edit offline, and then a writer again, which accepts the edit."""
+    _need(at is not team.admin and not is_released(at))
+    meet(team)
+    page, seen = team.page_at(at, circle=CIRCLE)
+    _need(page.deleted_by is None)
+    line, key = team.marker(), at.id
+    team.tell(at, f"adds {line} to {page.id}, and becomes a reader meanwhile")
+    for one in team.members:
+        if one is not at:
+            one.kill()
+    _save(team, at, page, seen, f"{seen['text']}\nLine {line}\n")
+    at.kill()
+    team.start(team.admin)
+    _set_role(team, key, "reader")
+    team.start(at)
+    wait_for("the edit to be withheld", lambda: line not in str((show(at, page.id) or {}).get("text")))
+    with pytest.raises(pkn_client.Error, match="you are a reader"):
+        begin_page(team, at)
+    _set_role(team, key, "writer")
+    page.lines[line] = at.name
+    meet(team)
+
+
+def manage_for_a_while(team: Team, at: Node) -> None:
+    """Make a member an admin, who edits, and demote them."""
+    _need(at.name in ("Ben", "Cy"))
+    meet(team)
+    team.tell(at, "is an admin for one edit")
+    _set_role(team, at.id, "admin")
+    with suppress(NothingToDo):
+        add_line(team, at)
+    meet(team)
+    _set_role(team, at.id, "writer")
 
 
 def join_with_past(team: Team, at: Node) -> None:
@@ -289,6 +328,10 @@ def _admit(team: Team, name: str, *, past: bool) -> None:
     wait_for(f"{name} to be a member", lambda: is_member(new))
 
 
+def _set_role(team: Team, key: str, role: str) -> None:
+    ask(team.admin, "POST", "circles", CIRCLE, "role", person=key, role=role, yes=True)
+
+
 def _key_of(team: Team, name: str):
     return next(one["id"] for one in ask(team.admin, "GET", "people")["people"] if one["petname"] == name)
 
@@ -326,6 +369,8 @@ STEPS = {
     stop: 3,
     die_in_an_act: 2,
     leave: 1,
+    read_for_a_while: 1,
+    manage_for_a_while: 1,
     join_with_past: 1,
     join_without_past: 1,
     back_up: 1,

@@ -63,7 +63,7 @@ class Secret:
 
 
 class Team:
-    """Ann is the admin. The seed fixes all choices, but neither keys nor timing."""
+    """Ann is the admin; the board is a section. The seed fixes all choices, but not keys or timing."""
 
     def __init__(self, folder: Path, seed: int, *, with_release: bool) -> None:
         self.folder, self.chance, self.step = folder, random.Random(seed), 0
@@ -81,8 +81,9 @@ class Team:
             self.start(one)
         for one in self.members[1:]:
             self.befriend(one)
-        for circle, people in ((CIRCLE, self.members[1:]), (BOARD, self.members[1:2])):
-            ask(self.admin, "POST", "circles", circle, "new", people=[one.id for one in people])
+        people = [one.id for one in self.members[1:]]
+        ask(self.admin, "POST", "circles", CIRCLE, "new", people=people)
+        ask(self.admin, "POST", "circles", BOARD, "new", people=people[:2], team=CIRCLE)
         for one in self.members:
             wait_for(f"{one.name} to be a member", partial(is_member, one))
 
