@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Sequence
+from dataclasses import replace
 
 import click
 
@@ -89,7 +90,7 @@ def news(
     else:
         _print(app, found, following=False)
     sys.stdout.flush()
-    if found.lines or found.trusting or found.joined or found.members:
+    if found.lines or found.trusting or found.joined or found.members or found.refused:
         if not peek:
             _mark_seen(app, found, circle)
         if found.left:
@@ -116,7 +117,7 @@ def _follow(app: App, wanted: NewsFilter, *, peek: bool, ready: bool) -> None:
         else:
             _print(app, found, following=True)
         sys.stdout.flush()
-        if (found.lines or found.trusting or found.joined or found.members) and not peek:
+        if (found.lines or found.trusting or found.joined or found.members or found.refused) and not peek:
             _mark_seen(app, found, wanted.circle)
     raise Failure(
         "cut-off", "pknd has stopped", f"start it with: {app.typed('up')}, and then run this command again"
@@ -133,6 +134,13 @@ def _print(app: App, found: News, *, following: bool) -> None:
         )
         app.advise(f"{event}; you trust each other now")
     _print_members(app, found.members)
+    for late in found.refused:
+        app.advise(
+            harmless(
+                f"{late.remover} tried to remove {', '.join(late.people)} from {late.circle};"
+                f" this machine refused that, because {late.remover} had been removed or demoted"
+            )
+        )
     for one in found.trusting:
         name = claimed_name(one.name) if one.name else key_ref(one.id)
         app.advise(f"{name} trusts you; to trust them back: {app.typed(f'trust {key_ref(one.id)}')}")
@@ -148,7 +156,12 @@ def _print_members(app: App, changes: Sequence[MemberChange]) -> None:
         if one.present:
             newcomers.setdefault(circle, []).append("you" if one.own else name)
             continue
-        app.advise(f"you are no longer in {circle}" if one.own else f"{name} has left {circle}")
+        cause = harmless(replace(one, name=name).cause)
+        if one.own or one.added_by:
+            out = "you are" if one.own else f"{name} is"
+            app.advise(f"{out} no longer in {circle}" + (f": {cause}" if cause else ""))
+        else:
+            app.advise(f"{cause} from {circle}" if cause else f"{name} has left {circle}")
         if one.trusted:
             untrust = app.typed(f"untrust {key_ref(one.id)}")
             app.advise(f"{name} still reads all that you publish to trusted people; to end that: {untrust}")

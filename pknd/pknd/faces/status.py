@@ -14,6 +14,7 @@ from pknd.network.channel.network import Network
 from pknd.network.peers.clocks import Clocks
 from pknd.network.peers.service import PeerDirectory, fetching_of
 from pknd.network.sync.service import Sync
+from pknd.social.circles.disputes import dispute_alerts
 from pknd.social.people.identity import Identity
 from pknd.social.people.recovery import Recovery
 from pknd.social.people.service import People
@@ -57,7 +58,7 @@ class StatusReport:
         self._backups = backups
         self._meaning = meaning
         self._since = env.monotonic()
-        self._checks: list[tuple[Check, bool]] = [(backups.alerts, False)]
+        self._checks: list[tuple[Check, bool]] = [(backups.alerts, False), (self._disputes, False)]
 
     def add_check(self, check: Check, *, slow: bool = False) -> None:
         """Add a source of alerts. It runs for each status and start view; a `slow` one for doctor only."""
@@ -68,6 +69,10 @@ class StatusReport:
         if self._env.store.is_damaged:
             return ()
         return tuple([one for check, slow in self._checks if thorough or not slow for one in await check()])
+
+    async def _disputes(self) -> list[Alert]:
+        view, now = self._people.view, self._env.now()
+        return await self._env.store.read(lambda db: dispute_alerts(db, view, now)) if view.teams else []
 
     def old_trust(self) -> str | None:
         return old_trust(self._env.store.pause, self._people.view, self._config.config.default_audience)

@@ -62,6 +62,7 @@ async def open_network(storage: StorageWing, social: SocialWing) -> NetworkWing:
     network = NetworkWing(storage, social, await _channel(storage.env))
     await network.conduct.load()
     await network.sync.start()
+    await network.choose_neighbours()
     return network
 
 
@@ -84,7 +85,7 @@ class NetworkWing:
             env.random_bytes,
             partial(expects_others, env, people),
         )
-        self.candidates = candidates = NeighbourCandidates(people, sync, channel)
+        self.candidates = candidates = NeighbourCandidates(people, sync, channel, lambda: changes.uninformed)
         self.dialer = dialer = Dialer(
             env.keys.device,
             channel,
@@ -93,7 +94,6 @@ class NetworkWing:
             known=candidates.devices,
             describe=candidates.describe,
         )
-        dialer.people_changed(people.view.neighbours)
         self.discovery = LocalDiscovery(
             env.keys.device, random_bytes=env.random_bytes, found=dialer.seen, gone=dialer.gone
         )
@@ -200,10 +200,15 @@ class NetworkWing:
     async def maintain(self) -> None:
         """Do the work that is due every few minutes."""
         await self.candidates.learn()
-        self.dialer.people_changed(self._social.people.view.neighbours)
+        await self.choose_neighbours()
         await self._social.recovery.end_when_due()
         await self.retention.maintain()
         await self._env.store.maintain(now=self._env.now())
+
+    async def choose_neighbours(self) -> None:
+        """Tell the dialer whose machines this one needs."""
+        await self.changes.note_disputes()
+        self.dialer.people_changed(self._social.people.view.neighbours | self.changes.uninformed)
 
     async def _keep_maintaining(self) -> None:
         while True:
@@ -240,7 +245,7 @@ class NetworkWing:
         await self.sync.people_changed()
         # A person who was blocked until now was refused, and would dial again only minutes later.
         self.dialer.retry_all()
-        self.dialer.people_changed(self._social.people.view.neighbours)
+        await self.choose_neighbours()
         await self.reach.consent_changed()
         await self.port_mapper.need_changed()
 

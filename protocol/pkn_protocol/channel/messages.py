@@ -489,12 +489,16 @@ class Pull:
 
 @value_class
 class Changes:
-    """The reply to `Pull`. `keys` are sealed boxes by change. `member`: the sender counts the receiver in."""
+    """The reply to `Pull`. `keys` are sealed boxes by change. `member`: the sender counts the receiver in.
+
+    It is also the reply to `Changed`. `refused` then says that the sender refused stale removals.
+    """
 
     blocks: tuple[bytes, ...] = ()
     keys: tuple[tuple[Cid, bytes], ...] = ()
     member: bool = False
     more: bool = False
+    refused: bool = False
 
 
 @value_class

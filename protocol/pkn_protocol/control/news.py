@@ -150,6 +150,8 @@ class MemberChange:
     """Person who has joined a circle (`present`), or is no longer in it. `own`: it is the user.
 
     `trusted`: the user trusts them, so they go on reading all that is for trusted people.
+    `removed_by` names the admins who removed them. It is empty if they left, or if the circle has one owner.
+    `added_by` is set if they are out only because this admin added them while being removed.
     """
 
     circle: str
@@ -160,6 +162,27 @@ class MemberChange:
     time: int
     own: bool = False
     trusted: bool = False
+    removed_by: tuple[str, ...] = ()
+    added_by: str | None = None
+
+    @property
+    def cause(self) -> str:
+        """The reason why the person is out, as a sentence without a full stop; empty if they left."""
+        removers, person = " and ".join(self.removed_by), "you" if self.own else self.name
+        if self.added_by is not None:
+            return f"{self.added_by} added {person}, but {removers} had removed {self.added_by}"
+        return f"{removers} removed {person}" if removers else ""
+
+
+@dataclass(frozen=True, slots=True)
+class RefusedRemoval:
+    """Removal of `people` that this machine refused, because the removal of `remover` had arrived first."""
+
+    circle: str
+    id: str
+    remover: str
+    people: tuple[str, ...]
+    time: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -167,7 +190,7 @@ class News:
     """What came since news were last marked as seen, at `looked` (null: never): first what concerns you most.
 
     `total` counts items. `left` lines found no room, and come when these are seen. Whoever has shown the
-    lines marks all up to `upto` as seen. `trusting`, `joined` and `members` are told once, too.
+    lines marks all up to `upto` as seen. `trusting`, `joined`, `members` and `refused` are told once, too.
     """
 
     lines: tuple[NewsLine, ...]
@@ -178,6 +201,7 @@ class News:
     trusting: tuple[Truster, ...] = ()
     joined: tuple[Joined, ...] = ()
     members: tuple[MemberChange, ...] = ()
+    refused: tuple[RefusedRemoval, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -60,15 +60,21 @@ def is_witness(log: ChangeLog, person: AuthorId, arrivals: Mapping[Cid, int], no
 
 def must_tell(log: ChangeLog, me: AuthorId, arrivals: Mapping[Cid, int], now: int) -> bool:
     """Tell whether a machine that is out goes on telling the members (rule 10)."""
-    causes = disputed_causes(log, me)
-    return any(abs(now - arrivals[one.id]) <= WITNESS_MS for one in causes)
+    return any(abs(now - arrivals.get(one.id, 0)) <= WITNESS_MS for one in disputed_causes(log, me))
 
 
-def is_void_guest(log: ChangeLog, person: AuthorId, host: AuthorId) -> bool:
-    """Tell whether a person is out because `host` added them while being removed."""
-    return not log.seats(person) and any(
-        seat.author == host and log.is_void(seat.id) for seat, _ in log.all_seats(person)
-    )
+def void_host(log: ChangeLog, person: AuthorId) -> AuthorId | None:
+    """Find the admin who added a person while being removed, if the person is out for that alone."""
+    seats = [seat for seat, _ in log.all_seats(person) if not log.has_ended(seat.id)]
+    return seats[-1].author if seats and not log.seats(person) else None
+
+
+def removers_of(log: ChangeLog, person: AuthorId) -> set[AuthorId]:
+    """Find the authors of a person's latest removals. There are none if the person asked to leave."""
+    removals, seats = log.removals(person), log.all_seats(person)
+    known = {one.id for one, _ in removals for seat, _ in seats if log.knows(seat.id, one.id)}
+    latest = [(one, act) for one, act in removals if one.id not in known] or removals[-1:]
+    return {one.author for one, act in latest if not (act.quit or act.asked)}
 
 
 def is_disputed(log: ChangeLog, removal: Change) -> bool:

@@ -57,6 +57,7 @@ async def _home(request: web.Request) -> web.StreamResponse:
         trusting=news.trusting,
         joined=news.joined,
         members=news.members,
+        refused=news.refused,
         questions=[(one, await _own_note_on(face, one)) for one in questions],
         digest=_digest(news, questions),
         circles=await face.circles(),
@@ -94,7 +95,15 @@ async def _own_note_on(face: Face, question: ItemSummary) -> ItemSummary | None:
 
 def _digest(news: News, questions: Sequence[ItemSummary]) -> str:
     return digest(
-        (news.upto, news.total, news.trusting, news.joined, news.members, [one.id for one in questions])
+        (
+            news.upto,
+            news.total,
+            news.trusting,
+            news.joined,
+            news.members,
+            news.refused,
+            [one.id for one in questions],
+        )
     )
 
 

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import sqlite3
+from dataclasses import replace
 
-from pkn_protocol.control.news import Joined, MemberChange, Truster
+from pkn_protocol.control.news import Joined, MemberChange, RefusedRemoval, Truster
 from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.teams.disputes import removers_of, void_host
+from pknd.social.circles.disputes import name_in_team
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.circle_members import Change, changes_after
+from pknd.storage.store.social.disputes import refusals
 from pknd.storage.store.social.invitations import joined_after
 
 MOST_TOLD = 10
@@ -55,15 +59,44 @@ def member_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> t
         if one.circle and one.joined
     ]
     return tuple(
-        MemberChange(
-            audience_label(view, one.circle),
-            did_key(one.person),
-            *view.name(one.person),
-            one.present,
-            one.time,
-            own=one.person == view.me,
-            trusted=one.person in view.trusted,
-        )
+        _member_change(view, one)
         for one in (*invited, *changes_after(db, after))
         if one.circle not in view.offered and one.person not in view.blocked
+    )
+
+
+def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[RefusedRemoval, ...]:
+    """List the stale removals that this machine refused later than `after` (ms)."""
+    return tuple(
+        RefusedRemoval(
+            audience_label(view, one.circle),
+            did_key(one.remover),
+            name_in_team(view, team, one.remover),
+            tuple(sorted(name_in_team(view, team, person) for person in one.people)),
+            one.time,
+        )
+        for one in refusals(db)
+        if one.time > after and (team := view.teams.get(one.circle)) is not None
+    )
+
+
+def _member_change(view: PeopleView, change: Change) -> MemberChange:
+    person, team = change.person, view.teams.get(change.circle)
+    told = MemberChange(
+        audience_label(view, change.circle),
+        did_key(person),
+        *view.name(person),
+        change.present,
+        change.time,
+        own=person == view.me,
+        trusted=person in view.trusted,
+    )
+    if team is None or change.present:
+        return told
+    host = void_host(team.log, person)
+    removers = removers_of(team.log, host or person)
+    return replace(
+        told,
+        removed_by=tuple(sorted(name_in_team(view, team, one) for one in removers)),
+        added_by=name_in_team(view, team, host) if host and removers else None,
     )

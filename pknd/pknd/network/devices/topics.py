@@ -13,7 +13,7 @@ from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.cbor import Value, decode, encode
 from pkn_protocol.records.fields import Fields, checked_list, checked_text
-from pkn_protocol.records.ids import AuthorId, DeviceId, did_key
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, did_key
 from pkn_protocol.records.recovery import BLOCKED, NEITHER, TRUSTED, KnownEpoch
 from pkn_protocol.records.settings import ADDRESS, PETNAME, TRUST, UNSET
 from pkn_protocol.values import value_class
@@ -24,6 +24,7 @@ from pknd.storage.keys.secrets import Keys
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
 from pknd.storage.store.social.circles import choices_of_circles, choose_circle
 from pknd.storage.store.social.device_names import device_names, name_device
+from pknd.storage.store.social.disputes import forget_changes, forgotten_changes
 from pknd.storage.store.social.other_devices import take_epoch, take_opinion
 from pknd.storage.store.social.peers import add_address, peers
 from pknd.storage.store.social.people import choose_petname, chosen_petnames, holder_of_petname, opinions
@@ -133,6 +134,14 @@ def _write_root(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> 
     choose_root(db, name, value)
 
 
+def _read_forgotten(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return {change.hex(): circle.encode() for change, circle in forgotten_changes(db).items()}
+
+
+def _write_forgotten(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    forget_changes(db, value.decode(), [Cid(bytes.fromhex(name))])
+
+
 def _read_names(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     return {device.hex(): name.encode() for device, name in device_names(db).items()}
 
@@ -228,6 +237,7 @@ TOPICS: Mapping[str, Topic] = {
     "chosen": Topic(_read_chosen, _write_chosen),
     "circle": Topic(_read_choices, _write_choice),
     "continued": Topic(_read_roots, _write_root, can_unset=True),
+    "forgotten": Topic(_read_forgotten, _write_forgotten),
     "epoch": Topic(_read_epochs, _write_epoch),
     "watch": Topic(_read_watches, _write_watch, can_unset=True),
     "device": Topic(_read_names, _write_name),

@@ -52,7 +52,15 @@ class KnownDevices:
 class NeighbourCandidates:
     """Facts about known devices, by which the dialer chooses neighbours."""
 
-    def __init__(self, people: People, sync: Sync, network: Network) -> None:
+    def __init__(
+        self,
+        people: People,
+        sync: Sync,
+        network: Network,
+        uninformed: Callable[[], frozenset[AuthorId]] = frozenset,
+    ) -> None:
+        self._uninformed = uninformed
+        """Members of a team that the user is out of, who may not have heard of a removal."""
         self._people = people
         self._sync = sync
         self._network = network
@@ -79,7 +87,7 @@ class NeighbourCandidates:
         return NeighbourCandidate(
             device,
             trusted=view.trust(author) in (Trust.SELF, Trust.TRUSTED),
-            near=author in view.neighbours,
+            near=author in view.neighbours or author in self._uninformed(),
             holds=holds,
         )
 

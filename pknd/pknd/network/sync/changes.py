@@ -16,18 +16,22 @@ from pkn_protocol.records.fields import BadField, RecordError
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.sync.upload import in_parts
 from pkn_protocol.teams.changes import verified_changes
+from pkn_protocol.teams.disputes import void_host
 from pkn_protocol.teams.log import MOST_CHANGES
 from pkn_protocol.teams.team import Team
 from pknd.base import log
 from pknd.base.tasks import Tasks
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
-from pknd.social.circles.team_pulls import Pulled, answer_pull, take_pulled
+from pknd.social.circles.resealing import resealing_due, seal_again
+from pknd.social.circles.team_pulls import Outcome, Pulled, answer_pull, take_pulled, tells_although_out
 from pknd.social.circles.team_rosters import knows_only_rosters
 from pknd.social.circles.team_upkeep import keep_up, upkeep_due
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.errors import DiskFull
+from pknd.storage.store.social.disputes import note_refuser, refusers
 from pknd.storage.store.social.teams import team_of
 
 _MOST_BYTES = MOST_CHANGES * 1024
@@ -55,6 +59,10 @@ class ChangeExchange:
         """Their answers wait in memory until the last change shows whether they are members."""
         self._upkeep = env.store.changes.wakeup(Topic.PEOPLE)
         self._tasks = Tasks(None)
+        self._disputed: frozenset[str] = frozenset()
+        """The teams whose members this machine goes on telling, although the user is out."""
+        self.uninformed: frozenset[AuthorId] = frozenset()
+        """The people to dial for a team that the user is out of."""
 
     async def run(self) -> None:
         while True:
@@ -64,14 +72,32 @@ class ChangeExchange:
     async def stop(self) -> None:
         await self._tasks.stop()
 
+    async def note_disputes(self) -> None:
+        """Find the people whom this machine must tell of a team that the user is out of."""
+        env, me = self._env, self._env.keys.author
+        out = [one for one in self._people.view.teams.values() if me not in one.people]
+        disputed = frozenset(
+            [one.id for one in out if await env.store.read(partial(tells_although_out, env=env, team=one))]
+        )
+        self.uninformed = frozenset(
+            person
+            for team in out
+            for person in (*(team.people if team.id in disputed else ()), *team.voided)
+            if person in team.people or void_host(team.log, person) == me
+        )
+        if disputed != self._disputed:
+            self._disputed = disputed
+            env.store.changes.tell(Topic.PEOPLE)
+
     async def keep_up(self) -> None:
         """Write the changes and rosters that are due."""
         env, view = self._env, self._people.view
         for circle in view.teams.keys() & view.circles.keys():
-            if await env.store.read(partial(upkeep_due, env=env, circle=circle)):
-                await self._people.circles_changed(
-                    await env.store.write(partial(keep_up, env=env, circle=circle))
-                )
+            for is_due, write in ((upkeep_due, keep_up), (resealing_due, seal_again)):
+                if await env.store.read(partial(is_due, env=env, circle=circle)):
+                    await self._people.circles_changed(
+                        await env.store.write(partial(write, env=env, circle=circle))
+                    )
 
     @asynccontextmanager
     async def serving(self, connection: PeerConnection) -> AsyncIterator[None]:
@@ -104,8 +130,7 @@ class ChangeExchange:
     ) -> AsyncIterator[m.Changes]:
         if isinstance(request, m.Changed):
             with suppress(TimeoutError):
-                await self.pull(connection, request.circle)
-                yield m.Changes()
+                yield m.Changes(refused=(await self._pull(connection, request.circle)).refused)
             return
         with_keys = self._people.may_get_key(request.circle, connection.peer.author)
         whole = await self._env.store.read(
@@ -123,6 +148,9 @@ class ChangeExchange:
         Raises:
             ConnectionClosed, TimeoutError.
         """
+        return (await self._pull(connection, circle, wanted=wanted)).compared
+
+    async def _pull(self, connection: PeerConnection, circle: str, *, wanted: bool = False) -> Outcome:
         view, author = self._people.view, connection.peer.author
         place = nullcontext() if wanted or author in view.neighbours else self._strangers
         async with asyncio.timeout(_PULL_SECONDS), self._turns.setdefault(connection, asyncio.Lock()), place:
@@ -140,7 +168,7 @@ class ChangeExchange:
                 await connection.close(CloseCode.BAD_RECORD, "a change that is not valid")
                 raise ConnectionClosed(str(error)) from error
             if not (pulled.changes or pulled.member or pulled.secrets):
-                return False
+                return Outcome()
             wanted = wanted or circle in view.circles or author == view.me or author in view.trusted
             # The daemon must hear of what was stored, also if the connection ends meanwhile.
             return await asyncio.shield(self._tasks.begin(self._take(connection, pulled, wanted=wanted)))
@@ -155,14 +183,14 @@ class ChangeExchange:
         }
         return Pulled(circle, changes, opened, any(one.member for one in replies))
 
-    async def _take(self, connection: PeerConnection, pulled: Pulled, *, wanted: bool) -> bool:
-        new, compared = await self._env.store.write(
+    async def _take(self, connection: PeerConnection, pulled: Pulled, *, wanted: bool) -> Outcome:
+        outcome = await self._env.store.write(
             lambda db: take_pulled(db, self._env, connection.peer, pulled, wanted=wanted)
         )
-        if new:
+        if outcome.new:
             await self._people.circles_changed(())
         self._upkeep.set()
-        return compared
+        return outcome
 
     async def _keep_telling(self, connection: PeerConnection) -> None:
         changed, told = self._env.store.changes.wakeup(Topic.PEOPLE), dict[str, object]()
@@ -185,16 +213,26 @@ class ChangeExchange:
         """Describe what a person would get, by a value that changes with it; None for nothing."""
         if person == self._env.keys.author:
             return team.log.heads, len(team.epochs)
-        if self._env.keys.author not in team.people or not (heads := team.log.heads_for(person)):
+        me, heads = self._env.keys.author, team.log.heads_for(person)
+        if not (
+            heads and (me in team.people or team.id in self._disputed or void_host(team.log, person) == me)
+        ):
             return None
         return heads, len(team.readable_by(person)), self._people.may_get_key(team.id, person)
 
-    @staticmethod
-    async def _tell(connection: PeerConnection, circle: str) -> bool:
+    async def _tell(self, connection: PeerConnection, circle: str) -> bool:
         """Have a peer pull, and return whether it did. Raises ConnectionClosed."""
-        with suppress(TimeoutError):
-            return isinstance(await connection.request(m.Changed(circle), timeout_s=_PULL_SECONDS), m.Changes)
-        return False
+        store, person = self._env.store, connection.peer.author
+        try:
+            reply = await connection.request(m.Changed(circle), timeout_s=_PULL_SECONDS)
+        except TimeoutError:
+            return False
+        if not isinstance(reply, m.Changes):
+            return False
+        if reply.refused != (person in await store.read(lambda db: refusers(db, circle))):
+            with suppress(DiskFull):
+                await store.write(partial(note_refuser, circle=circle, person=person, refuses=reply.refused))
+        return True
 
 
 async def _replies(connection: PeerConnection, request: m.Pull) -> list[m.Changes]:

@@ -5,14 +5,23 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable
 
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.changes import Change, Remove
-from pkn_protocol.teams.disputes import own_disputed
+from pkn_protocol.teams.disputes import (
+    WITNESS_MS,
+    disputed_causes,
+    open_dispute,
+    own_disputed,
+    void_host,
+)
 from pkn_protocol.teams.team import Team
-from pknd.social.trust.audiences import circles_called
+from pknd.social.trust.audiences import circle_label, circles_called
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.social.circle_members import noted_circles
 from pknd.storage.store.social.disputes import forget_changes, refusers
-from pknd.storage.store.social.teams import team_of
+from pknd.storage.store.social.teams import arrivals_of, team_of
 
 _MOST_NAMED = 5
 
@@ -32,7 +41,7 @@ def refused_team(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | N
 
 def forgetting_question(view: PeopleView, team: Team) -> str:
     """Say what `forget_refused` does, for the question before it."""
-    people = _named(view, (act.person for _, act in own_disputed(team.log, view.me)))
+    people = _named(view, team, (act.person for _, act in own_disputed(team.log, view.me)))
     return (
         f"the members of {team.name} refused your removal of {people}; this machine would forget it,"
         f" and if you are still a member, {people} would read what you wrote there since"
@@ -45,7 +54,62 @@ def forget_refused(db: sqlite3.Connection, me: AuthorId, circle: str) -> None:
         forget_changes(db, circle, [one.id for one, _ in refused_removals(db, me, team)])
 
 
-def _named(view: PeopleView, people: Iterable[AuthorId]) -> str:
-    names = sorted("you" if one == view.me else view.name(one)[0] for one in set(people))
+def dispute_alerts(db: sqlite3.Connection, view: PeopleView, now: int) -> list[Alert]:
+    """Say for each team what a dispute left behind, and the step that goes on."""
+    return [alert for team in view.teams.values() if (alert := _alert(db, view, team, now)) is not None]
+
+
+def name_in_team(view: PeopleView, team: Team, person: AuthorId) -> str:
+    """Name a person in a sentence. The view has no member names of a team that the user is out of."""
+    name, is_claimed = view.name(person)
+    if person == view.me:
+        return "you"
+    if team.id in view.circles or view.petname(person) or person in view.member_names.shown:
+        return f"“{name}”" if is_claimed else name
+    return team.names.get(person, name)
+
+
+def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Alert | None:
+    me, log, name = view.me, team.log, circle_label(view, team)
+    is_in, admins = team.id in view.circles, _named(view, team, team.admins)
+    # A stranger must not raise an alert by inventing a circle.
+    if not is_in and team.id not in noted_circles(db, me):
+        return None
+
+    def step(text: str, kind: Step) -> Notice:
+        return Notice(text, NextStep(kind, {"circle": name}))
+
+    def is_recent(change: Cid | None) -> bool:
+        return change is not None and abs(now - arrivals_of(db, team.id).get(change, 0)) <= WITNESS_MS
+
+    if (refused := refused_removals(db, me, team)) and any(is_recent(one.id) for one, _ in refused):
+        people = _named(view, team, (act.person for _, act in refused))
+        text = (
+            f"members of {name} refused your removal of {people}, because your own removal reached them first"
+        )
+        return Alert("circle-refused", text, step("to agree with them, forget yours", Step.JOIN_CIRCLE))
+    dispute = open_dispute(log)
+    story = "; ".join(
+        f"{_named(view, team, [remover])} removed "
+        + _named(view, team, (act.person for one, act in dispute if one.author == remover))
+        for remover in sorted({one.author for one, _ in dispute})[:_MOST_NAMED]
+    )
+    is_fresh = any(is_recent(one.id) for one, _ in dispute)
+    if not team.admins and (is_in or is_fresh):
+        text = f"{name} has no admin left" + (f": {story}" if story else "")
+        return Alert("circle-no-admin", text, step("agree on who continues it", Step.CONTINUE_CIRCLE))
+    if is_fresh and (is_in or disputed_causes(log, me)):
+        text = f"removals in {name} crossed, and all of them count: {story}"
+        if me in team.admins:
+            return Alert("circle-disputed", text, step("decide who comes back", Step.ADD_MEMBER))
+        return Alert("circle-disputed", text, f"ask {admins} to decide who comes back")
+    if (host := void_host(log, me)) and any(is_recent(log.cause(one.id)) for one, _ in log.all_seats(me)):
+        text = f"you are not in {name}: {_named(view, team, [host])} added you, but had lost the right to"
+        return Alert("circle-void", text, f"ask {admins or 'a member'} to add you")
+    return None
+
+
+def _named(view: PeopleView, team: Team, people: Iterable[AuthorId]) -> str:
+    names = sorted(name_in_team(view, team, one) for one in set(people))
     more = f" and {len(names) - _MOST_NAMED} more" if len(names) > _MOST_NAMED else ""
     return ", ".join(names[:_MOST_NAMED]) + more

@@ -10,7 +10,8 @@ from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.circles import seal_box
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.teams.changes import Change, Lost
+from pkn_protocol.teams.changes import Change, Lost, Remove
+from pkn_protocol.teams.disputes import Judgement, is_witness, judge, must_tell
 from pkn_protocol.teams.log import MOST_CHANGES, ORIGINAL, ChangeLog, root_begun_by
 from pkn_protocol.teams.team import Team
 from pkn_protocol.values import value_class
@@ -19,6 +20,7 @@ from pknd.social.circles.team_upkeep import ABSENCE_MS, compared_at, is_behind, 
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.removed_devices import removed_at
+from pknd.storage.store.social.disputes import Refusal, forgotten_changes, note_refusal
 from pknd.storage.store.social.teams import (
     add_changes,
     add_secret,
@@ -44,6 +46,16 @@ class Pulled:
     member: bool
 
 
+@value_class
+class Outcome:
+    """The result of a pull: whether anything was `new`, and whether this machine is now up to date."""
+
+    new: bool = False
+    compared: bool = False
+    refused: bool = False
+    """The peer brought stale removals that would have put an admin out."""
+
+
 def answer_pull(
     db: sqlite3.Connection, env: Environment, peer: PeerAuthenticated, pull: m.Pull, *, with_keys: bool
 ) -> m.Changes:
@@ -66,25 +78,23 @@ def answer_pull(
 
 def take_pulled(
     db: sqlite3.Connection, env: Environment, peer: PeerAuthenticated, pulled: Pulled, *, wanted: bool
-) -> tuple[bool, bool]:
-    """Store the member changes and keys that a peer sent for a circle.
-
-    Return two flags: whether anything was new, and whether this machine is now up to date.
-    """
+) -> Outcome:
+    """Store the member changes and keys that a peer sent for a circle."""
     me, now, before = env.keys.author, env.now(), team_of(db, pulled.circle)
     changes, followed = list(pulled.changes), ORIGINAL if before is None else before.log.root
     # A peer with another root holds none of the ids that were named, and so begins with its first change.
     root = next((root_begun_by(one) for one in changes if one.seat is None), followed)
     other = team_from(db, pulled.circle, root)
     held = ChangeLog(pulled.circle, root) if other is None else other.log
-    log = held.extended(changes) if peer.author == me else held.received(changes, peer.author, peer.device)
+    judged = _judged(db, env, peer, held, changes)
+    log = judged.log
     # `wanted` means that the user asked for this team. Other teams are stored only while there is room.
     if _is_lost(db, log, peer) or not log.all_seats(me) or not (wanted or _has_room(db, len(changes))):
-        return False, False
+        return Outcome()
     new = log.changes[len(held.changes) :]
     # An own device gives only what the user has chosen, whose founder may be unknown here.
     if root != followed and peer.author != me and not _has_room_beside(db, log, followed):
-        return False, False
+        return Outcome()
     add_changes(db, {one: pulled.changes[one] for one in new}, root=root, now=now)
     for change in new:
         if isinstance(change.act, Lost) and log.all_seats(change.act.retraction.author):
@@ -94,13 +104,37 @@ def take_pulled(
             add_secret(db, log, cid, secret, now=now)
     team = team_of(db, pulled.circle)
     is_whole = pulled.member and root == followed and all(one.id in log for one in changes)
-    compared = team is not None and is_whole and _is_witness(db, env, team, peer)
+    compared = team is not None and is_whole and _is_informed(db, env, team, peer)
     if compared:
         note_compared(db, pulled.circle, now)
-    return bool(new) or (team and team.epochs) != (before and before.epochs), compared
+    refused = judged.refused if root == followed else ()
+    # People whom this machine has never heard of could be invented in any number.
+    for remover in {one.author for one in refused if held.all_seats(one.author)}:
+        people = {one.act.person for one in refused if one.author == remover and isinstance(one.act, Remove)}
+        note_refusal(db, Refusal(pulled.circle, remover, frozenset(filter(held.seats, people)), now))
+    return Outcome(bool(new) or (team and team.epochs) != (before and before.epochs), compared, bool(refused))
 
 
-def _is_witness(db: sqlite3.Connection, env: Environment, team: Team, peer: PeerAuthenticated) -> bool:
+def tells_although_out(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
+    """Tell whether a disputed removal put the user out lately. The members may lack the other side of it."""
+    me = env.keys.author
+    return me not in team.people and must_tell(team.log, me, arrivals_of(db, team.id), env.now())
+
+
+def _judged(
+    db: sqlite3.Connection, env: Environment, peer: PeerAuthenticated, held: ChangeLog, changes: list[Change]
+) -> Judgement:
+    if peer.author == env.keys.author:
+        # The other device may not have heard yet that the user forgot them.
+        forgotten = forgotten_changes(db)
+        return Judgement(held.extended(one for one in changes if one.id not in forgotten))
+    is_known = bool(held.seats(peer.author)) or is_witness(
+        held, peer.author, arrivals_of(db, held.circle), env.now()
+    )
+    return judge(held, changes, peer.author, peer.device, is_witness=is_known)
+
+
+def _is_informed(db: sqlite3.Connection, env: Environment, team: Team, peer: PeerAuthenticated) -> bool:
     """Tell whether a sync with this peer proves that a circle's member list is up to date."""
     seats = [seat for seat, _ in team.log.seats(peer.author)]
     # A peer whom this machine has just admitted knows only what we sent, and so proves nothing.

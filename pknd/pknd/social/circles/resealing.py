@@ -1,0 +1,42 @@
+"""Sealing of the user's records again, after the changes that carried their key were forgotten."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.records.bodies import NONCE_BYTES
+from pkn_protocol.records.circles import seal_record
+from pkn_protocol.records.model import Record
+from pknd.social.circles.membership import membership
+from pknd.social.circles.team_upkeep import may_act
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.ingest import Status, ingest
+from pknd.storage.store.records.lookup import decoded
+from pknd.storage.store.social.disputes import forgotten_tags
+from pknd.storage.store.social.teams import team_of
+
+
+def resealing_due(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
+    team = team_of(db, circle) if forgotten_tags(db, circle) else None
+    return team is not None and may_act(db, env, team)
+
+
+def seal_again(db: sqlite3.Connection, env: Environment, circle: str) -> list[Record]:
+    """Seal this device's records under the members' key, and return them. No member has the old key."""
+    team, keys, written = team_of(db, circle), env.keys, []
+    if team is None or not resealing_due(db, env, circle):
+        return []
+    key = membership(team).ensure_key(db, env)
+    for tag in forgotten_tags(db, circle):
+        # A departure belongs to the removal that was forgotten.
+        rows = db.execute(
+            "SELECT block FROM record WHERE kind <> 'departure' AND understood AND rowid IN"
+            " (SELECT inner FROM record WHERE wire AND scope = ? AND author = ?) ORDER BY rowid",
+            (tag, keys.author),
+        )
+        for inner in [one for (block,) in rows if (one := decoded(block)).by == keys.device]:
+            sealed = seal_record(inner, epoch=key, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
+            if ingest(db, sealed, now=env.now(), inner=inner).status is Status.ADDED:
+                written.append(sealed)
+        db.execute("DELETE FROM circle_key WHERE tag = ?", (tag,))
+    return written
