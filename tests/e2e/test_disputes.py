@@ -14,6 +14,7 @@ from pkn_protocol.control.news import News
 from pkn_protocol.teams.disputes import WITNESS_MS
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
+from pknd.social.circles import team_pulls
 from tests.support import machines
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, key, meet, readable, write
@@ -153,12 +154,13 @@ async def test_a_removed_admin_tells_his_guest(office: Office) -> None:
     assert (await news(dario)).members[-1].cause == "Bruno added you, but Anna had removed Bruno"
 
 
-async def test_a_malformed_change_ends_the_connection_with_its_reason(office: Office) -> None:
+async def test_a_malformed_change_ends_the_connection_with_its_reason(
+    office: Office, monkeypatch: pytest.MonkeyPatch
+) -> None:
     anna, bruno, chiara, _ = office.people
     await office.stop(chiara)
     connection = anna.daemon.network.channel.connections[bruno.env.keys.device]
-    await anna.env.store.write(lambda db: db.execute("UPDATE circle_change SET device = x'00'"))
+    monkeypatch.setattr(team_pulls, "device_blocks", lambda db, changes: [b"\0"] if changes else [])
     await circles(anna).add("aero", CircleRequest(("Chiara",), name="Clara"))
-    await connection.wait_over()
-    await anna.env.store.write(lambda db: db.execute("DELETE FROM circle_change"))
+    await settle()
     assert connection.ended is not None and connection.ended.code is CloseCode.BAD_RECORD

@@ -162,6 +162,8 @@ def _print_members(app: App, changes: Sequence[MemberChange]) -> None:
             app.advise(f"{out} no longer in {circle}" + (f": {cause}" if cause else ""))
         else:
             app.advise(f"{cause} from {circle}" if cause else f"{name} has left {circle}")
+        if one.ends_links:
+            app.advise(f"the links to {circle} no longer work; make a new one for newcomers")
         if one.trusted:
             untrust = app.typed(f"untrust {key_ref(one.id)}")
             app.advise(f"{name} still reads all that you publish to trusted people; to end that: {untrust}")

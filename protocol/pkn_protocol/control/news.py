@@ -152,6 +152,7 @@ class MemberChange:
     `trusted`: the user trusts them, so they go on reading all that is for trusted people.
     `removed_by` names the admins who removed them. It is empty if they left, or if the circle has one owner.
     `added_by` is set if they are out only because this admin added them while being removed.
+    `ends_links`: the user is an admin, and the circle's links stopped working because the person left.
     """
 
     circle: str
@@ -164,6 +165,7 @@ class MemberChange:
     trusted: bool = False
     removed_by: tuple[str, ...] = ()
     added_by: str | None = None
+    ends_links: bool = False
 
     @property
     def cause(self) -> str:

@@ -8,6 +8,7 @@ from dataclasses import replace
 from pkn_protocol.control.news import Joined, MemberChange, RefusedRemoval, Truster
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.teams.disputes import removers_of, void_host
+from pkn_protocol.teams.team import Team
 from pknd.social.circles.disputes import name_in_team
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import TRUSTED
@@ -80,6 +81,10 @@ def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) ->
     )
 
 
+def _has_suspended_links(team: Team, time: int) -> bool:
+    return not team.open_links(time) and any(until > time for until, _ in team.links.values())
+
+
 def _member_change(view: PeopleView, change: Change) -> MemberChange:
     person, team = change.person, view.teams.get(change.circle)
     told = MemberChange(
@@ -99,4 +104,5 @@ def _member_change(view: PeopleView, change: Change) -> MemberChange:
         told,
         removed_by=tuple(sorted(name_in_team(view, team, one) for one in removers)),
         added_by=name_in_team(view, team, host) if host and removers else None,
+        ends_links=not removers and view.me in team.admins and _has_suspended_links(team, change.time),
     )

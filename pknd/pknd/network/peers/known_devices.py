@@ -89,6 +89,8 @@ class NeighbourCandidates:
             trusted=view.trust(author) in (Trust.SELF, Trust.TRUSTED),
             near=author in view.neighbours or author in self._uninformed(),
             holds=holds,
+            sections=view.shared_sections.get(author, frozenset()),
+            picked=author in view.picked,
         )
 
     async def learn(self) -> None:

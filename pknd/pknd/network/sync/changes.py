@@ -24,6 +24,7 @@ from pknd.base.tasks import Tasks
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
 from pknd.social.circles.resealing import resealing_due, seal_again
+from pknd.social.circles.sections import automatic_removals, remove_due_people
 from pknd.social.circles.team_pulls import Outcome, Pulled, answer_pull, take_pulled, tells_although_out
 from pknd.social.circles.team_rosters import knows_only_rosters
 from pknd.social.circles.team_upkeep import keep_up, upkeep_due
@@ -92,6 +93,8 @@ class ChangeExchange:
     async def keep_up(self) -> None:
         """Write the changes and rosters that are due."""
         env, view = self._env, self._people.view
+        if view.due and await env.store.read(partial(automatic_removals, env=env)):
+            await self._people.circles_changed(await env.store.write(partial(remove_due_people, env=env)))
         for circle in view.teams.keys() & view.circles.keys():
             for is_due, write in ((upkeep_due, keep_up), (resealing_due, seal_again)):
                 if await env.store.read(partial(is_due, env=env, circle=circle)):
@@ -213,6 +216,8 @@ class ChangeExchange:
         """Describe what a person would get, by a value that changes with it; None for nothing."""
         if person == self._env.keys.author:
             return team.log.heads, len(team.epochs)
+        if self._people.view.is_shut_out(team.id, person):
+            return None
         me, heads = self._env.keys.author, team.log.heads_for(person)
         if not (
             heads and (me in team.people or team.id in self._disputed or void_host(team.log, person) == me)

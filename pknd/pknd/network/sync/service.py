@@ -555,10 +555,11 @@ class Sync:
         found = {}
         for tag, epoch in self._epochs.items():
             if (circle := named.get(tag)) is not None:
-                owner = circle.owner if circle.owner in circle.people else view.me
-                found[tag] = Circle(
-                    epoch.key, owner, circle.members, open=True, former=view.former_members(circle.id)
-                )
+                members, former = circle.members, circle.former
+                if due := view.due.get(circle.id):
+                    members, former = members - due, former | due
+                owner = circle.owner if circle.owner in view.members(circle.id) else view.me
+                found[tag] = Circle(epoch.key, owner, members, open=True, former=former)
             elif epoch.circle != PRIVATE and name_in(epoch.circle) is None:
                 member = only_member(epoch.circle)
                 found[tag] = Circle(epoch.key, epoch.author, None if member is None else frozenset({member}))

@@ -16,6 +16,7 @@ from pkn_protocol.teams.log import MOST_CHANGES, ORIGINAL, ChangeLog, root_begun
 from pkn_protocol.teams.team import Team
 from pkn_protocol.values import value_class
 from pknd.social.circles.rosters import MOST_CIRCLES
+from pknd.social.circles.sections import stored_due
 from pknd.social.circles.team_upkeep import ABSENCE_MS, compared_at, is_behind, note_compared
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
@@ -63,6 +64,8 @@ def answer_pull(
     team, is_own = team_of(db, pull.circle), peer.author == env.keys.author
     if team is None or _is_lost(db, team.log, peer):
         return m.Changes()
+    if not is_own and stored_due(db, team) & {peer.author, env.keys.author}:
+        return m.Changes()
     changes = team.log.between(pull.ids, team.log.heads if is_own else team.log.heads_for(peer.author))
     may_give = with_keys and env.keys.author in team.people
     tags = set(team.epochs if is_own else team.readable_by(peer.author) if may_give else ())
@@ -81,6 +84,8 @@ def take_pulled(
 ) -> Outcome:
     """Store the member changes and keys that a peer sent for a circle."""
     me, now, before = env.keys.author, env.now(), team_of(db, pulled.circle)
+    if peer.author != me and peer.author in stored_due(db, before):
+        return Outcome()
     changes, followed = list(pulled.changes), ORIGINAL if before is None else before.log.root
     # A peer with another root holds none of the ids that were named, and so begins with its first change.
     root = next((root_begun_by(one) for one in changes if one.seat is None), followed)
