@@ -39,7 +39,7 @@ async def alerts(person: Inside) -> str:
 
 
 async def news(person: Inside) -> News:
-    return await person.daemon.library.news.news()
+    return await person.daemon.library.news.news(limit=20, bundled=True)
 
 
 @pytest.mark.parametrize("is_too_late", [False, True])
