@@ -98,7 +98,10 @@ def carry_over_departure(
 ) -> list[Record]:
     """Sign a departure by which a person's records count in a continued circle as they did before."""
     now, is_admin = env.now(), person in old.admins
-    floors = (now if is_admin else applied_floor(db, old.id, person), _quota_floor(db, person))
+    floors = [now if is_admin else applied_floor(db, old.id, person), _quota_floor(db, person)]
+    if isinstance(old, Team) and person in old.readers and not old.has_past(env.keys.author):
+        # The user cannot list what the reader wrote as a writer before the user joined.
+        floors.append(min((seat.time for seat, _ in old.log.seats(env.keys.author)), default=now))
     fields = departure_fields(
         person,
         _listable(db, old.id, person, is_admin=is_admin, withheld=False),
