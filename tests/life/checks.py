@@ -17,7 +17,7 @@ def meet(world: World) -> None:
     world.tell("all meet")
     for machine in world.machines.values():
         world.start(machine)
-    for check in (_knows_its_groups, knows_the_team, _has_enough, _has_no_more, _logged_no_error):
+    for check in (_knows_its_groups, knows_the_team, _follows_the_section, _has_enough, _has_no_more, _logged_no_error):
         for machine in world.machines.values():
             check(world, machine)
     world.model.all_have_met()
@@ -51,6 +51,17 @@ def _knows_its_groups(world: World, machine: Machine) -> None:
     for group in world.model.groups:
         if machine.person in (group.people if group.is_circle else {group.owner}):
             wait_for(f"{machine.name} to know {group}", partial(knows, group))
+
+
+def _follows_the_section(world: World, machine: Machine) -> None:
+    """Its people know each other and have its texts, and the others are not in it."""
+    if (section := world.model.section) is None:
+        return
+    people = section.people if machine.person in section.people else ()
+    due = {world.machines[one].key: one in section.admins for one in people}
+    wait_for(f"{machine.name} to know {section}", lambda: machine.team(section.name) == due)
+    owed = [text.marker for text in section.texts if machine.person in text.must]
+    wait_for(f"{machine.name} to get {owed}", lambda: all(map(machine.find, owed)))
 
 
 def _has_enough(world: World, machine: Machine) -> None:
@@ -98,6 +109,8 @@ def _texts(world: World) -> list[tuple[Item, Text]]:
 
 def _forbidden(world: World, machine: Machine) -> list[str]:
     secrets = [marker for marker, person in world.model.secrets.items() if person != machine.person]
+    minutes = (text for section in world.model.sections for text in section.texts)
+    secrets += [text.marker for text in minutes if machine.person not in text.may]
     return secrets + [text.marker for _, text in _texts(world) if machine.person not in text.may]
 
 

@@ -68,16 +68,16 @@ class Machine(Node):
                 return {member["id"] for member in circle["members"]}
         return None
 
-    def team(self) -> dict[str, bool]:
+    def team(self, name: str = TEAM) -> dict[str, bool]:
         """Map the keys of the team's people to whether they are admins; nobody unless the user is in it."""
         for circle in self.ask("GET", "circles")["circles"]:
-            if circle["name"] == TEAM and circle["joined"]:
+            if circle["name"] == name and circle["joined"]:
                 people = circle["members"] + ([] if circle["owner_left"] else [circle["owner"]])
                 return {one["id"]: one["admin"] for one in people}
         return {}
 
     def changes(self) -> set[bytes]:
-        return {change for (change,) in self.asked_of_disk("SELECT id FROM circle_change")}
+        return {change for (change,) in self.asked_of_disk("SELECT id FROM circle_change WHERE circle LIKE ?", f"%{TEAM}")}
 
     def admit(self, group: Audience, other: Machine, *, past: bool) -> None:
         if group.is_circle:

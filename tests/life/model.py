@@ -54,10 +54,41 @@ class Team(Audience):
     link_maker: str = FOUNDER
     informed: set[str] = field(default_factory=set)
     """Machines that are known to have all changes."""
+    former: set[str] = field(default_factory=set)
 
     @property
     def people(self) -> set[str]:
         return set(self.members)
+
+
+@dataclass
+class Minutes:
+    """A text of a section."""
+
+    marker: str
+    author: str
+    may: set[str]
+    must: set[str]
+
+
+@dataclass(eq=False)
+class Section:
+    name: str
+    people: set[str]
+    admins: set[str]
+    due: set[str] = field(default_factory=set)
+    """People who were taken out of the team since the last meeting."""
+    texts: list[Minutes] = field(default_factory=list)
+    is_given_up: bool = False
+    """It has lost its last admin, or all but one person. Only secrecy is checked from then on."""
+
+    def take_out(self, person: str) -> None:
+        self.is_given_up = self.admins <= {person} or len(self.people) <= 2
+        if not self.admins <= {person}:
+            self.people.remove(person)
+            self.admins.discard(person)
+        for text in self.texts:
+            text.must -= set(PEOPLE) if text.author == person or self.is_given_up else {person}
 
 
 class Role(Enum):
@@ -102,6 +133,7 @@ class Model:
         self.trusted = {person: Audience("trusted", person) for person in PEOPLE}
         self.circles = {name: Audience(name, owner) for name, owner in CIRCLE_OWNERS.items()}
         self.team = Team(TEAM, FOUNDER)
+        self.sections: list[Section] = []
         self.items: list[Item] = []
         self.secrets: dict[str, str] = {}
         """Markers that were never shared, each with the person who wrote it."""
@@ -109,6 +141,10 @@ class Model:
     @property
     def groups(self) -> list[Audience]:
         return [*self.trusted.values(), *self.circles.values()]
+
+    @property
+    def section(self) -> Section | None:
+        return next((one for one in self.sections if not one.is_given_up), None)
 
     def audiences(self, machine: str) -> list[Audience]:
         """List what can be chosen at a machine, beside single people."""
@@ -160,6 +196,9 @@ class Model:
 
     def remove(self, machine: str, group: Audience, person: str) -> None:
         group.members.remove(person)
+        if group is self.team and (section := self.section) and person in section.people:
+            section.take_out(person)
+            section.due.add(person)
         group.perhaps[machine].remove(person)
         for believed in group.surely.values():
             believed.discard(person)
@@ -188,6 +227,8 @@ class Model:
     def all_have_met(self) -> None:
         for group in (*self.groups, self.team):
             group.become_known()
+        for section in self.sections:
+            section.due.clear()
         self.team.informed = {at for at, person in PERSON_AT.items() if person in self.team.people}
         for _, text in self._texts_for(self.team):
             text.held = set(text.must)

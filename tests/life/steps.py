@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pkn_client
-from tests.life import team_steps
+from tests.life import section_steps, team_steps
 from tests.life.checks import meet
 from tests.life.machine import Machine
 from tests.life.model import Audience, Item, Role
@@ -175,6 +175,11 @@ STEPS: dict[Step, int] = {
     team_steps.promote: 1,
     team_steps.remove: 2,
     team_steps.leave: 1,
+    team_steps.change_role: 1,
+    section_steps.make: 2,
+    section_steps.write: 3,
+    section_steps.change: 1,
+    section_steps.remove_from_team: 1,
     add_file: 3,
     change_file: 2,
     make_file_private: 1,

@@ -6,7 +6,10 @@ time are the subject of tests/protocol/teams.
 
 from __future__ import annotations
 
+from collections.abc import Set
 from contextlib import suppress
+
+import pytest
 
 import pkn_client
 from tests.life.checks import knows_the_team, meet
@@ -19,6 +22,10 @@ from tests.support.harness import wait_for
 def add(world: World, at: Machine) -> None:
     team, past = world.model.team, world.chance.random() < 0.5
     guest = _chosen_by_admin(world, at, set(PEOPLE) - team.people)
+    if world.model.section and guest.person in world.model.section.due:
+        # Otherwise timing would decide whether they stay in the section.
+        meet(world)
+        team.informed = {at.name}
     world.tell(f"{at.name} adds {guest.name} to {TEAM}, past={past}")
     at.admit(team, guest, past=past)
     world.model.admit(at.name, team, guest.person, past=past)
@@ -36,7 +43,7 @@ def come_back(world: World, at: Machine) -> None:
 def join_by_link(world: World, at: Machine) -> None:
     """The link may be that of an admin who is off, or has left."""
     team = world.model.team
-    guest = _chosen_by_admin(world, at, set(PEOPLE) - team.people)
+    guest = _chosen_by_admin(world, at, set(PEOPLE) - team.people - team.former)
     if team.link is None or team.link_maker == guest.person:
         team.link, team.link_maker = at.ask("POST", "invitations", circle=TEAM)["invitation"], at.person
     world.tell(f"{guest.name} joins {TEAM} by a link of {team.link_maker}")
@@ -59,16 +66,52 @@ def promote(world: World, at: Machine) -> None:
     meet(world)
 
 
+def change_role(world: World, at: Machine) -> None:
+    """An admin or writer becomes a reader, who cannot publish. Then they become a writer."""
+    team, section = world.model.team, world.model.section
+    member = _chosen_by_admin(world, at, team.people - {at.person})
+    meet(world)
+    world.tell(f"{at.name} makes {member.name} a reader of {TEAM}, and then a writer")
+    at.ask("POST", "circles", TEAM, "role", person=member.key, role="reader", yes=True)
+    if member.person in team.admins:
+        team.admins.remove(member.person)
+        team.link = None
+        if section and {at.person, member.person} <= section.admins:
+            section.admins.remove(member.person)
+            at.ask("POST", "circles", section.name, "role", person=member.key, role="writer", yes=True)
+    _inform_all(world, at)
+    world.model.secrets[marker := world.marker()] = "nobody"
+    with pytest.raises(pkn_client.Error, match="reader"):
+        wait_for("the refusal", lambda: _is_reader(member) and member.ask("POST", "items", text=marker, audience=TEAM))
+    at.ask("POST", "circles", TEAM, "role", person=member.key, role="writer", yes=True)
+    _inform_all(world, at)
+    meet(world)
+
+
+def _is_reader(machine: Machine) -> bool:
+    circle = machine.ask("GET", "circles", TEAM)
+    return any(one["id"] == machine.key and one["reader"] for one in (circle["owner"], *circle["members"]))
+
+
 def remove(world: World, at: Machine) -> None:
-    member = _chosen_by_admin(world, at, _dispensable(world, at))
+    remove_one_of(world, at, set(PEOPLE))
+
+
+def remove_one_of(world: World, at: Machine, people: Set[str], *, asleep: Set[str] = frozenset()) -> Machine:
+    member = _chosen_by_admin(world, at, _dispensable(world, at) & people)
+    for machine in world.machines.values():
+        if machine.person in asleep and machine is not at and machine.process:
+            machine.stop()
     world.tell(f"{at.name} removes {member.name} from {TEAM}")
     at.ask("POST", "circles", TEAM, "remove", people=[member.key], yes=True)
     _note_out(world, at, member)
-    world.model.team.link = None
+    return member
 
 
 def leave(world: World, at: Machine) -> None:
-    member = _chosen_by_admin(world, at, _dispensable(world, at))
+    # The last admin of a section has to stay.
+    bound = {one for section in world.model.sections if len(section.admins) == 1 for one in section.admins}
+    member = _chosen_by_admin(world, at, _dispensable(world, at) - bound)
     world.tell(f"{member.name} leaves {TEAM}")
     world.start(member)
     _inform_all(world, at)
@@ -108,8 +151,11 @@ def _dispensable(world: World, at: Machine) -> set[str]:
 
 
 def _note_out(world: World, at: Machine, member: Machine) -> None:
-    world.model.team.admins.discard(member.person)
-    world.model.remove(at.name, world.model.team, member.person)
+    team = world.model.team
+    team.admins.discard(member.person)
+    team.former.add(member.person)
+    team.link = None
+    world.model.remove(at.name, team, member.person)
 
 
 def _take_seat(guest: Machine, member: Machine) -> None:

@@ -51,7 +51,7 @@ def take(world: World, step: Step) -> bool:
 
 
 def test_a_short_life(tmp_path: Path) -> None:
-    assert live(tmp_path, seed=488, steps=list(STEPS)) == set(STEPS), "choose a seed that takes every step"
+    assert live(tmp_path, seed=2889, steps=list(STEPS)) == set(STEPS), "choose a seed that takes every step"
 
 
 @pytest.mark.long

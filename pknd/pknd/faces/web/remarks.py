@@ -48,6 +48,22 @@ def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
 async def _comment(sent: web.Request) -> web.StreamResponse:
     face, ref = sent.app[FACE], sent.match_info["item"]
     fields = await face.form(sent)
+    try:
+        return await _write_comment(sent, face, ref, fields)
+    except DomainError as error:
+        if error.code != ErrorCode.CONFLICT:
+            raise
+        # A section may wait for a removal. The text must outlast that.
+        kept = {name: field(fields, name) for name in ("edit", "reply_to")}
+        reason, text = error.line(), field(fields, "text")
+        return face.render(
+            sent, "comment_refused.html", status=409, ref=ref, kept=kept, reason=reason, text=text
+        )
+
+
+async def _write_comment(
+    sent: web.Request, face: Face, ref: str, fields: Mapping[str, Any]
+) -> web.StreamResponse:
     if edited := field(fields, "edit"):
         changed = await face.services.items.edit(edited, EditRequest(text=field(fields, "text")))
         name, warnings = edited, changed.warnings
