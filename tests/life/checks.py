@@ -17,7 +17,14 @@ def meet(world: World) -> None:
     world.tell("all meet")
     for machine in world.machines.values():
         world.start(machine)
-    for check in (_knows_its_groups, knows_the_team, _follows_the_section, _has_enough, _has_no_more, _logged_no_error):
+    for check in (
+        _knows_its_groups,
+        knows_the_team,
+        _follows_the_section,
+        _has_enough,
+        _has_no_more,
+        _logged_no_error,
+    ):
         for machine in world.machines.values():
             check(world, machine)
     world.model.all_have_met()

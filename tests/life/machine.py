@@ -77,7 +77,12 @@ class Machine(Node):
         return {}
 
     def changes(self) -> set[bytes]:
-        return {change for (change,) in self.asked_of_disk("SELECT id FROM circle_change WHERE circle LIKE ?", f"%{TEAM}")}
+        return {
+            change
+            for (change,) in self.asked_of_disk(
+                "SELECT id FROM circle_change WHERE circle LIKE ?", f"%{TEAM}"
+            )
+        }
 
     def admit(self, group: Audience, other: Machine, *, past: bool) -> None:
         if group.is_circle:

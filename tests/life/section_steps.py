@@ -48,7 +48,9 @@ def change(world: World, at: Machine) -> None:
     if at.person not in section.admins:
         raise NothingToDo
     outside = world.model.team.people - section.people
-    person = world.one_of(sorted(outside or (section.people - {at.person} if len(section.people) > 2 else ())))
+    person = world.one_of(
+        sorted(outside or (section.people - {at.person} if len(section.people) > 2 else ()))
+    )
     meet(world)
     world.tell(f"{at.name} {'adds' if outside else 'removes'} {person} in {section.name}")
     act, people = "add" if outside else "remove", [world.machines[person].key]

@@ -81,16 +81,12 @@ def change_role(world: World, at: Machine) -> None:
             at.ask("POST", "circles", section.name, "role", person=member.key, role="writer", yes=True)
     _inform_all(world, at)
     world.model.secrets[marker := world.marker()] = "nobody"
+    wait_for(f"{member.name} to be a reader", lambda: member.ask("GET", "circles", TEAM)["reader"])
     with pytest.raises(pkn_client.Error, match="reader"):
-        wait_for("the refusal", lambda: _is_reader(member) and member.ask("POST", "items", text=marker, audience=TEAM))
+        member.ask("POST", "items", text=marker, audience=TEAM)
     at.ask("POST", "circles", TEAM, "role", person=member.key, role="writer", yes=True)
     _inform_all(world, at)
     meet(world)
-
-
-def _is_reader(machine: Machine) -> bool:
-    circle = machine.ask("GET", "circles", TEAM)
-    return any(one["id"] == machine.key and one["reader"] for one in (circle["owner"], *circle["members"]))
 
 
 def remove(world: World, at: Machine) -> None:

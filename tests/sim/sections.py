@@ -14,9 +14,14 @@ from tests.sim.team import Team
 class TeamWithSections(Team):
     """The people of the team do not change while it runs."""
 
-    def __init__(self, members: int, *, years: int, sections: int, size: int, seed: int = 1) -> None:
-        super().__init__(members, years=years, seed=seed)
-        self._admin, *others = self.offline
+    def __init__(self, members: int, *, online: int) -> None:
+        super().__init__(members, years=0)
+        self._online_count, self._admin = online, self.offline[0]
+        self._sections: dict[str, tuple[EpochKey, frozenset[int]]] = {}
+        self._restricted: list[tuple[Record, frozenset[int]]] = []
+
+    def make_sections(self, sections: int, size: int) -> None:
+        others = sorted({*self.online, *self.offline} - {self._admin})
         self._sections = {
             f"section{number}": (
                 EpochKey(self.random.randbytes(32)),
@@ -24,10 +29,12 @@ class TeamWithSections(Team):
             )
             for number in range(sections)
         }
-        self._restricted: list[tuple[Record, frozenset[int]]] = []
         for name, (_, people) in self._sections.items():
             for number in people:
                 self.nodes[number].sections |= {name}
+        for number in self.online:
+            if self.nodes[number].sections:
+                self.nodes[number].take_keys(self._circles(number))
 
     def write_in_sections(self) -> None:
         """Let a member who is online write in each section."""

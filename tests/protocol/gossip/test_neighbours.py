@@ -225,3 +225,22 @@ def test_a_large_circle_exchanges_no_more_neighbours_in_all_than_a_small_one() -
         assert min(pauses) < 600, "a partition still heals soon"
         in_an_hour.append(members * 3600 / (sum(pauses) / members))
     assert in_an_hour[1] < 1.2 * in_an_hour[0]
+
+
+def test_the_members_of_a_section_find_each_other_in_a_large_team() -> None:
+    overlay, board = Overlay(60, seed=1), range(0, 60, 10)
+    overlay.run(30)
+    for node in board:
+        members = [NeighbourCandidate(one, sections=frozenset({"board"})) for one in board if one != node]
+        overlay._do(node, overlay.views[node].candidates(members, overlay.now))
+    overlay.run(600)
+    assert all(len(set(overlay.views[node].neighbours).intersection(board)) >= 4 for node in board)
+
+
+def test_an_admin_dials_each_picked_person_once() -> None:
+    hood = Neighbourhood[int](chance=Random(1).random, limits=ViewLimits(full=0, target=0))
+    people = [NeighbourCandidate(one, sections=frozenset({"board"}), picked=True) for one in range(7)]
+    for one in people[:5]:
+        hood.connected(one)
+    hood.disconnected(4)
+    assert sorted(hood.choose(people[4:], [], 0, 0.0)) == [5, 6]

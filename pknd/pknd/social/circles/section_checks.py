@@ -75,23 +75,24 @@ def check_not_waiting(db: Connection, view: PeopleView, audience: str) -> None:
     """Raise DomainError if a section lists a person who is out of its team."""
     section = team_of(db, audience)
     if section is not None and (due := stored_due(db, section)):
-        raise conflict(*waiting_words(view, section, due))
+        # All is in the message, since the editor in the browser shows no hint.
+        raise conflict(waiting_words(view, section, due), "")
 
 
-def waiting_words(view: PeopleView, section: AnyCircle, due: frozenset[AuthorId]) -> tuple[str, str]:
+def waiting_words(view: PeopleView, section: AnyCircle, due: frozenset[AuthorId]) -> str:
     """Say why nothing can be written in a section, and what ends that."""
     team, admins = audience_label(view, followed_team(section) or ""), section.admins - due
     fact = f"nothing can be written in {section.name} while it lists {view.listed(due)}, no longer in {team}"
     if view.me in admins:
-        return fact, f"remove them from {section.name}"
+        return f"{fact}; remove them from {section.name}"
     if admins:
-        return fact, f"it waits for {view.listed(admins, ' or ')} to come online, whose machine removes them"
-    return fact, f"no other admin is left, so a member has to continue the circle {section.name}"
+        return f"{fact}; it waits for {view.listed(admins, ' or ')} to come online and remove them"
+    return f"{fact}; no other admin is left, so a member has to continue the circle {section.name}"
 
 
 def waiting_alerts(view: PeopleView) -> list[Alert]:
     return [
-        Alert("circle-waiting", "; ".join(waiting_words(view, view.circles[audience], due)))
+        Alert("circle-waiting", waiting_words(view, view.circles[audience], due))
         for audience, due in view.due.items()
         if audience in view.circles
     ]
@@ -106,7 +107,7 @@ def other_circles(
         yield f"they are also out of its {'sections' if done[1:] else 'section'} {', '.join(sorted(done))}"
     for one in left:
         if one.id in view.due:
-            yield "; ".join(waiting_words(view, one, view.due[one.id]))
+            yield waiting_words(view, one, view.due[one.id])
     for person in sorted(people, key=view.name):
         if kept := [audience_label(view, one) for one in view.circles if person in view.members(one)]:
             yield f"{view.name(person)[0]} is still in {', '.join(sorted(kept))}, and goes on reading there"

@@ -52,7 +52,7 @@ def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) ->
         team=None if outer is None else audience_label(view, outer),
         sections=tuple(sorted(circle_label(view, one) for one in view.sections_of(circle.id))),
         due=tuple(map(member, sorted(due))),
-        waiting="; ".join(waiting_words(view, circle, due)) if due else None,
+        waiting=waiting_words(view, circle, due) if due else None,
         older=tuple(map(member, sorted(seen_older(db, view, circle.people)))),
     )
 
