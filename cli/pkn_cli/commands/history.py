@@ -20,7 +20,7 @@ from pkn_protocol.control.references import VERSION_MARK
 
 _HIDDEN = {
     "stranger": "hidden: by a stranger",
-    "not-author": "hidden: not by its author",
+    "not-author": "hidden: by a person who may not edit it",
     "newer": "hidden: written by a newer pkn",
 }
 

@@ -63,7 +63,8 @@ def version_of(held: Held, number: int, state: ItemState, view: PeopleView) -> V
 def _why_hidden(record: Record, view: PeopleView) -> str:
     if not record.understood:
         return "newer"
-    return "not-author" if record.author in view.distances else "stranger"
+    is_known = record.author in view.distances or record.author in view.members(record.audience or "")
+    return "not-author" if is_known else "stranger"
 
 
 def named(view: PeopleView, author: AuthorId) -> tuple[str, str, bool]:
