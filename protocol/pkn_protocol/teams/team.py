@@ -188,9 +188,6 @@ class Team:
     def added_by(self, person: AuthorId) -> frozenset[AuthorId]:
         return frozenset(seat.author for seat, _ in self.log.seats(person))
 
-    def offers_return(self, person: AuthorId) -> bool:
-        return person in self.leavers
-
     def oldest_first(self) -> list[bytes]:
         """List the tags of the held epochs."""
         return sorted(self.epochs, key=lambda tag: (self.log.order(self.epochs[tag]), tag))
