@@ -13,6 +13,7 @@ from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.teams.changes import (
     Act,
     Add,
+    Change,
     Former,
     Key,
     Link,
@@ -25,6 +26,7 @@ from pkn_protocol.teams.changes import (
     sign_change,
 )
 from pkn_protocol.teams.continuing import carried_over
+from pkn_protocol.teams.disputes import judge
 from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.team import Team
 from tests.vectors.relayed import TIME
@@ -45,6 +47,32 @@ STORIES = {
     "b+E D!b": "ABCDE",
 }
 """The members after: - removes, + adds, * adds as an admin, ! notes a lost device, > tells."""
+RULES = (
+    "A#1 A-D A#2 B#3",
+    "A-D A#1 B-C B#2",
+    "A#1 A.E A#2",
+    "A#1 A+E",
+    "b#1 D!b D#2",
+    "A@1 A~D A@2",
+    "A@1 A/D A@2",
+    "B@1 A-B A@2",
+    "A@1 D!b",
+)
+"""Further signs: . adds without the past, ~ removes with `quit`, / with `asked`, # makes a key, @ a link."""
+ANSWERS = (
+    ("A+E", "A", "D", True),
+    ("A+E A>E", "E", "D", False),
+    ("A+E A>F", "F", "D", False),
+    ("A-B A>D B+E", "B", "D", True),
+    ("A-B A>D B-A", "B", "D", True),
+    ("A-B A+B A>D B-A", "B", "D", True),
+    ("A-B A+B A>C B-D", "B", "C", True),
+    ("A-B A>D B*E B>E E-A", "E", "D", False),
+    ("A-B A>D B-A B>C", "C", "D", True),
+    ("A-B A>C B-A B-C B>D", "C", "D", True),
+    ("A-B A>C B-A B-C B>D", "C", "D", False),
+)
+"""A story, the sender and the receiver of an answer after it, and whether the sender is a witness."""
 
 
 def signed(log: ChangeLog, device: str, *acts: Act) -> ChangeLog:
@@ -70,18 +98,28 @@ def device_block(name: str) -> bytes:
     return sign_record(author=author, key=AUTHORS[name.upper()], time=TIME, kind="device", body=body).block
 
 
-def played(story: str) -> ChangeLog:
+def played_apart(story: str) -> dict[str, ChangeLog]:
     logs = dict.fromkeys(DEVICES, founded())
     for who, act, whom in map(tuple, story.split()):
         if act == ">":
             logs[whom] = logs[whom].extended(logs[who].changes)
-        elif act == "!":
-            logs[who] = signed(logs[who], who, lost(whom, final=who == whom.upper()))
         else:
-            logs[who] = signed(
-                logs[who], who, Remove(PEOPLE[whom]) if act == "-" else Add(PEOPLE[whom], whom, act == "*")
-            )
-    return founded().extended(change for log in logs.values() for change in log.changes)
+            logs[who] = signed(logs[who], who, _act(who, act, whom))
+    return logs
+
+
+def _act(who: str, act: str, whom: str) -> Act:
+    if act == "!":
+        return lost(whom, final=who == whom.upper())
+    if act in "#@":
+        return Key(secret_hash(whom.encode() * 32)) if act == "#" else Link(whom.encode() * 32, TIME)
+    if act in "-~/":
+        return Remove(PEOPLE[whom], quit=act == "~", asked=act == "/")
+    return Add(PEOPLE[whom], whom, admin=act == "*", past=act != ".")
+
+
+def played(story: str) -> ChangeLog:
+    return founded().extended(change for log in played_apart(story).values() for change in log.changes)
 
 
 def continued() -> ChangeLog:
@@ -96,10 +134,76 @@ def history(name: str, log: ChangeLog) -> dict[str, Any]:
     team = Team(log, {})
     return {
         "name": name,
-        "blocks": [one.block.hex() for one in log.between(founded().heads, log.heads)],
+        "blocks": [one.block.hex() for one in _after_start(log)],
         "members": sorted(team.names[one] for one in team.people),
         "admins": sorted(team.names[one] for one in team.admins),
     }
+
+
+def rules(name: str, changes: list[Change]) -> dict[str, Any]:
+    log = founded().extended(changes)
+    team, valid = Team(log, {}), {at: one for at, one in enumerate(changes) if one.id in log}
+    keys = {at: one.id for at, one in valid.items() if isinstance(one.act, Key)}
+    return {
+        "name": name,
+        "blocks": [one.block.hex() for one in changes],
+        "write_under": [at for at, key in keys.items() if log.may_write_under(key)],
+        "readers": {
+            str(at): sorted(team.names[one] for one in team.people if log.may_read(one, key))
+            for at, key in keys.items()
+        },
+        "suspended": [
+            at for at, one in valid.items() if isinstance(one.act, Link) and log.is_suspended(one.id)
+        ],
+        "invalid": [at for at in range(len(changes)) if at not in valid],
+    }
+
+
+def invalid_changes() -> list[Change]:
+    """A removes B. Then D adds, B acts knowing the removal, A names B's seat, and A builds on D's add."""
+    log = signed(founded(), "A", Remove(PEOPLE["B"]))
+    removal = log.changes[-1]
+
+    def change(who: str, act: Act, seat_of: str, parent: Change) -> Change:
+        seat = log.all_seats(PEOPLE[seat_of])[0][0].id
+        return sign_change(
+            act,
+            circle=CIRCLE,
+            author=PEOPLE[who],
+            key=DEVICES[who],
+            time=TIME,
+            seat=seat,
+            parents=[parent.id],
+        )
+
+    by_plain, key = change("D", Add(PEOPLE["E"], "E"), "D", removal), Key(secret_hash(SECRET))
+    return [
+        removal,
+        by_plain,
+        change("B", key, "B", removal),
+        change("A", key, "B", removal),
+        change("A", key, "A", by_plain),
+    ]
+
+
+def answer(story: str, sender: str, receiver: str, is_witness: bool) -> dict[str, Any]:
+    logs = played_apart(story)
+    held = logs[receiver]
+    given = [one for one in logs[sender].changes if one.id not in held]
+    judged = judge(held, given, PEOPLE[sender], DeviceId(DEVICES[sender].public), is_witness=is_witness)
+    return {
+        "name": f"{story}, then {sender} answers {receiver}",
+        "held": [one.block.hex() for one in _after_start(held)],
+        "sender": PEOPLE[sender].hex(),
+        "witness": is_witness,
+        "blocks": [one.block.hex() for one in given],
+        "taken": [at for at, one in enumerate(given) if one.id in judged.log],
+        "refused": bool(judged.refused),
+    }
+
+
+def _after_start(log: ChangeLog) -> list[Change]:
+    return log.between(founded().heads, log.heads)
 
 
 def files() -> dict[str, Any]:
@@ -120,6 +224,11 @@ def files() -> dict[str, Any]:
         ],
         "histories": [*(history(story, played(story)) for story in STORIES), history("the other acts", log)],
         "continuation": history("D continues after A+E", continued()),
+        "rules": [
+            *(rules(story, _after_start(played(story))) for story in RULES),
+            rules("invalid changes", invalid_changes()),
+        ],
+        "answers": [answer(*one) for one in ANSWERS],
         "key": {
             "secret": SECRET.hex(),
             "change": cid_text(key),

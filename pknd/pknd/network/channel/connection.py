@@ -252,6 +252,9 @@ class Connection:
         except* Exception as group:
             for error in _leaves(group):
                 log.failure("channel.fault", error, device=self.peer.device.hex()[:16])
+        # After `close`, a task that sends fails at once, and may end the work before `_until_closed` does.
+        if self._closing.done():
+            ends.append(self._closing.result())
         # What the peer did wrong says more than that the connection then broke.
         return next((end for end in ends if end is not _LOST), _LOST if ends else _FAULT_HERE)
 

@@ -79,7 +79,8 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
         *(f"{act} ON {table}" for act in ("INSERT", "UPDATE", "DELETE") for table in ("person", "watch")),
         "INSERT ON epoch",
         "INSERT ON device_retraction",
-        "INSERT ON setting WHEN new.key GLOB 'circle:*' OR new.key GLOB 'device-name:*'",
+        "INSERT ON setting WHEN new.key GLOB 'circle:*' OR new.key GLOB 'device-name:*'"
+        " OR new.key GLOB 'forgotten:*'",
         f"INSERT ON peer WHEN {_IS_NEAR}",
         f"UPDATE ON peer WHEN new.addresses <> old.addresses AND {_IS_NEAR}",
     ),

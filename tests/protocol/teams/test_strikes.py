@@ -1,0 +1,44 @@
+"""A removed admin never keeps a team once a member has heard, and he does without the rules that stop him."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+import pytest
+
+from pkn_protocol.teams import disputes
+from tests.protocol.teams.strikes import Strike
+
+
+@pytest.mark.parametrize("histories", [80, pytest.param(2000, marks=pytest.mark.long)])
+def test_a_removal_holds(histories: int) -> None:
+    seen = Counter[str]()
+    for seed in range(histories):
+        print("seed", seed)
+        seen += Strike(seed).run()
+    print(seen)
+    assert len(seen) == 6, "the histories miss a kind of event"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("rule", "answer", "failure"),
+    [
+        ("is_witness", False, "he does not keep the team"),
+        ("must_tell", False, "he does not keep the team"),
+        ("_stale_seats", set(), "she stays once all have heard"),
+    ],
+)
+def test_each_rule_is_needed(
+    monkeypatch: pytest.MonkeyPatch, rule: str, answer: object, failure: str
+) -> None:
+    monkeypatch.setattr(disputes, rule, lambda *_: answer)
+    assert any(failure in _failure_of(seed) for seed in range(2000))
+
+
+def _failure_of(seed: int) -> str:
+    try:
+        Strike(seed).run()
+    except AssertionError as failure:
+        return str(failure)
+    return ""
