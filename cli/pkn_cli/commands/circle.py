@@ -395,7 +395,7 @@ def _founder(shown: Circle) -> str:
 
 def _reads(member: CircleMember) -> str:
     reads = "reads all" if member.past else "reads what is newer"
-    return "admin" if member.admin else f"reader, {reads}" if member.reader else reads
+    return "admin" if member.admin else f"{'reader' if member.reader else 'writer'}, {reads}"
 
 
 def _owner(shown: Circle) -> str:

@@ -22,7 +22,9 @@ def print_invitation(app: App, one: Invitation) -> None:
         app.say(harmless(one.invitation))
         was = "expired" if one.state is InvitationState.EXPIRED else "was used"
         event = (
-            "was ended by a removal or restore" if one.suspended else f"{was} {ago(one.used or one.expires)}"
+            "was ended by a removal, departure or restore"
+            if one.suspended
+            else f"{was} {ago(one.used or one.expires)}"
         )
         again = app.typed("device invite" if one.kind == "device" else "invite")
         if one.circle is not None:

@@ -88,7 +88,7 @@ class NamedCircle:
     names: Mapping[AuthorId, str] = field(default_factory=dict)
     """The names in the circle, those of former members too."""
     leavers: Mapping[AuthorId, int] = field(default_factory=dict)
-    """People who left by themselves and were not removed since, each with their first epoch."""
+    """People whom an earlier release let leave with `quit`, each with their first epoch."""
     removals: frozenset[int] = frozenset()
     """The times at which the owner removed people."""
     former: frozenset[AuthorId] = frozenset()
@@ -133,10 +133,6 @@ class NamedCircle:
 
     def added_by(self, person: AuthorId) -> frozenset[AuthorId]:
         return self.removers
-
-    def offers_return(self, person: AuthorId) -> bool:
-        """Return False: a leaver cannot read the roster that says why they are out."""
-        return False
 
     def oldest_first(self) -> list[bytes]:
         """List the tags of the epochs, without those of a deleted circle of this name."""

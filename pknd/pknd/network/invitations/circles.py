@@ -28,7 +28,7 @@ from pknd.network.channel.connection import Connection
 from pknd.network.peers.service import parse_address
 from pknd.network.sync.changes import ChangeExchange
 from pknd.network.sync.grants import GrantKeeper
-from pknd.social.circles.continuations import follow, link_needs_consent, rival_of_link
+from pknd.social.circles.continuations import follow, needs_consent, rival_of_link
 from pknd.social.circles.membership import membership
 from pknd.social.circles.rosters import keys_for
 from pknd.social.circles.seats import admit_guest, managed_circle
@@ -188,7 +188,7 @@ async def enter_circle(
     def join(db: sqlite3.Connection) -> bool:
         me, key = env.keys.author, invitation_act(saved).key
         if (rival := rival_of_link(db, me, audience, saved.content, key)) is not None:
-            if link_needs_consent(db, me, audience):
+            if needs_consent(db, me, audience):
                 raise NeedsConsent(rival)
             follow(db, audience, rival.root)
         circle = known_circle(db, audience)

@@ -14,7 +14,7 @@ from pkn_protocol.invitations.invitation import Invitation
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import named_circles
-from pkn_protocol.teams.changes import Add, Link, ReaderLink, sign_change
+from pkn_protocol.teams.changes import Add, Change, Link, ReaderLink, sign_change
 from pkn_protocol.teams.continuing import carried_over, may_offer
 from pkn_protocol.teams.log import ORIGINAL
 from pkn_protocol.teams.team import AnyCircle, Team
@@ -116,7 +116,7 @@ def rival_of_link(
         if not isinstance(one, Team):
             return invitation.is_by(one.owner)
         # The inviter must have signed the invitation into this log, since anybody can repeat its key.
-        links = [*one.log.acts(Link), *one.log.admin_acts(ReaderLink)]
+        links: list[tuple[Change, Link | ReaderLink]] = [*one.log.acts(Link), *one.log.admin_acts(ReaderLink)]
         return any(act.key == key and invitation.is_by(made.author) for made, act in links)
 
     if isinstance(held := known_circle(db, circle), Team) and has_link(held):
@@ -124,8 +124,8 @@ def rival_of_link(
     return next((one for one in reversed(_alternatives(db, me)) if one.id == circle and has_link(one)), None)
 
 
-def link_needs_consent(db: sqlite3.Connection, me: AuthorId, circle: str) -> bool:
-    """Tell whether following a link could replace a member list that one of the user's machines knows."""
+def needs_consent(db: sqlite3.Connection, me: AuthorId, circle: str) -> bool:
+    """Tell whether following a continuation could replace a member list on any of the user's machines."""
     return known_circle(db, circle) is not None or len(devices_of(db, me)) > 1
 
 

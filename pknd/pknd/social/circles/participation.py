@@ -142,8 +142,8 @@ class Participation(CircleCommands):
         view = self._people.view
 
         def work(db: sqlite3.Connection) -> None:
-            if not yes and (held := known_circle(db, rival.id)) is not None:
-                raise following_question(view, held, rival)
+            if not yes and continuations.needs_consent(db, view.me, rival.id):
+                raise following_question(view, known_circle(db, rival.id), rival)
             continuations.follow(db, rival.id, rival.root)
 
         await self._env.store.write(work)
