@@ -111,7 +111,7 @@ def _name(one: Invitation) -> str:
 
 def _state(one: Invitation) -> str:
     if one.suspended:
-        return "ended by a removal or restore"
+        return "ended by a removal, departure or restore"
     match one.state:
         case InvitationState.USED:
             return f"used {ago(one.used or one.made)}"

@@ -47,7 +47,7 @@ WORDS: Mapping[Step, str] = {
     Step.CONTINUE_CIRCLE: "`pkn circle continue {circle}` makes you its admin",
     Step.JOIN_CIRCLE: "`pkn circle join {circle}` does that",
     Step.ADD_MEMBER: "`pkn circle add {circle} PERSON --past` adds a person",
-    Step.ANSWER_RETURN: "`pkn circle add {circle} {person} --past` agrees, and `pkn circle remove` declines",
+    Step.ANSWER_RETURN: "`pkn circle show {circle}` has the commands that agree or decline",
     Step.LIST_INVITATIONS: "`pkn invite list` shows your invitations",
     Step.LIST_JOINS: "`pkn join` shows those that are waiting",
     Step.LIST_DEVICES: "`pkn device list` shows your machines",

@@ -46,7 +46,7 @@ class Step(StrEnum):
     CONTINUE_CIRCLE = "continue-circle"  # become the admin of `circle`, whose admins are out
     JOIN_CIRCLE = "join-circle"  # take the members' list of `circle`
     ADD_MEMBER = "add-member"  # add a person to `circle`
-    ANSWER_RETURN = "answer-return"  # add the former member `person` to `circle` again, or remove them
+    ANSWER_RETURN = "answer-return"  # add a former member to `circle` again, or decline
     LIST_INVITATIONS = "list-invitations"  # see the invitations that the user has made
     LIST_JOINS = "list-joins"  # see the invitations of others that are waiting
     # Other machines

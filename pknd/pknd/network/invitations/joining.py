@@ -67,7 +67,7 @@ _REASONS: Mapping[m.JoinState, str] = {
     m.JoinState.UNKNOWN: "the inviter has removed this invitation",
     m.JoinState.EXPIRED: EXPIRED,
     m.JoinState.USED: "somebody else has used this invitation",
-    m.JoinState.SUSPENDED: "this link no longer works: a member was removed or has left, or a backup restored",
+    m.JoinState.SUSPENDED: "this link no longer works: a member was removed or left, or a backup restored",
     m.JoinState.FULL: FULL,
 }
 

@@ -6,7 +6,7 @@ import sqlite3
 
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
-from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.membership import mark
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.trust.audiences import circle_label
@@ -48,7 +48,7 @@ def return_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
         Alert(
             "circle-return",
             f"{view.name(person)[0]}, a former member of {name}, asks to come back",
-            Notice("", NextStep(Step.ANSWER_RETURN, {"circle": name, "person": did_key(person)})),
+            Notice("", NextStep(Step.ANSWER_RETURN, {"circle": name})),
         )
         for circle in view.circles.values()
         for name in [circle_label(view, circle)]
