@@ -19,6 +19,7 @@ from tests.support import machines
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, key, meet, readable, write
 from tests.support.office import Office, can_open, circles, invite, join, open_office
+from tests.support.page import browser_of
 from tests.support.settling import settle
 
 
@@ -42,7 +43,12 @@ async def news(person: Inside) -> News:
     return await person.daemon.library.news.news(limit=20, bundled=True)
 
 
-@pytest.mark.parametrize("is_too_late", [False, True])
+async def start_page(person: Inside) -> str:
+    async with browser_of(person.daemon) as browser:
+        return (await browser.get("/"))[1]
+
+
+@pytest.mark.parametrize("is_too_late", [False, pytest.param(True, marks=pytest.mark.long)])
 async def test_witnesses_who_are_out_tell_the_member_who_was_away(office: Office, is_too_late: bool) -> None:
     anna, bruno, chiara, dario = office.people
     await join(dario, office.link)
@@ -70,6 +76,8 @@ async def test_witnesses_who_are_out_tell_the_member_who_was_away(office: Office
         said = await alerts(one)
         assert "aero has no admin left" in said and "pkn circle continue aero" in said
         assert "Anna removed Bruno" in said and "Bruno removed Anna" in said
+    page = await start_page(dario)
+    assert "Anna removed Bruno" in page and "Continue the circle" in page
     await office.start(bruno)
     await meet(bruno, dario)
     await write(dario, "Afterwards", "aero")
@@ -99,7 +107,7 @@ async def test_a_demoted_admin_forgets_what_he_removed_from_a_backup(office: Off
         await meet(one, bruno)
     await settle()
     assert office.members(anna) == office.members(chiara) == {anna, bruno, chiara}
-    assert [(one.remover, one.people) for one in (await news(chiara)).refused] == [("Bruno", ("Anna",))]
+    assert "tried to remove Anna" in await start_page(chiara)
     assert "Written apart" not in readable(chiara) and not await alerts(chiara)
     said = await alerts(bruno)
     assert "refused your removal of Anna" in said and "pkn circle join aero" in said

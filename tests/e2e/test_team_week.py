@@ -50,7 +50,7 @@ def test_a_team_keeps_its_handbook(chromium: Browser, tmp_path: Path) -> None:
         assert "Rename" not in dario.inner_text("main"), "naming a colleague would trust them"
 
         anna.pkn("circle", "remove", "aero", "Chiara")
-        visit(dario, "/", "has left the circle")
+        visit(dario, "/", "is no longer in the circle")
         visit(dario, "/folder?circle=aero&path=/Workshop", "Wing repair")
         follow(dario, "Wing repair")
         assert "stranger" not in dario.inner_text("main"), "Chiara wrote it as a member"

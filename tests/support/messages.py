@@ -71,7 +71,7 @@ OPEN: list[m.Message] = [
     m.Own((b"block",), more=True),
     m.Changed("a" * 26 + "/aero"),
     m.Pull("a" * 26 + "/aero", (CID,), (b"t" * 16,)),
-    m.Changes((b"block",), ((CID, b"b" * 80),), member=True, more=True),
+    m.Changes((b"block",), ((CID, b"b" * 80),), member=True, more=True, refused=True),
     m.Seat("a" * 26 + "/aero", back=True),
     m.Join(KEY, "Bruno", b"data"),
     m.Joined(m.JoinState.EXPIRED, "Anna", b"data"),

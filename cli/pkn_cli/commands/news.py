@@ -157,7 +157,7 @@ def _print_members(app: App, changes: Sequence[MemberChange]) -> None:
             newcomers.setdefault(circle, []).append("you" if one.own else name)
             continue
         cause = harmless(replace(one, name=name).cause)
-        if one.own or one.added_by:
+        if one.own or one.added_by or not (cause or one.asked):
             out = "you are" if one.own else f"{name} is"
             app.advise(f"{out} no longer in {circle}" + (f": {cause}" if cause else ""))
         else:

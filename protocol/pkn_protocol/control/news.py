@@ -150,7 +150,8 @@ class MemberChange:
     """Person who has joined a circle (`present`), or is no longer in it. `own`: it is the user.
 
     `trusted`: the user trusts them, so they go on reading all that is for trusted people.
-    `removed_by` names the admins who removed them. It is empty if they left, or if the circle has one owner.
+    `asked`: they left by themselves. `removed_by` names the admins who removed them. A circle with one owner
+    shows neither.
     `added_by` is set if they are out only because this admin added them while being removed.
     `ends_links`: the user is an admin, and the circle's links stopped working because the person left.
     """
@@ -163,13 +164,14 @@ class MemberChange:
     time: int
     own: bool = False
     trusted: bool = False
+    asked: bool = False
     removed_by: tuple[str, ...] = ()
     added_by: str | None = None
     ends_links: bool = False
 
     @property
     def cause(self) -> str:
-        """The reason why the person is out, as a sentence without a full stop; empty if they left."""
+        """The reason why the person is out, as a sentence without a full stop; it may be empty."""
         removers, person = " and ".join(self.removed_by), "you" if self.own else self.name
         if self.added_by is not None:
             return f"{self.added_by} added {person}, but {removers} had removed {self.added_by}"

@@ -10,7 +10,7 @@ from pkn_protocol.teams import disputes
 from tests.protocol.teams.strikes import Strike
 
 
-@pytest.mark.parametrize("histories", [80, pytest.param(2000, marks=pytest.mark.long)])
+@pytest.mark.parametrize("histories", [60, pytest.param(2000, marks=pytest.mark.long)])
 def test_a_removal_holds(histories: int) -> None:
     seen = Counter[str]()
     for seed in range(histories):

@@ -102,6 +102,7 @@ def _member_change(view: PeopleView, change: Change) -> MemberChange:
     removers = removers_of(team.log, host or person)
     return replace(
         told,
+        asked=not (removers or host) and bool(team.log.removals(person)),
         removed_by=tuple(sorted(name_in_team(view, team, one) for one in removers)),
         added_by=name_in_team(view, team, host) if host and removers else None,
         ends_links=not removers and view.me in team.admins and _has_suspended_links(team, change.time),

@@ -206,7 +206,8 @@ class ChangeExchange:
                 for circle, team in self._people.view.teams.items():
                     offer = self._offer(team, connection.peer.author)
                     if offer is not None and offer != told.get(circle):
-                        if await self._tell(connection, circle):
+                        # A peer that refuses may take the same changes from a witness later.
+                        if (reply := await self._tell(connection, circle)) and not reply.refused:
                             told[circle] = offer
                         else:
                             wait, retry = retry, min(2 * retry, _AGAIN_SECONDS)
@@ -225,19 +226,19 @@ class ChangeExchange:
             return None
         return heads, len(team.readable_by(person)), self._people.may_get_key(team.id, person)
 
-    async def _tell(self, connection: PeerConnection, circle: str) -> bool:
-        """Have a peer pull, and return whether it did. Raises ConnectionClosed."""
+    async def _tell(self, connection: PeerConnection, circle: str) -> m.Changes | None:
+        """Have a peer pull, and return its reply if it did. Raises ConnectionClosed."""
         store, person = self._env.store, connection.peer.author
         try:
             reply = await connection.request(m.Changed(circle), timeout_s=_PULL_SECONDS)
         except TimeoutError:
-            return False
+            return None
         if not isinstance(reply, m.Changes):
-            return False
+            return None
         if reply.refused != (person in await store.read(lambda db: refusers(db, circle))):
             with suppress(DiskFull):
                 await store.write(partial(note_refuser, circle=circle, person=person, refuses=reply.refused))
-        return True
+        return reply
 
 
 async def _replies(connection: PeerConnection, request: m.Pull) -> list[m.Changes]:

@@ -79,10 +79,11 @@ def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Al
     def step(text: str, kind: Step) -> Notice:
         return Notice(text, NextStep(kind, {"circle": name}))
 
-    def is_recent(change: Cid | None) -> bool:
-        return change is not None and abs(now - arrivals_of(db, team.id).get(change, 0)) <= WITNESS_MS
+    def is_recent(changes: list[Cid]) -> bool:
+        arrivals = arrivals_of(db, team.id) if changes else {}
+        return any(abs(now - arrivals.get(one, 0)) <= WITNESS_MS for one in changes)
 
-    if (refused := refused_removals(db, me, team)) and any(is_recent(one.id) for one, _ in refused):
+    if refused := refused_removals(db, me, team):
         people = _named(view, team, (act.person for _, act in refused))
         text = (
             f"members of {name} refused your removal of {people}, because your own removal reached them first"
@@ -94,7 +95,7 @@ def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Al
         + _named(view, team, (act.person for one, act in dispute if one.author == remover))
         for remover in sorted({one.author for one, _ in dispute})[:_MOST_NAMED]
     )
-    is_fresh = any(is_recent(one.id) for one, _ in dispute)
+    is_fresh = is_recent([one.id for one, _ in dispute])
     if not team.admins and (is_in or is_fresh):
         text = f"{name} has no admin left" + (f": {story}" if story else "")
         return Alert("circle-no-admin", text, step("agree on who continues it", Step.CONTINUE_CIRCLE))
@@ -103,8 +104,8 @@ def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Al
         if me in team.admins:
             return Alert("circle-disputed", text, step("decide who comes back", Step.ADD_MEMBER))
         return Alert("circle-disputed", text, f"ask {admins} to decide who comes back")
-    if (host := void_host(log, me)) and any(is_recent(log.cause(one.id)) for one, _ in log.all_seats(me)):
-        text = f"you are not in {name}: {_named(view, team, [host])} added you, but had lost the right to"
+    if (host := void_host(log, me)) and is_recent(list(log.heads_for(me))):
+        text = f"you are not in {name}: {_named(view, team, [host])} added you, but was no longer an admin"
         return Alert("circle-void", text, f"ask {admins or 'a member'} to add you")
     return None
 

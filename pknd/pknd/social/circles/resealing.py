@@ -7,8 +7,9 @@ import sqlite3
 from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.circles import seal_record
 from pkn_protocol.records.model import Record
-from pknd.social.circles.membership import membership
+from pknd.social.circles.sections import stored_due
 from pknd.social.circles.team_upkeep import may_act
+from pknd.social.circles.team_writer import TeamWriter
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import decoded
@@ -18,15 +19,15 @@ from pknd.storage.store.social.teams import team_of
 
 def resealing_due(db: sqlite3.Connection, env: Environment, circle: str) -> bool:
     team = team_of(db, circle) if forgotten_tags(db, circle) else None
-    return team is not None and may_act(db, env, team)
+    return team is not None and may_act(db, env, team) and not stored_due(db, team)
 
 
 def seal_again(db: sqlite3.Connection, env: Environment, circle: str) -> list[Record]:
     """Seal this device's records under the members' key, and return them. No member has the old key."""
-    team, keys, written = team_of(db, circle), env.keys, []
-    if team is None or not resealing_due(db, env, circle):
+    keys, written = env.keys, []
+    if not resealing_due(db, env, circle):
         return []
-    key = membership(team).ensure_key(db, env)
+    key = TeamWriter(db, env, circle).key()
     for tag in forgotten_tags(db, circle):
         # A departure belongs to the removal that was forgotten.
         rows = db.execute(
@@ -38,5 +39,11 @@ def seal_again(db: sqlite3.Connection, env: Environment, circle: str) -> list[Re
             sealed = seal_record(inner, epoch=key, key=keys.device_key, nonce=env.random_bytes(NONCE_BYTES))
             if ingest(db, sealed, now=env.now(), inner=inner).status is Status.ADDED:
                 written.append(sealed)
+        # Peers get a content by the scope of the record inside.
+        db.execute(
+            "UPDATE record SET scope = ?1 WHERE NOT wire AND rowid IN"
+            " (SELECT inner FROM record WHERE wire AND scope = ?2 AND author = ?3)",
+            (key.tag, tag, keys.author),
+        )
         db.execute("DELETE FROM circle_key WHERE tag = ?", (tag,))
     return written
