@@ -162,10 +162,13 @@ class History:
         for at in self.machines:
             section = at.circles[SECTION]
             if at.due and at.person in section.people - self.out:
-                # An admin who was struck out of the section may be one here still, and cannot act.
-                able = [one for one in self.machines if one.person in section.admins - self.out]
-                assert not any(one.person in one.circles[SECTION].admins for one in able), "it waits in vain"
-                self.seen["needs a continuation"] += 1
+                # The other admins may be struck out, or never have heard that a removed admin added this person.
+                theirs = [
+                    (one.person, one.circles[SECTION]) for one in self.machines if one.person not in self.out
+                ]
+                able = [held for admin, held in theirs if admin in held.admins & section.admins]
+                assert not any(held.log.all_seats(at.person) for held in able), "it waits in vain"
+                self.seen["unknown guest" if able else "needs a continuation"] += 1
 
 
 @sizes("histories", 30, 2000)
