@@ -144,11 +144,11 @@ class History:
         for at in self.machines:
             section = at.circles[SECTION]
             if at.person in self.out & section.people and self.chance.random() < 0.5:
-                other = self.chance.choice(sorted(set(PEOPLE.values()) - {at.person}))
+                # Adding another removed person would only hand on texts that this one may read anyway.
+                other = self.chance.choice(sorted(set(PEOPLE.values()) - self.out))
+                acts: list[Act] = [Remove(other), Add(other), Add(at.person, admin=True)]
                 if at.person in section.admins:
-                    at.sign(
-                        SECTION, self.chance.choice([Remove(other), Add(other), Add(at.person, admin=True)])
-                    )
+                    at.sign(SECTION, self.chance.choice(acts))
                 at.sign(SECTION, Key(self.chance.randbytes(32)))
                 self.seen["struck"] += 1
 
@@ -162,7 +162,7 @@ class History:
         for at in self.machines:
             section = at.circles[SECTION]
             if at.due and at.person in section.people - self.out:
-                # The other admins may be struck out, or never have heard that a removed admin added this person.
+                # The other admins may be struck out, or not know that a removed admin added this person.
                 theirs = [
                     (one.person, one.circles[SECTION]) for one in self.machines if one.person not in self.out
                 ]
@@ -177,7 +177,6 @@ def test_no_new_text_reaches_a_person_whose_removal_its_writer_knew(histories: i
     for seed in range(histories):
         seen += History(seed).run()
         assert not seen["leaked"], seed
-    print(dict(seen))
     assert {"repeated", "waited", "struck", "written after a removal"} <= seen.keys()
 
 
