@@ -8,6 +8,7 @@ import pytest
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import JoinRequest, JoinState
+from pkn_protocol.control.roles import RoleRequest
 from pknd.base.errors import DomainError
 from tests.support import machines
 from tests.support.inside import Inside
@@ -28,6 +29,9 @@ async def requests(admin: Inside) -> list[str]:
 async def test_only_an_admin_brings_a_former_member_back(tmp_path: Path, is_team: bool) -> None:
     async with open_office(tmp_path, admin=is_team) as office:
         anna, bruno, chiara, dario = office.people
+        if is_team:
+            await anna.daemon.social.roles.set_role("aero", RoleRequest("Chiara", "reader"))
+            await settle()
         left = await circles(chiara).leave("aero")
         assert not any("connected" in one for one in left.warnings)
         await write(anna, "Meanwhile", "aero")
@@ -63,6 +67,7 @@ async def test_only_an_admin_brings_a_former_member_back(tmp_path: Path, is_team
         assert not (await chiara.daemon.network.joins.joins()).joins
         assert readable(chiara) == {"Handbook", "Later"}
         assert await requests(anna) == []
+        assert (await circles(chiara).circle("aero")).reader == is_team
 
 
 async def test_a_link_on_a_new_machine_moves_no_other_machine_unasked(tmp_path: Path) -> None:

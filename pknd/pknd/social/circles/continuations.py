@@ -14,11 +14,12 @@ from pkn_protocol.invitations.invitation import Invitation
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import named_circles
-from pkn_protocol.teams.changes import Add, Change, Link, ReaderLink, sign_change
+from pkn_protocol.teams.changes import READER, Add, Change, Link, ReaderLink, sign_change
 from pkn_protocol.teams.continuing import carried_over, may_offer
 from pkn_protocol.teams.log import ORIGINAL
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.circles.departures import carry_over_departure
+from pknd.social.circles.team_membership import was_reader
 from pknd.social.circles.team_rosters import outdated
 from pknd.social.circles.team_upkeep import note_compared
 from pknd.social.circles.team_writer import TeamWriter
@@ -61,10 +62,8 @@ def _seat_again(old: AnyCircle, person: AuthorId, name: str) -> Add:
     """Give a person the past only if they had it, and keep a reader a reader."""
     if not isinstance(old, Team):
         return Add(person, name, past=person == old.owner)
-    seats = sorted(old.log.all_seats(person), key=lambda seat: old.log.order(seat[0].id))
-    adds = [add for seat, add in seats if not old.log.is_void(seat.id)]
-    role = next((add.role for add in reversed(adds) if add.role or add.admin), None)
-    return Add(person, name, past=any(add.past for add in adds), role=role)
+    past = any(add.past for seat, add in old.log.all_seats(person) if not old.log.is_void(seat.id))
+    return Add(person, name, past=past, role=READER if was_reader(old, person) else None)
 
 
 def follow(db: sqlite3.Connection, circle: str, root: bytes) -> None:

@@ -15,9 +15,9 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import MOST_MEMBERS
-from pkn_protocol.teams.changes import Act, Add, Former, Link, Remove
+from pkn_protocol.teams.changes import READER, Act, Add, Former, Link, Remove
 from pkn_protocol.teams.log import MOST_PEOPLE
-from pkn_protocol.teams.team import Team
+from pkn_protocol.teams.team import Team, readers_of
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.social.circles.team_rosters import has_rosters, knows_only_rosters, outdated
@@ -69,7 +69,10 @@ class TeamMembership:
         self, db: Connection, env: Environment, view: PeopleView, people: list[AuthorId], how: CircleRequest
     ) -> list[Record]:
         """Add people to the circle."""
-        team, names = self.team, {**view.names, **self.team.names}
+        team, outer = self.team, view.circles.get(self.team.follows or "")
+        # A newcomer to a section keeps the name that they have in its team, and a reader stays one.
+        names = {**view.names, **(outer.names if outer else {}), **team.names}
+        readers = {one for one in people if one in readers_of(outer) or was_reader(team, one)} - team.people
         if how.name is None:
             idle = [one for one in team.people.intersection(people) if team.has_past(one) or not how.past]
             refuse(view, idle, f"already in {team.name}")
@@ -77,7 +80,13 @@ class TeamMembership:
             check_size(len(team.people.union(people)))
         # `how.past` lets them read earlier items.
         acts = [
-            Add(one, how.name or names.get(one, ""), past=how.past or team.has_past(one)) for one in people
+            Add(
+                one,
+                how.name or names.get(one, ""),
+                past=how.past or team.has_past(one),
+                role=READER if one in readers else None,
+            )
+            for one in people
         ]
         return self._write(db, env, view, acts, yes=how.yes)
 
@@ -237,6 +246,14 @@ class TeamMembership:
         if has_rosters(self.team) and not has_rosters(writer.team) and not yes:
             _ask_for_outdated(db, view, writer.team)
         return writer.finish(strict=strict)
+
+
+def was_reader(team: Team, person: AuthorId) -> bool:
+    """Tell whether the last role of a person was that of a reader. Coming back must not give them more."""
+    log = team.log
+    seats = sorted(log.all_seats(person), key=lambda seat: log.order(seat[0].id), reverse=True)
+    roles = (add.role for seat, add in seats if (add.role or add.admin) and not log.is_void(seat.id))
+    return next(roles, None) == READER
 
 
 def invitation_act(saved: SavedInvitation) -> Link:
