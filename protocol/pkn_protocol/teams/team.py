@@ -149,6 +149,13 @@ class Team:
         """Name the role of a member."""
         return ADMIN if person in self.admins else READER if person in self.readers else WRITER
 
+    def last_role(self, person: AuthorId) -> str | None:
+        """Find the `role` with which a former member comes back."""
+        seats = sorted(self.log.all_seats(person), key=lambda seat: self.log.order(seat[0].id))
+        # A void seat cannot lift a role.
+        adds = [add for seat, add in seats if add.role == READER or not self.log.is_void(seat.id)]
+        return next((add.role for add in reversed(adds) if add.role or add.admin), None)
+
     def reader_seats(self, person: AuthorId) -> list[Cid]:
         """List a person's live seats that say `reader`, and that no live seat with a role knows."""
         seats = [(seat.id, add.role) for seat, add in self.log.seats(person) if add.role]

@@ -18,6 +18,7 @@ from pknd.social.circles.commands import People, stored
 from pknd.social.circles.departures import write_departure
 from pknd.social.circles.membership import Membership, find_own_circle, membership
 from pknd.social.circles.older_members import seen_older
+from pknd.social.circles.section_checks import check_not_waiting
 from pknd.social.circles.sections import sections_to_demote_in
 from pknd.social.circles.service import NamedCircles
 from pknd.social.circles.shown import with_warnings
@@ -52,13 +53,15 @@ class Roles:
             if not request.yes:
                 await env.store.read(lambda db: _ask(db, view, circle, person, role, is_alone=False))
             return await self._circles.admin(ref, CircleRequest((request.person,), yes=True))
-        is_alone = (circle.people - {view.me, person}).isdisjoint(self._people.online())
+        others = circle.people - {view.me, person}
+        is_alone = bool(others) and others.isdisjoint(self._people.online())
         sections: dict[str, list[Record]] = {}
         said: list[str] = []
 
         def work(db: sqlite3.Connection, members: Membership) -> list[Record]:
             # The comparison before this may have changed the members, or the user's own role.
             members.check_admin(view)
+            check_not_waiting(db, view, circle.id)
             before = stored(db, circle)
             _check_change(view, before, person, role)
             if not request.yes:
@@ -126,8 +129,13 @@ def _ask(
         doubts.append(f"as an admin, {name} reads all of {circle.name} and can remove anybody, you too")
     elif person in circle.admins:
         doubts.append(f"{name} will no longer be an admin of {circle.name}, and its links stop working")
-        if is_alone and len(circle.people) > 2:
+        if is_alone:
             doubts.append(f"no other member is connected, so people whom {name} added lately would be out")
+    if role == READER and is_alone:
+        doubts.append(
+            f"this machine has no other member connected and may lack work of {name},"
+            " which would be hidden until an admin accepts it"
+        )
     if role != READER and (waiting := withheld_work(db, circle.id, [person])):
         doubts.append(f"{count(len(waiting), 'withheld change')} by {name} will count, deletions too")
     if doubts:
@@ -145,6 +153,8 @@ def _consequences(
         yield "their work on this machine stays; what arrives later counts only if an admin accepts it"
         if older := view.listed(seen_older(db, view, before.people)):
             yield f"the older pkn of {older} does not enforce that; ask them to update it"
+    if person in before.admins:
+        yield f"erasures and changes of other people's notes by {name} count only if this machine has them"
     if person in before.admins and membership(before).invitations(db, view.me, now):
         yield "the circle's links no longer work; make a new link for newcomers"
 
