@@ -10,6 +10,7 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import JoinRequest, JoinState
 from pkn_protocol.control.roles import RoleRequest
 from pknd.base.errors import DomainError
+from pknd.social.circles.roles import Roles
 from tests.support import machines
 from tests.support.inside import Inside
 from tests.support.machines import key, meet, readable, write
@@ -30,7 +31,9 @@ async def test_only_an_admin_brings_a_former_member_back(tmp_path: Path, is_team
     async with open_office(tmp_path, admin=is_team) as office:
         anna, bruno, chiara, dario = office.people
         if is_team:
-            await anna.daemon.social.roles.set_role("aero", RoleRequest("Chiara", "reader"))
+            await Roles(anna.env, anna.daemon.social.people, circles(anna)).set_role(
+                "aero", RoleRequest("Chiara", "reader")
+            )
             await settle()
         left = await circles(chiara).leave("aero")
         assert not any("connected" in one for one in left.warnings)

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import click
 
 from pkn_cli.asking import confirm, confirming
 from pkn_cli.command import DefaultGroup, command
 from pkn_cli.context import App
+from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import count
 from pkn_cli.output.circle_work import work_lines
 from pkn_cli.output.foreign import harmless
@@ -110,7 +113,7 @@ def list_circles(app: App) -> None:
 def show(app: App, name: str) -> None:
     """Show who is in a circle.
 
-    It also lists what exists on one machine only, and late changes by former members.
+    It also lists what exists on one machine only, and withheld changes by former members or readers.
     """
     shown = app.answer(CIRCLE.of(name))
     _print(app, shown)
@@ -192,8 +195,10 @@ def admin(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
     of it. On a terminal, the command asks first. To undo it: pkn circle role.
     """
     if not yes and can_ask() and (shown := app.client.call(CIRCLE.of(name))).admin:
+        has_readers = any(one.reader for one in (shown.owner, *shown.members))
+        withheld = " A reader's withheld changes then count." if has_readers else ""
         confirm(
-            f"An admin reads all of {harmless(shown.name)}, and can remove anybody, you too."
+            f"An admin reads all of {harmless(shown.name)}, and can remove anybody, you too.{withheld}"
             f" Give that right to {harmless(', '.join(people))}?",
             otherwise="nothing was changed",
         )
@@ -276,9 +281,13 @@ def leave(app: App, name: str, yes: bool) -> None:
     """
     if not yes and can_ask():
         shown = app.client.call(CIRCLE.of(name))
+        is_declining = any(one.name.casefold() == name.casefold() for one in shown.continuations)
         is_last_admin = shown.admin and sum(one.admin for one in (shown.owner, *shown.members)) == 1
-        if shown.joined and not is_last_admin and all(one.name != name for one in shown.continuations):
-            confirm("Only an admin can bring you back. Leave?", otherwise="you are still in it")
+        if shown.joined and not is_last_admin and not is_declining:
+            confirm(
+                "Only an admin can bring you back, and the circle's links stop working. Leave?",
+                otherwise="you are still in it",
+            )
     _changed(
         app,
         confirming(lambda sure: app.answer(LEAVE_CIRCLE.of(name), CircleRequest(yes=sure)), yes=yes),
@@ -329,12 +338,18 @@ def continue_(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
     Earlier admins and former members stay out, unless you name them as PEOPLE or add them later.
     """
     ask = not yes and can_ask()
-    continued = confirming(
-        lambda sure: app.answer(CONTINUE_CIRCLE.of(name), CircleRequest(people, yes=sure, ask=ask)),
-        yes=yes,
-        question="Continue it?",
-    )
-    _changed(app, continued)
+
+    def send(sure: bool) -> Circle:
+        request = CircleRequest(people, yes=sure, ask=ask)
+        try:
+            return app.answer(CONTINUE_CIRCLE.of(name), request)
+        except Failure as failure:
+            # An older daemon asks its own questions only.
+            if "unknown key 'ask'" not in failure.message:
+                raise
+            return app.answer(CONTINUE_CIRCLE.of(name), replace(request, ask=False))
+
+    _changed(app, confirming(send, yes=yes, question="Continue it?"))
 
 
 def _offers(app: App, shown: Circle) -> None:

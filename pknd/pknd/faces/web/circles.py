@@ -155,6 +155,8 @@ async def _ask_first(face: Face, act: str, name: str, wanted: CircleRequest) -> 
             f"as an admin, {', '.join(chosen or wanted.people)} reads all of {circle.name},"
             " and can remove anybody, you too"
         )
+        if any(one.reader and one.id in wanted.people for one in (circle.owner, *circle.members)):
+            text += "; their withheld changes as a reader then count"
     if circle.admin:
         raise DomainError(ErrorCode.UNCONFIRMED, text)
 

@@ -138,7 +138,7 @@ class Joins:
         if not yes:
             await self._joining.give_up(attempt.saved.number)
             held = await store.read(lambda db: known_circle(db, rival.id))
-            raise following_question(self._people.view, held, rival)
+            raise following_question(self._people.view, held, rival, by_link=True)
         await store.write(lambda db: follow(db, rival.id, rival.root))
         await self._people.circles_changed(())
         attempt.ended, attempt.circle, attempt.inviter = None, rival.id, rival.owner

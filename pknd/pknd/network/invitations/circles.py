@@ -148,8 +148,9 @@ def referred_to(invitation: Invitation, host: Connection, reply: m.Joined) -> li
 
 
 def was_member(db: sqlite3.Connection, me: AuthorId, link: Invitation) -> bool:
-    """Tell whether the user has been in the circle of a link."""
-    return any(pin_of(link.secret, circle) == link.pin for circle in noted_circles(db, me))
+    """Tell whether the user is a former member of the circle of a link."""
+    left = (circle for circle, is_in in noted_circles(db, me).items() if not is_in)
+    return any(pin_of(link.secret, circle) == link.pin for circle in left)
 
 
 def _newest_key(

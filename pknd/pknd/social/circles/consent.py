@@ -8,7 +8,7 @@ from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.teams.disputes import disputed_people
-from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.teams.team import AnyCircle, Team, readers_of
 from pknd.base.errors import DomainError
 from pknd.social.trust.audiences import full_circle_name
 from pknd.social.trust.member_names import with_key
@@ -18,7 +18,9 @@ _MOST_NAMED = 20
 """People in one list of a question. The others are counted."""
 
 
-def following_question(view: PeopleView, old: AnyCircle | None, new: AnyCircle) -> DomainError:
+def following_question(
+    view: PeopleView, old: AnyCircle | None, new: AnyCircle, *, by_link: bool = False
+) -> DomainError:
     """Build the error that asks whether to follow `new`. `old` is None if this machine lacks the circle."""
     names = new.names
     facts = [f"{named(view, [new.owner], names)} {'continues' if new.root else 'made'} {new.name}"]
@@ -33,8 +35,14 @@ def following_question(view: PeopleView, old: AnyCircle | None, new: AnyCircle) 
             f"added: {named(view, new.people - old.people, names)}",
             f"dropped: {named(view, old.people - new.people, names)}",
         ]
+        if new.owner in readers_of(old):
+            facts.append(
+                f"{named(view, [new.owner], names)} is a reader now, whose withheld changes would count"
+            )
     facts.append("these admins then decide who reads all that you write there")
-    step = NextStep(Step.FOLLOW_CONTINUATION, {"circle": full_circle_name(view, new)})
+    by_name = NextStep(Step.FOLLOW_CONTINUATION, {"circle": full_circle_name(view, new)})
+    # A link also reaches a continuation that has the full name of the present circle.
+    step = NextStep(Step.CONFIRM) if by_link else by_name
     return DomainError(ErrorCode.UNCONFIRMED, "; ".join(facts), Notice("nothing was changed", step))
 
 

@@ -14,12 +14,11 @@ from pkn_protocol.invitations.invitation import Invitation
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import named_circles
-from pkn_protocol.teams.changes import READER, Add, Change, Link, ReaderLink, sign_change
+from pkn_protocol.teams.changes import Add, Change, Link, ReaderLink, sign_change
 from pkn_protocol.teams.continuing import carried_over, may_offer
 from pkn_protocol.teams.log import ORIGINAL
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.circles.departures import carry_over_departure
-from pknd.social.circles.team_membership import was_reader
 from pknd.social.circles.team_rosters import outdated
 from pknd.social.circles.team_upkeep import note_compared
 from pknd.social.circles.team_writer import TeamWriter
@@ -63,7 +62,7 @@ def _seat_again(old: AnyCircle, person: AuthorId, name: str) -> Add:
     if not isinstance(old, Team):
         return Add(person, name, past=person == old.owner)
     past = any(add.past for seat, add in old.log.all_seats(person) if not old.log.is_void(seat.id))
-    return Add(person, name, past=past, role=READER if was_reader(old, person) else None)
+    return Add(person, name, past=past, role=old.last_role(person))
 
 
 def follow(db: sqlite3.Connection, circle: str, root: bytes) -> None:
@@ -157,7 +156,7 @@ def continuation_to_join(
     """Find which of several rival circles the user means by `pkn circle join REF`.
 
     A circle gets a rival when a member takes it over as new admin. Return None for an ordinary join.
-    `asked`: the user gets a question or has answered it, so a name that fits several may mean a rival.
+    `asked`: the user sees the question, so a name that fits several may mean a rival.
     """
     offer, meant = offer_called(db, view, ref), _present_called(view, ref)
     if "/" in ref:

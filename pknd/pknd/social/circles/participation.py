@@ -104,9 +104,9 @@ class Participation(CircleCommands):
 
     async def join(self, ref: str, request: CircleRequest = _UNCONFIRMED) -> Circle:
         """Join a circle, ask to come back to it, or follow a member who has continued it."""
-        store, view, asked = self._env.store, self._people.view, request.ask or request.yes
+        store, view = self._env.store, self._people.view
         if rival := await store.read(
-            lambda db: continuations.continuation_to_join(db, view, ref, asked=asked)
+            lambda db: continuations.continuation_to_join(db, view, ref, asked=request.ask)
         ):
             # In a script, the full name is the yes.
             yes = request.yes or (not request.ask and continuations.names_only_a_rival(view, ref))

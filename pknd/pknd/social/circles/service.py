@@ -79,6 +79,8 @@ class NamedCircles(SectionCommands, Participation):
         shown, said = await self.circle(ref), ["admins are equal: each can add and remove anybody, you too"]
         if not all(map(circle.has_past, people)):
             said.append("an admin also reads what was in the circle before they joined")
+        if readers_of(circle).intersection(people):
+            said.append("their withheld changes as a reader now count")
         if not told:
             said.append(_NOT_TOLD)
         if shown.links:
@@ -124,6 +126,9 @@ class NamedCircles(SectionCommands, Participation):
             said = []
         else:
             said = ["they read what comes from now on; --past gives them what is there already, too"]
+        readers = readers_of(self._people.view.circles.get(circle.id)).intersection(people) - circle.people
+        if readers:
+            said.append(f"{self._people.view.listed(readers)} can only read and comment, as before")
         if former := self._people.view.listed(circle.removers.intersection(people) - circle.people):
             said.append(f"as a former admin, {former} could still remove people with an altered pkn")
         return with_warnings(await self.circle(ref), *said)
@@ -212,8 +217,11 @@ def _fate_of_work(
     view: PeopleView, circle: AnyCircle, people: Sequence[AuthorId], request: CircleRequest
 ) -> Iterator[str]:
     """Say what a removal means for the work of the removed people."""
-    if not circle.people.isdisjoint(people):
+    readers = readers_of(circle).intersection(people)
+    if circle.people.intersection(people) - readers:
         yield removal_rule(request.strict)
+    if readers:
+        yield f"of the work of {view.listed(readers)}, only what counts on this machine now stays"
     if request.strict and (gone := view.listed(set(people) - circle.people)):
         yield f"it is too late for a strict removal of {gone}, who left before; their earlier work stays"
     if not request.strict and (admins := view.listed(circle.admins.intersection(people))):

@@ -72,7 +72,9 @@ class TeamMembership:
         team, outer = self.team, view.circles.get(self.team.follows or "")
         # A newcomer to a section keeps the name that they have in its team, and a reader stays one.
         names = {**view.names, **(outer.names if outer else {}), **team.names}
-        readers = {one for one in people if one in readers_of(outer) or was_reader(team, one)} - team.people
+        readers = {
+            one for one in people if one in readers_of(outer) or team.last_role(one) == READER
+        } - team.people
         if how.name is None:
             idle = [one for one in team.people.intersection(people) if team.has_past(one) or not how.past]
             refuse(view, idle, f"already in {team.name}")
@@ -246,14 +248,6 @@ class TeamMembership:
         if has_rosters(self.team) and not has_rosters(writer.team) and not yes:
             _ask_for_outdated(db, view, writer.team)
         return writer.finish(strict=strict)
-
-
-def was_reader(team: Team, person: AuthorId) -> bool:
-    """Tell whether the last role of a person was that of a reader. Coming back must not give them more."""
-    log = team.log
-    seats = sorted(log.all_seats(person), key=lambda seat: log.order(seat[0].id), reverse=True)
-    roles = (add.role for seat, add in seats if (add.role or add.admin) and not log.is_void(seat.id))
-    return next(roles, None) == READER
 
 
 def invitation_act(saved: SavedInvitation) -> Link:
