@@ -15,6 +15,7 @@ from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
+from pknd.network.invitations.circles import was_member
 from pknd.network.invitations.joining import CLOCKS_DIFFER_MS, EXPIRED, FULL, Attempt, Joining
 from pknd.network.invitations.reaching import ANOTHER_PERSON, CROWDED, NO_ANSWER
 from pknd.network.peers.service import join_address
@@ -105,6 +106,9 @@ class Joins:
             # The user gets to know it now. What happens later is news.
             await self._joining.give_up(attempt.saved.number)
         if attempt.ended is not None:
+            if await self._env.store.read(lambda db: was_member(db, self._env.keys.author, content)):
+                hint = "you were a member before, so ask an admin to add you"
+                raise DomainError(ErrorCode.CONFLICT, attempt.ended, hint)
             raise _unusable(attempt.ended)
         return shape
 

@@ -364,7 +364,7 @@ class Joining:
                 attempt.admins = tuple(dict.fromkeys((*admins, *attempt.admins)))[:MOST_ADDRESSES]
                 problem = "pknd there cannot admit you now, and no other admin was reached"
                 if await self._env.store.read(lambda db: was_member(db, view.me, content)):
-                    problem = "you were in this circle before, so an admin must add you; ask one"
+                    problem = "you were a member before, so an admin must add you; your request is sent"
         raise InviterNotReached((Unreached(join_address(*connection.remote), problem),))
 
     async def _end(self, attempt: Attempt, reason: str) -> None:

@@ -136,7 +136,8 @@ class Participation(CircleCommands):
         if joined.joined and not (had_left and state is JoinState.UNKNOWN):
             doubt = f"if you were taken off its list meanwhile, ask {admin} to add you"
             return with_warnings(joined, doubt) if had_left and circle.admins != {view.me} else joined
-        raise conflict(f"you cannot come back to {circle.name} by yourself", f"ask {admin} to add you")
+        told = "your request has reached an admin; " if state is JoinState.UNKNOWN else ""
+        raise conflict(f"you cannot come back to {circle.name} by yourself", f"{told}{admin} must add you")
 
     async def _follow(self, rival: AnyCircle, *, yes: bool) -> Circle:
         view = self._people.view
