@@ -139,7 +139,7 @@ def _ask(
     if role != READER and (waiting := withheld_work(db, circle.id, [person])):
         doubts.append(f"{count(len(waiting), 'withheld change')} by {name} will count, deletions too")
     if doubts:
-        raise question("; ".join(doubts), "leave their role as it is")
+        raise question("; ".join(doubts), "nothing was changed")
 
 
 def _consequences(
