@@ -14,11 +14,12 @@ from pkn_protocol.invitations.invitation import Invitation
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import named_circles
-from pkn_protocol.teams.changes import Add, Change, Link, ReaderLink, sign_change
+from pkn_protocol.teams.changes import Add, Change, Link, ReaderLink, Remove, sign_change
 from pkn_protocol.teams.continuing import carried_over, may_offer
 from pkn_protocol.teams.log import ORIGINAL
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.circles.departures import carry_over_departure
+from pknd.social.circles.sections import stored_due
 from pknd.social.circles.team_rosters import outdated
 from pknd.social.circles.team_upkeep import note_compared
 from pknd.social.circles.team_writer import TeamWriter
@@ -41,6 +42,7 @@ def continue_circle(
     `brought` are earlier admins or former members who come along as plain members.
     """
     me, now, names = env.keys.author, env.now(), {**claimed_names(db), **old.names}
+    due = stored_due(db, old) - {me}
     seat = Add(me, names.get(me, ""), admin=True, continues=True)
     first = sign_change(seat, circle=old.id, author=me, key=env.keys.device_key, time=now)
     add_changes(db, {first: device_block(db, env.keys.device) or b""}, root=first.id, now=now)
@@ -49,6 +51,8 @@ def continue_circle(
     writer = TeamWriter(db, env, old.id)
     writer.write(*carried_over(old, me, names))
     writer.write(*(_seat_again(old, one, names.get(one, "")) for one in brought))
+    # A section's continuation must not keep people who are out of its team.
+    writer.write(*map(Remove, sorted(due & writer.team.people)))
     key = writer.key()
     return [
         record
@@ -133,7 +137,7 @@ def doubts(
     """Yield the warnings that the user must confirm before taking over the circle `old`."""
     if others := {one.owner for one in offers(db, view.me, view.blocked) if one.id == old.id}:
         yield f"{view.listed(others)} already continued {old.name}, and you could join that"
-    if view.me in old.people and old.admins & online:
+    if view.me in old.people and (old.admins - stored_due(db, old)) & online:
         yield f"an admin of {old.name} is online, so you would split it"
     if view.me in old.people and not old.has_past(view.me):
         yield "you cannot read its earliest items, so newcomers would not get them"

@@ -91,6 +91,8 @@ class Participation(CircleCommands):
                 "name another admin first",
             )
         notes = ["what you wrote until now stays in the circle"]
+        if sections := sorted(one.name for one in view.sections_of(circle.id)):
+            notes.append(f"you also leave its sections: {', '.join(sections)}")
         if state is JoinState.NOT_NOW:
             notes.append(
                 "an admin is connected, but has not confirmed it; this machine goes on asking"
