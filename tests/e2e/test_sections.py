@@ -14,6 +14,7 @@ from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.work import ImportSummary
 from pknd.base.errors import DomainError
+from pknd.network.channel.peer_connection import PeerConnection
 from tests.support.harness import AnyNode, running, wait_for
 from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode
@@ -116,7 +117,7 @@ async def test_writers_wait_for_an_admin_who_is_away_and_lose_nothing(
 
 
 async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continues_it(
-    team: list[Member],
+    team: list[Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     anna, bruno, chiara, dario, _ = team
     await bruno.daemon.social.circles.new("board", CircleRequest(("Chiara", "Dario"), team="aero"))
@@ -138,11 +139,19 @@ async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continue
     for one in (chiara, dario):
         await one.stop()
     await bruno.start()
+    # His program ignores the team, and so never closes the section by itself.
+    pull = bruno.daemon.network.changes.pull
+
+    async def pull_the_section(connection: PeerConnection, circle: str, *, wanted: bool = False) -> bool:
+        return circle.endswith("/board") and await pull(connection, circle, wanted=wanted)
+
+    monkeypatch.setattr(bruno.daemon.network.changes, "pull", pull_the_section)
     await bruno.daemon.social.circles.remove("board", CircleRequest(("Dario",), yes=True))
     await write(bruno, "Revenge", "board")
     for one in (chiara, dario):
         await one.start()
     await all_meet(bruno, chiara, dario)
+    assert (await shown(bruno)).admin
     assert "Offline" in titles(dario) - titles(bruno) and "Revenge" not in titles(chiara)
     assert "no other admin is left" in ((await shown(dario)).waiting or "")
 

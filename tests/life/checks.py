@@ -7,6 +7,7 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+import pkn_client
 from tests.life.machine import Machine
 from tests.life.model import Audience, Item, Role, Text
 from tests.life.world import MARKER, World
@@ -66,7 +67,15 @@ def _follows_the_section(world: World, machine: Machine) -> None:
         return
     people = section.people if machine.person in section.people else ()
     due = {world.machines[one].key: one in section.admins for one in people}
-    wait_for(f"{machine.name} to know {section}", lambda: machine.team(section.name) == due)
+
+    def knows() -> bool:
+        # Without its founder in the team, a section may only be offered.
+        if due and section.founder not in world.model.team.people and not machine.team(section.name):
+            with suppress(pkn_client.Error):
+                machine.ask("POST", "circles", section.name, "join")
+        return machine.team(section.name) == due
+
+    wait_for(f"{machine.name} to know {section}", knows)
     owed = [text.marker for text in section.texts if machine.person in text.must]
     wait_for(f"{machine.name} to get {owed}", lambda: all(map(machine.find, owed)))
 

@@ -74,6 +74,7 @@ class Minutes:
 @dataclass(eq=False)
 class Section:
     name: str
+    founder: str
     people: set[str]
     admins: set[str]
     due: set[str] = field(default_factory=set)
@@ -218,6 +219,9 @@ class Model:
         """A machine has lost what happened after a step. It gets back what another machine must have."""
         me = PERSON_AT[machine]
         others = {person for other, person in PERSON_AT.items() if other != machine}
+        for minutes in self.section.texts if self.section else ():
+            if minutes.must.isdisjoint(others):
+                minutes.must.clear()
         for item in self.items:
             lost = [text for text in item.texts if max(text.step, item.retracted_at or 0) >= step]
             if not all(any(self.is_owed(item, text, other) for other in others) for text in lost):

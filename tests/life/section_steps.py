@@ -19,7 +19,8 @@ def make(world: World, at: Machine) -> None:
         raise NothingToDo
     others = sorted(team.people - {at.person})
     picked = world.chance.sample(others, min(2, len(others)))
-    section = Section(f"board{world.model.step}", {at.person, *picked}, {at.person, *picked} & team.admins)
+    people = {at.person, *picked}
+    section = Section(f"board{world.model.step}", at.person, people, people & team.admins)
     meet(world)
     world.tell(f"{at.name} makes the section {section.name} with {picked}")
     keys = [world.machines[one].key for one in picked]
