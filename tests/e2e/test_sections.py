@@ -15,6 +15,7 @@ from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.work import ImportSummary
 from pknd.base.errors import DomainError
 from pknd.network.channel.peer_connection import PeerConnection
+from pknd.social.circles.team_pulls import Outcome
 from tests.support.harness import AnyNode, running, wait_for
 from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode
@@ -86,7 +87,7 @@ async def test_writers_wait_for_an_admin_who_is_away_and_lose_nothing(
     assert await listed(dario) == []
     assert [one.name for one in (await shown(chiara)).due] == ["Dario"]
     assert "circle-waiting" in [one.code for one in await chiara.daemon.network.mirror.alerts()]
-    with pytest.raises(DomainError, match="Dario, no longer in aero") as refusal:
+    with pytest.raises(DomainError, match="Dario, who is not in aero") as refusal:
         await write(chiara, "Salaries", "board")
     assert "waits for Anna" in refusal.value.line()
     async with browser_of(chiara.daemon) as browser:
@@ -119,7 +120,8 @@ async def test_writers_wait_for_an_admin_who_is_away_and_lose_nothing(
 async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continues_it(
     team: list[Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    anna, bruno, chiara, dario, _ = team
+    anna, bruno, chiara, dario, elena = team
+    await elena.stop()
     await bruno.daemon.social.circles.new("board", CircleRequest(("Chiara", "Dario"), team="aero"))
     with pytest.raises(DomainError, match="last admin of the section board"):
         await bruno.daemon.social.circles.leave("aero", YES)
@@ -140,12 +142,12 @@ async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continue
         await one.stop()
     await bruno.start()
     # His program ignores the team, and so never closes the section by itself.
-    pull = bruno.daemon.network.changes.pull
+    pull = bruno.daemon.network.changes._pull
 
-    async def pull_the_section(connection: PeerConnection, circle: str, *, wanted: bool = False) -> bool:
-        return circle.endswith("/board") and await pull(connection, circle, wanted=wanted)
+    async def pull_the_section(connection: PeerConnection, circle: str, *, wanted: bool = False) -> Outcome:
+        return await pull(connection, circle, wanted=wanted) if circle.endswith("/board") else Outcome()
 
-    monkeypatch.setattr(bruno.daemon.network.changes, "pull", pull_the_section)
+    monkeypatch.setattr(bruno.daemon.network.changes, "_pull", pull_the_section)
     await bruno.daemon.social.circles.remove("board", CircleRequest(("Dario",), yes=True))
     await write(bruno, "Revenge", "board")
     for one in (chiara, dario):
@@ -154,6 +156,7 @@ async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continue
     assert (await shown(bruno)).admin
     assert "Offline" in titles(dario) - titles(bruno) and "Revenge" not in titles(chiara)
     assert "no other admin is left" in ((await shown(dario)).waiting or "")
+    assert "circle-waiting" in [one.code for one in await dario.daemon.network.mirror.alerts() if one.next]
 
     assert (await chiara.daemon.social.circles.continue_("board", YES)).team == "aero"
     await settle()

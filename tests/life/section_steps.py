@@ -37,7 +37,7 @@ def write(world: World, at: Machine) -> None:
     try:
         at.ask("POST", "items", text=f"# Minutes\n\nWe spoke of {marker}.\n", audience=section.name)
     except pkn_client.Error as failure:
-        assert section.due and "no longer in" in str(failure), failure
+        assert section.due and "nothing can be written" in str(failure), failure
         world.model.secrets[marker] = "nobody"
     else:
         section.texts.append(Minutes(marker, at.person, section.people | unheard, set(section.people)))

@@ -13,8 +13,15 @@ def followed_team(circle: AnyCircle | None) -> str | None:
 
 
 def due_people(section: AnyCircle, team: AnyCircle | None) -> frozenset[AuthorId]:
-    """Find the former members of a team whom its section still lists."""
-    return frozenset() if team is None else section.people & team.former
+    """Find a section's people who are out of its team, or whom no member of the team stands behind."""
+    if team is None:
+        return frozenset()
+    # Members refuse the team's seat of a removed admin's guest. A member's guest may just be new.
+    return frozenset(
+        one
+        for one in section.people - team.people
+        if one in team.former or team.people.isdisjoint(section.added_by(one))
+    )
 
 
 def removals_by(admin: AuthorId, section: AnyCircle, team: AnyCircle | None) -> frozenset[AuthorId]:

@@ -17,9 +17,9 @@ from pkn_protocol.teams.team import Team
 from tests.support.sizes import sizes
 
 STEPS = 60
-PEOPLE = {name: AuthorId(Ed25519Key.from_seed(name.encode() * 32).public) for name in "ABCDEF"}
-SIGNERS = {name: Ed25519Key.from_seed(name.encode() * 31 + b".") for name in "AaBCDdEF"}
-"""A small letter is a second device."""
+PEOPLE = {name: AuthorId(Ed25519Key.from_seed(name.encode() * 32).public) for name in "ABCDEFX"}
+SIGNERS = {name: Ed25519Key.from_seed(name.encode() * 31 + b".") for name in "AaBCDdEFX"}
+"""A small letter is a second device. X is a further identity of the removed people, and never in the team."""
 TEAM, SECTION = (named_circle(PEOPLE["A"], name) for name in ("aero", "board"))
 
 
@@ -63,7 +63,7 @@ class History:
     def __init__(self, seed: int, *, waits: bool = True) -> None:
         self.chance, self.waits, self.seen = random.Random(seed), waits, Counter[str]()
         self.machines = [Machine(name) for name in SIGNERS]
-        self.out = set[AuthorId]()
+        self.out = {PEOPLE["X"]}
         self.written: list[tuple[bytes, frozenset[AuthorId]]] = []
         """Each text's key, with the people whose removal from the team its writer knew."""
         self.online = self.machines
@@ -71,7 +71,7 @@ class History:
     def run(self) -> Counter[str]:
         founder, chance = self.machines[0], self.chance
         picked = "A" + "".join(chance.sample("BCDEF", 3))
-        founder.sign(TEAM, *(Add(PEOPLE[one], admin=one in "ABC") for one in PEOPLE))
+        founder.sign(TEAM, *(Add(PEOPLE[one], admin=one in "ABC") for one in "ABCDEF"))
         seats = [Add(PEOPLE[one], admin=one in "AB") for one in picked]
         founder.sign(SECTION, seats[0], Follows(TEAM), *seats[1:], Key(bytes(32)))
         for one in self.machines[1:]:
@@ -116,7 +116,7 @@ class History:
         self.meet(at, self.chance.choice(self.online), circles)
 
     def travel(self, _: Machine) -> None:
-        self.online = self.chance.sample(self.machines, 6)
+        self.online = self.chance.sample(self.machines, 7)
 
     def write(self, at: Machine) -> None:
         if at.person in self.out or at.person not in at.circles[SECTION].people:
@@ -134,7 +134,7 @@ class History:
     def remove(self, at: Machine) -> None:
         team = at.circles[TEAM]
         others = sorted(team.people - {at.person})
-        if at.person in team.admins - self.out and others and len(self.out) < 3:
+        if at.person in team.admins - self.out and others and len(self.out) < 4:
             self.out.add(person := self.chance.choice(others))
             at.sign(TEAM, Remove(person))
             self.keep_up(at)
@@ -147,6 +147,10 @@ class History:
                 # Adding another removed person would only hand on texts that this one may read anyway.
                 other = self.chance.choice(sorted(set(PEOPLE.values()) - self.out))
                 acts: list[Act] = [Remove(other), Add(other), Add(at.person, admin=True)]
+                acts += [
+                    Add(PEOPLE["X"], admin=True, past=False),
+                    *map(Remove, sorted(self.out - {at.person})),
+                ]
                 if at.person in section.admins:
                     at.sign(SECTION, self.chance.choice(acts))
                 at.sign(SECTION, Key(self.chance.randbytes(32)))
@@ -182,3 +186,20 @@ def test_no_new_text_reaches_a_person_whose_removal_its_writer_knew(histories: i
 
 def test_writers_who_do_not_wait_would_leak() -> None:
     assert any(History(seed, waits=False).run()["leaked"] for seed in range(30))
+
+
+def test_a_removed_admin_cannot_hand_the_section_to_a_further_identity() -> None:
+    anna, bruno, dario, guest = map(Machine, "ABDX")
+    anna.sign(TEAM, *(Add(PEOPLE[one], admin=one in "AB") for one in "ABD"))
+    seats = [Add(anna.person, admin=True), Follows(TEAM), Add(dario.person)]
+    anna.sign(SECTION, *seats)
+    for circle in (TEAM, SECTION):
+        for one in (bruno, dario):
+            one.hear(anna, circle)
+    bruno.sign(TEAM, Remove(anna.person))
+    dario.hear(bruno, TEAM)
+    anna.sign(SECTION, Add(guest.person, admin=True))
+    guest.hear(anna, SECTION)
+    guest.sign(SECTION, Remove(anna.person), Add(guest.person, admin=True))
+    dario.circles[SECTION] = guest.circles[SECTION]
+    assert dario.due == {guest.person}

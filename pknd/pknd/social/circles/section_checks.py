@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
+from dataclasses import replace
 from sqlite3 import Connection
 
 from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.teams.sections import followed_team
@@ -82,7 +84,8 @@ def check_not_waiting(db: Connection, view: PeopleView, audience: str) -> None:
 def waiting_words(view: PeopleView, section: AnyCircle, due: frozenset[AuthorId]) -> str:
     """Say why nothing can be written in a section, and what ends that."""
     team, admins = audience_label(view, followed_team(section) or ""), section.admins - due
-    fact = f"nothing can be written in {section.name} while it lists {view.listed(due)}, no longer in {team}"
+    who = f"{view.listed(due)}, who {'is' if len(due) == 1 else 'are'} not in {team}"
+    fact = f"nothing can be written in {section.name} while it lists {who}"
     if view.me in admins:
         return f"{fact}; remove them from {section.name}"
     if admins:
@@ -91,11 +94,12 @@ def waiting_words(view: PeopleView, section: AnyCircle, due: frozenset[AuthorId]
 
 
 def waiting_alerts(view: PeopleView) -> list[Alert]:
-    return [
-        Alert("circle-waiting", waiting_words(view, view.circles[audience], due))
-        for audience, due in view.due.items()
-        if audience in view.circles
-    ]
+    def alert(section: AnyCircle, due: frozenset[AuthorId]) -> Alert:
+        told = Alert("circle-waiting", waiting_words(view, section, due))
+        step = NextStep(Step.CONTINUE_CIRCLE, {"circle": circle_label(view, section)})
+        return told if section.admins - due else replace(told, next=Notice("agree on who does it", step))
+
+    return [alert(view.circles[one], due) for one, due in view.due.items() if one in view.circles]
 
 
 def other_circles(
