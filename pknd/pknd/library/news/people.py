@@ -14,7 +14,7 @@ from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.circle_members import Change, changes_after
-from pknd.storage.store.social.disputes import refusals
+from pknd.storage.store.social.disputes import Refusal, refusals
 from pknd.storage.store.social.invitations import joined_after
 
 MOST_TOLD = 10
@@ -77,7 +77,14 @@ def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) ->
             one.time,
         )
         for one in refusals(db)
-        if one.time > after and (team := view.teams.get(one.circle)) is not None
+        if one.time > after and (team := view.teams.get(one.circle)) and not _counts_now(team, one)
+    )
+
+
+def _counts_now(team: Team, refusal: Refusal) -> bool:
+    """Tell whether a witness has brought the refused removals since."""
+    return all(
+        one not in team.people and refusal.remover in removers_of(team.log, one) for one in refusal.people
     )
 
 
@@ -96,6 +103,8 @@ def _member_change(view: PeopleView, change: Change) -> MemberChange:
         own=person == view.me,
         trusted=person in view.trusted,
     )
+    if told.claimed and team is not None and team.id not in view.circles and person in team.names:
+        told = replace(told, name=team.names[person], claimed=False)
     if team is None or change.present:
         return told
     host = void_host(team.log, person)
