@@ -29,8 +29,14 @@ def judge(
     held: ChangeLog, changes: Sequence[Change], sender: AuthorId, device: DeviceId, *, is_witness: bool
 ) -> Judgement:
     """Decide what to take from an answer of another person (rules 7 to 9). See `is_witness`."""
-    if not held.changes or not any(isinstance(one.act, Remove) and one.id not in held for one in changes):
+    if not any(isinstance(one.act, Remove) and one.id not in held for one in changes):
         return Judgement(held.received(changes, sender, device))
+    if not held.changes:
+        # A newcomer holds nothing to judge by, and would carry a demoted admin's removals to the members.
+        log = held.received(changes, sender, device)
+        if not (doubtful := {one.id for one, _ in _unsupported(log, sender)}):
+            return Judgement(log)
+        held = without(log, doubtful)
     merged = held.extended(changes)
     if (sender, device) in merged.lost:
         return Judgement(held)
@@ -125,12 +131,24 @@ def open_dispute(log: ChangeLog) -> list[tuple[Change, Remove]]:
 
 def own_disputed(log: ChangeLog, me: AuthorId) -> list[tuple[Change, Remove]]:
     """List the removals that a person may forget once members have refused them."""
-    return [(one, act) for one, act in log.acts(Remove) if one.author == me and is_disputed(log, one)]
+    return [(one, act) for one, act in _unsupported(log, me) if one.author == me]
 
 
 def without(log: ChangeLog, forgotten: Collection[Cid]) -> ChangeLog:
     """Leave out some changes, and all that know them."""
     return ChangeLog(log.circle, log.root).extended(one for one in log.changes if one.id not in forgotten)
+
+
+def _unsupported(log: ChangeLog, person: AuthorId) -> list[tuple[Change, Remove]]:
+    """List the disputed removals by a person, or under void seats, on which no other member has built."""
+
+    def is_theirs(change: Change) -> bool:
+        return change.author == person or (change.seat is not None and log.is_void(change.seat))
+
+    found = [(one, act) for one, act in log.acts(Remove) if is_theirs(one) and is_disputed(log, one)]
+    others = [one.id for one in (log.changes if found else ()) if not is_theirs(one)]
+    known = {one.id for one in log.between((), others)}
+    return [(one, act) for one, act in found if one.id not in known]
 
 
 def _endings(log: ChangeLog, seat: Change) -> list[Change]:

@@ -6,8 +6,11 @@ from collections import Counter
 
 import pytest
 
+from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.teams import disputes
+from pkn_protocol.teams.log import ChangeLog
 from tests.protocol.teams.strikes import Strike
+from tests.vectors.admins import CIRCLE, DEVICES, PEOPLE, played
 
 
 @pytest.mark.parametrize("histories", [60, pytest.param(2000, marks=pytest.mark.long)])
@@ -34,6 +37,17 @@ def test_each_rule_is_needed(
 ) -> None:
     monkeypatch.setattr(disputes, rule, lambda *_: answer)
     assert any(failure in _failure_of(seed) for seed in range(2000))
+
+
+def test_a_newcomer_refuses_what_the_members_refused_of_a_demoted_admin() -> None:
+    changes, device = played("A-B A+B B-C A+E").changes, DeviceId(DEVICES["B"].public)
+    judged = disputes.judge(ChangeLog(CIRCLE), changes, PEOPLE["B"], device, is_witness=False)
+    assert judged.refused and judged.log.seats(PEOPLE["C"]) and judged.log.seats(PEOPLE["E"])
+
+
+def test_only_removals_that_no_member_took_are_forgotten() -> None:
+    assert disputes.own_disputed(played("A-B A+B B-D"), PEOPLE["B"])
+    assert not disputes.own_disputed(played("A-B A+B B-D B>A A+E"), PEOPLE["B"])
 
 
 def _failure_of(seed: int) -> str:

@@ -13,7 +13,7 @@ from pknd.social.circles.disputes import name_in_team
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.social.circle_members import Change, changes_after
+from pknd.storage.store.social.circle_members import Change, changes_after, noted_circles
 from pknd.storage.store.social.disputes import Refusal, refusals
 from pknd.storage.store.social.invitations import joined_after
 
@@ -68,6 +68,8 @@ def member_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> t
 
 def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[RefusedRemoval, ...]:
     """List the stale removals that this machine refused later than `after` (ms)."""
+    new = [one for one in refusals(db) if one.time > after and one.remover not in view.blocked]
+    known = noted_circles(db, view.me) if new else {}
     return tuple(
         RefusedRemoval(
             audience_label(view, one.circle),
@@ -76,8 +78,8 @@ def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) ->
             tuple(sorted(name_in_team(view, team, person) for person in one.people)),
             one.time,
         )
-        for one in refusals(db)
-        if one.time > after and (team := view.teams.get(one.circle)) and not _counts_now(team, one)
+        for one in new
+        if one.circle in known and (team := view.teams.get(one.circle)) and not _counts_now(team, one)
     )
 
 

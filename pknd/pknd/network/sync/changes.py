@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 from collections.abc import AsyncIterator, Sequence
 from contextlib import aclosing, asynccontextmanager, nullcontext, suppress
 from functools import partial
@@ -25,13 +26,14 @@ from pknd.network.channel.network import Network
 from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
 from pknd.social.circles.resealing import resealing_due, seal_again
 from pknd.social.circles.sections import automatic_removals, remove_due_people
-from pknd.social.circles.team_pulls import Outcome, Pulled, answer_pull, take_pulled, tells_although_out
+from pknd.social.circles.team_pulls import Outcome, Pulled, answer_pull, people_to_tell, take_pulled
 from pknd.social.circles.team_rosters import knows_only_rosters
 from pknd.social.circles.team_upkeep import keep_up, upkeep_due
 from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.errors import DiskFull
+from pknd.storage.store.social.circle_members import noted_circles
 from pknd.storage.store.social.disputes import note_refuser, refusers
 from pknd.storage.store.social.teams import team_of
 
@@ -75,17 +77,17 @@ class ChangeExchange:
 
     async def note_disputes(self) -> None:
         """Find the people whom this machine must tell of a team that the user is out of."""
-        env, me = self._env, self._env.keys.author
-        out = [one for one in self._people.view.teams.values() if me not in one.people]
-        disputed = frozenset(
-            [one.id for one in out if await env.store.read(partial(tells_although_out, env=env, team=one))]
-        )
-        self.uninformed = frozenset(
-            person
-            for team in out
-            for person in (*(team.people if team.id in disputed else ()), *team.voided)
-            if person in team.people or void_host(team.log, person) == me
-        )
+        env, view = self._env, self._people.view
+        out = [one for one in view.teams.values() if view.me not in one.people]
+
+        def work(db: sqlite3.Connection) -> dict[str, tuple[bool, set[AuthorId]]]:
+            # A stranger could invent a circle, and have this machine dial its people.
+            known = noted_circles(db, view.me)
+            return {one.id: people_to_tell(db, env, one) for one in out if one.id in known}
+
+        found = await env.store.read(work) if out else {}
+        disputed = frozenset(circle for circle, (is_disputed, _) in found.items() if is_disputed)
+        self.uninformed = frozenset(one for _, people in found.values() for one in people) - view.blocked
         if disputed != self._disputed:
             self._disputed = disputed
             env.store.changes.tell(Topic.PEOPLE)

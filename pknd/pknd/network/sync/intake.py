@@ -290,4 +290,6 @@ def may_bring(view: PeopleView, peer: AuthorId, tag: bytes, inner: Record) -> bo
     known = [one for one in (*view.circles.values(), *view.offered.values()) if tag in one.epochs]
     if not known:
         return name_in(audience) is None
-    return any(one.id == audience and peer in one.people for one in known)
+    return any(
+        one.id == audience and peer in one.people and not view.is_shut_out(one.id, peer) for one in known
+    )

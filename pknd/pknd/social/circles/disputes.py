@@ -88,7 +88,9 @@ def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Al
         text = (
             f"members of {name} refused your removal of {people}, because your own removal reached them first"
         )
-        return Alert("circle-refused", text, step("to agree with them, forget yours", Step.JOIN_CIRCLE))
+        text += "; they do not get what you write there" if is_in else "; even an admin cannot add you now"
+        advice = "withdraw that removal, and you are in whenever the members list you"
+        return Alert("circle-refused", text, step(advice, Step.JOIN_CIRCLE))
     dispute = open_dispute(log)
     story = "; ".join(
         f"{_named(view, team, [remover])} removed "

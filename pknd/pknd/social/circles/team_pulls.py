@@ -11,7 +11,7 @@ from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.circles import seal_box
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.teams.changes import Change, Lost, Remove
-from pkn_protocol.teams.disputes import Judgement, is_witness, judge, must_tell
+from pkn_protocol.teams.disputes import WITNESS_MS, Judgement, is_witness, judge, must_tell, void_host
 from pkn_protocol.teams.log import MOST_CHANGES, ORIGINAL, ChangeLog, root_begun_by
 from pkn_protocol.teams.team import Team
 from pkn_protocol.values import value_class
@@ -96,6 +96,9 @@ def take_pulled(
     # `wanted` means that the user asked for this team. Other teams are stored only while there is room.
     if _is_lost(db, log, peer) or not log.all_seats(me) or not (wanted or _has_room(db, len(changes))):
         return Outcome()
+    # A person who is out of the team must not come into its section by their own answer.
+    if peer.author != me and peer.author in stored_due(db, Team(log, {})):
+        return Outcome()
     new = log.changes[len(held.changes) :]
     # An own device gives only what the user has chosen, whose founder may be unknown here.
     if root != followed and peer.author != me and not _has_room_beside(db, log, followed):
@@ -120,10 +123,20 @@ def take_pulled(
     return Outcome(bool(new) or (team and team.epochs) != (before and before.epochs), compared, bool(refused))
 
 
-def tells_although_out(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
-    """Tell whether a disputed removal put the user out lately. The members may lack the other side of it."""
-    me = env.keys.author
-    return me not in team.people and must_tell(team.log, me, arrivals_of(db, team.id), env.now())
+def people_to_tell(db: sqlite3.Connection, env: Environment, team: Team) -> tuple[bool, set[AuthorId]]:
+    """Tell whether a machine that is out goes on telling the members, and list the people that it dials.
+
+    Members may lack the other side of a disputed removal. The user's guests may not know that they are out.
+    """
+    me, log, now, arrivals = env.keys.author, team.log, env.now(), arrivals_of(db, team.id)
+    guests = {
+        person
+        for person in team.voided
+        if void_host(log, person) == me
+        and any(abs(now - arrivals.get(one, 0)) <= WITNESS_MS for one in log.heads_for(person))
+    }
+    is_disputed = must_tell(log, me, arrivals, now)
+    return is_disputed, guests.union(team.people if is_disputed else ())
 
 
 def _judged(
