@@ -90,7 +90,7 @@ def news(
     else:
         _print(app, found, following=False)
     sys.stdout.flush()
-    if found.lines or found.trusting or found.joined or found.members or found.refused:
+    if found.lines or found.has_people:
         if not peek:
             _mark_seen(app, found, circle)
         if found.left:
@@ -117,7 +117,7 @@ def _follow(app: App, wanted: NewsFilter, *, peek: bool, ready: bool) -> None:
         else:
             _print(app, found, following=True)
         sys.stdout.flush()
-        if (found.lines or found.trusting or found.joined or found.members or found.refused) and not peek:
+        if (found.lines or found.has_people) and not peek:
             _mark_seen(app, found, wanted.circle)
     raise Failure(
         "cut-off", "pknd has stopped", f"start it with: {app.typed('up')}, and then run this command again"
@@ -134,6 +134,8 @@ def _print(app: App, found: News, *, following: bool) -> None:
         )
         app.advise(f"{event}; you trust each other now")
     _print_members(app, found.members)
+    for new in found.roles:
+        app.advise(harmless(f"{new.admin} changed your role in {new.circle} to {new.role}"))
     for late in found.refused:
         app.advise(
             harmless(

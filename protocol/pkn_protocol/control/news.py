@@ -190,11 +190,21 @@ class RefusedRemoval:
 
 
 @dataclass(frozen=True, slots=True)
+class RoleChange:
+    """The user's new `role` in a circle, and the name of the `admin` who gave it."""
+
+    circle: str
+    role: str
+    admin: str
+    time: int
+
+
+@dataclass(frozen=True, slots=True)
 class News:
     """What came since news were last marked as seen, at `looked` (null: never): first what concerns you most.
 
     `total` counts items. `left` lines found no room, and come when these are seen. Whoever has shown the
-    lines marks all up to `upto` as seen. `trusting`, `joined`, `members` and `refused` are told once, too.
+    lines marks all up to `upto` as seen. The news of people and circles is told once, too.
     """
 
     lines: tuple[NewsLine, ...]
@@ -206,6 +216,12 @@ class News:
     joined: tuple[Joined, ...] = ()
     members: tuple[MemberChange, ...] = ()
     refused: tuple[RefusedRemoval, ...] = ()
+    roles: tuple[RoleChange, ...] = ()
+
+    @property
+    def has_people(self) -> bool:
+        """Whether there is news of people or circles."""
+        return bool(self.trusting or self.joined or self.members or self.refused or self.roles)
 
 
 @dataclass(frozen=True, slots=True)

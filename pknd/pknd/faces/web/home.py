@@ -58,6 +58,7 @@ async def _home(request: web.Request) -> web.StreamResponse:
         joined=news.joined,
         members=news.members,
         refused=news.refused,
+        roles=news.roles,
         questions=[(one, await _own_note_on(face, one)) for one in questions],
         digest=_digest(news, questions),
         circles=await face.circles(),
@@ -102,6 +103,7 @@ def _digest(news: News, questions: Sequence[ItemSummary]) -> str:
             news.joined,
             news.members,
             news.refused,
+            news.roles,
             [one.id for one in questions],
         )
     )

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import sqlite3
 from dataclasses import replace
+from itertools import pairwise
 
-from pkn_protocol.control.news import Joined, MemberChange, RefusedRemoval, Truster
+from pkn_protocol.control.news import Joined, MemberChange, RefusedRemoval, RoleChange, Truster
 from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.teams import changes as teams
 from pkn_protocol.teams.disputes import removers_of, void_host
+from pkn_protocol.teams.log import ChangeLog
 from pkn_protocol.teams.team import Team
 from pknd.social.circles.disputes import name_in_team
 from pknd.social.trust.audiences import audience_label
@@ -16,6 +19,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.circle_members import Change, changes_after, noted_circles
 from pknd.storage.store.social.disputes import Refusal, refusals
 from pknd.storage.store.social.invitations import joined_after
+from pknd.storage.store.social.teams import arrival_of
 
 MOST_TOLD = 10
 """Anybody who connects can say so, under any number of keys."""
@@ -83,6 +87,29 @@ def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) ->
     )
 
 
+def role_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[RoleChange, ...]:
+    """List the circles in which an admin's change of the user's role arrived later than `after` (ms)."""
+    found = []
+    for team in (one for one in view.teams.values() if one.id in view.circles):
+        if (seat := _last_role_change(team.log, view.me)) and (time := arrival_of(db, seat.id)) > after:
+            admin = name_in_team(view, team, seat.author)
+            found.append(RoleChange(audience_label(view, team.id), team.role_of(view.me), admin, time))
+    return tuple(found)
+
+
+def _last_role_change(log: ChangeLog, me: AuthorId) -> teams.Change | None:
+    """Find the last live seat that promotes, demotes or names a role. The first seat is news of joining."""
+    return next(
+        (
+            seat
+            for (_, before), (seat, add) in reversed(list(pairwise(log.all_seats(me))))
+            if log.cause(seat.id) is None
+            and (add.admin or add.role or (before.admin and not any(one.admin for _, one in log.seats(me))))
+        ),
+        None,
+    )
+
+
 def _counts_now(team: Team, refusal: Refusal) -> bool:
     """Tell whether a witness has brought the refused removals since."""
     return all(
@@ -108,6 +135,10 @@ def _member_change(view: PeopleView, change: Change) -> MemberChange:
     if told.claimed and team is not None and team.id not in view.circles and person in team.names:
         told = replace(told, name=team.names[person], claimed=False)
     if team is None or change.present:
+        return told
+    if team.follows and (outer := view.teams.get(team.follows)) and person in outer.former:
+        team = outer  # A section's admin has only repeated what happened in the team.
+    elif team.follows and person in view.former_members(team.follows):
         return told
     host = void_host(team.log, person)
     removers = removers_of(team.log, host or person)

@@ -33,7 +33,7 @@ from pknd.formats.capture.syntax.marks import plain_markdown
 from pknd.library.news.addressed import mentions
 from pknd.library.news.events import as_it_is_now
 from pknd.library.news.gatherer import Gatherer, Watcher
-from pknd.library.news.people import member_changes, new_friends, new_trusters, refused_removals
+from pknd.library.news.people import member_changes, new_friends, new_trusters, refused_removals, role_changes
 from pknd.library.news.questions import Question, read_question
 from pknd.library.news.remarks import NO_REMARK, told_remark
 from pknd.library.reading.summaries import Holders, summary_of
@@ -135,7 +135,7 @@ class NewsFeed:
             if not news.left:
                 await something.wait(gather=_GATHER_SECONDS)
             news = await self._told(limit, bundled, circle, after=after, people_after=people_after)
-            if news.lines or news.trusting or news.joined or news.members or news.refused:
+            if news.lines or news.has_people:
                 after = news.upto if news.lines else after
                 people_after = _latest(news, people_after)
                 yield news
@@ -284,7 +284,16 @@ class NewsFeed:
             trusting, joined = new_trusters(db, view, after=since), new_friends(db, view, after=since)
             members, refused = member_changes(db, view, after=since), refused_removals(db, view, after=since)
             return News(
-                tuple(lines), len(found), told.left, told.upto, looked, trusting, joined, members, refused
+                tuple(lines),
+                len(found),
+                told.left,
+                told.upto,
+                looked,
+                trusting,
+                joined,
+                members,
+                refused,
+                role_changes(db, view, after=since),
             )
 
         return await self._env.store.read(work)
@@ -308,6 +317,7 @@ def _latest(news: News, before: int) -> int:
     """Return the time of the latest news of people."""
     times = [*(one.time for one in news.trusting), *(one.time for one in news.joined)]
     times += [*(one.time for one in news.members), *(one.time for one in news.refused)]
+    times += [one.time for one in news.roles]
     return max(times, default=before)
 
 

@@ -9,7 +9,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.circles import seal_box
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.teams.changes import Change, Lost, Remove
 from pkn_protocol.teams.disputes import WITNESS_MS, Judgement, is_witness, judge, must_tell, void_host
 from pkn_protocol.teams.log import MOST_CHANGES, ORIGINAL, ChangeLog, root_begun_by

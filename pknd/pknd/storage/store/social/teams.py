@@ -137,6 +137,12 @@ def arrivals_of(db: sqlite3.Connection, circle: str) -> dict[Cid, int]:
     return dict(db.execute("SELECT id, received FROM circle_change WHERE circle = ?", (circle,)))
 
 
+def arrival_of(db: sqlite3.Connection, change: Cid) -> int:
+    """Read when a change came, in ms since 1970; 0 if it is not held."""
+    row = db.execute("SELECT received FROM circle_change WHERE id = ?", (change,)).fetchone()
+    return 0 if row is None else int(row[0])
+
+
 def add_secret(db: sqlite3.Connection, log: ChangeLog, change: Cid, secret: bytes, *, now: int) -> bool:
     """Store the secret of a `key` or `epoch` change; return False if it is not that."""
     act, founder = log[change].act, log.changes[0].author
