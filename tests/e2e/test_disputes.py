@@ -83,6 +83,15 @@ async def test_witnesses_who_are_out_tell_the_member_who_was_away(office: Office
     await write(dario, "Afterwards", "aero")
     await settle()
     assert not can_open(bruno, dario)
+    await circles(dario).continue_("aero", CircleRequest((key(chiara),), yes=True))
+    await settle()
+    said = await alerts(chiara)
+    assert "Dario continues it" in said and "circle continue" not in said
+    await circles(chiara).join(
+        said.partition("pkn circle join ")[2].partition("`")[0], CircleRequest(yes=True)
+    )
+    await settle()
+    assert office.members(chiara) == {chiara, dario} and not await alerts(chiara)
 
 
 async def test_a_demoted_admin_forgets_what_he_removed_from_a_backup(office: Office, tmp_path: Path) -> None:

@@ -17,7 +17,8 @@ from pkn_protocol.teams.disputes import (
     void_host,
 )
 from pkn_protocol.teams.team import Team
-from pknd.social.trust.audiences import circle_label, circles_called
+from pknd.social.circles.continuations import offers
+from pknd.social.trust.audiences import circle_label, circles_called, full_circle_name
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.circle_members import noted_circles
 from pknd.storage.store.social.disputes import forget_changes, refusers
@@ -83,6 +84,11 @@ def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Al
         arrivals = arrivals_of(db, team.id) if changes else {}
         return any(abs(now - arrivals.get(one, 0)) <= WITNESS_MS for one in changes)
 
+    # A second continuation would split the circle.
+    if not team.admins and (found := [one for one in offers(db, me, view.blocked) if one.id == team.id]):
+        text = f"{name} has no admin left, and {name_in_team(view, team, found[-1].owner)} continues it"
+        join = NextStep(Step.JOIN_CIRCLE, {"circle": full_circle_name(view, found[-1])})
+        return Alert("circle-no-admin", text, Notice("come along if you agree", join))
     if refused := refused_removals(db, me, team):
         people = _named(view, team, (act.person for _, act in refused))
         text = (
