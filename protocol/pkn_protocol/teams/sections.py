@@ -2,9 +2,14 @@
 
 from __future__ import annotations
 
-from pkn_protocol.records.ids import AuthorId
-from pkn_protocol.teams.changes import Add
+from collections.abc import Iterable
+
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.teams.changes import Add, Change, Remove
 from pkn_protocol.teams.team import AnyCircle, Team
+
+_ONE_COMMAND_MS = 60_000
+"""Bound on the time between the changes of one command."""
 
 
 def followed_team(circle: AnyCircle | None) -> str | None:
@@ -43,3 +48,13 @@ def picked_since(section: AnyCircle, admin: AuthorId, time: int) -> set[AuthorId
         return set()
     seats = section.log.acts(Add)
     return {add.person for seat, add in seats if seat.author == admin and seat.time > time} & section.people
+
+
+def repetitions(section: Team, removals: Iterable[tuple[Change, Remove]]) -> list[Cid]:
+    """Find the removals in a section that the same commands wrote as some removals from its team."""
+    return [
+        change.id
+        for cause, act in removals
+        for change, _ in section.log.removals(act.person)
+        if change.by == cause.by and 0 <= change.time - cause.time <= _ONE_COMMAND_MS
+    ]
