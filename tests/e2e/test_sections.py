@@ -166,6 +166,27 @@ async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continue
     assert "Afresh" in titles(chiara) - titles(bruno)
 
 
+async def test_a_refused_removal_is_forgotten_in_the_section_too(team: list[Member]) -> None:
+    anna, bruno, chiara, dario, elena = team
+    await anna.daemon.social.circles.new("board", CircleRequest(("Bruno", "Chiara"), team="aero"))
+    await settle()
+    brunos_key = bruno.env.keys.author
+    await anna.stop()
+    await bruno.daemon.social.circles.remove("aero", CircleRequest(("Anna",), yes=True))
+    await settle()
+    for one in (bruno, chiara, dario, elena):
+        await one.stop()
+    await anna.start()
+    await anna.daemon.social.circles.remove("aero", CircleRequest(("Bruno",), yes=True))
+    await chiara.start()
+    await all_meet(anna, chiara)
+    with pytest.raises(DomainError, match="also in the sections"):
+        await anna.daemon.social.circles.join("aero", CircleRequest())
+    await anna.daemon.social.circles.join("aero", YES)
+    section = next(one for one in anna.daemon.social.people.view.teams.values() if one.follows)
+    assert not section.log.removals(brunos_key)
+
+
 async def test_a_section_is_made_and_changed_in_the_browser(team: list[Member]) -> None:
     anna, _, chiara, dario, _ = team
     async with browser_of(anna.daemon) as browser:
