@@ -36,6 +36,8 @@ NAMES = [
     *("note", "Note", "NOTE", "café", "cafe\u0301", "-rf", "con", "a b", "50% off", "a#b", "what?", "x:y"),
     *("two\nlines", "ends with dot.", " spaces ", "n" * 252, "ö" * 120, "(b)", "[c]", "index", "yes", "北京"),
 ]
+# None is among the names: a link can find a folder's index page when it is shown, which `everything` misses.
+FOLDERS = ["", "sub", "Sub", "a-c", "sub/deep"]
 WORDS = [
     "ribbon",
     "apple",
@@ -55,11 +57,7 @@ names = st.sampled_from(NAMES)
 @st.composite
 def gardens(draw: st.DrawFn) -> dict[str, bytes]:
     """Files by path: notes that link to each other and to pictures."""
-    notes = draw(
-        st.lists(
-            st.tuples(st.sampled_from(["", "sub", "Sub", "a-b", "sub/deep"]), names), min_size=1, max_size=8
-        )
-    )
+    notes = draw(st.lists(st.tuples(st.sampled_from(FOLDERS), names), min_size=1, max_size=8))
     pictures = draw(st.lists(st.tuples(st.sampled_from(["", "img"]), names), max_size=3))
     paths = [_path(folder, name, ".md") for folder, name in notes]
     shown = [_path(folder, name, ".png") for folder, name in pictures]
