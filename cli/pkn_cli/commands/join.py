@@ -93,6 +93,9 @@ def _welcome(app: App, circle: Circle) -> None:
     others = count(len(circle.members) - circle.owner_left, "other person", "other people")
     app.say(f"You are in {name} now, with {others}")
     app.note(f"its items are on their way: {app.typed(f'list --circle {typed}')}")
+    if circle.reader:
+        app.note("you are a reader there: you can comment and suggest changes, but not publish or edit")
+        return
     app.note(f"its people read what you publish with --to {typed}; the link made nobody trust anybody")
     if can_ask() and click.confirm(f"Publish to {name} whenever you name no other readers?", err=True):
         app.client.call(SET_SETTING.of("default_audience"), SettingRequest(circle.name))
