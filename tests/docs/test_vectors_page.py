@@ -17,7 +17,7 @@ def names(value: Any) -> Iterator[str]:
     """The names of all fields; those of a message in plain form are the program's own."""
     if isinstance(value, dict):
         for name, part in value.items():
-            if not name.startswith("bafy"):  # record ids as keys are data
+            if not (name.startswith("bafy") or name.isdecimal()):  # ids and numbers as keys are data
                 yield name
             if name != "message":
                 yield from names(part)
