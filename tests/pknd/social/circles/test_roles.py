@@ -17,8 +17,10 @@ from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Retraction
 from pknd.social.circles.roles import Roles
 from tests.support.authoring import refused, seen, text_of
+from tests.support.homes import back_up, go_back
 from tests.support.inside import Inside
-from tests.support.machines import befriend, meet, write
+from tests.support.machines import another_machine, befriend, meet, write
+from tests.support.machines import join as join_device
 from tests.support.office import circles, join, open_office
 from tests.support.page import browser_of
 from tests.support.settling import settle
@@ -210,3 +212,33 @@ async def test_the_browser_changes_roles_and_offers_a_reader_no_edit(tmp_path: P
         assert (await reader.send(f"/items/{rota}/suggest", **typed))[0] == 200
         await settle()
         assert (await seen(anna.daemon, rota)).comments[0].suggestion is not None
+
+
+async def test_a_role_holds_on_a_second_machine_and_after_a_restore(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Anna", "Dario") as (anna, dario):
+        rota = await page(anna, "# Rota\n\nMonday.\n")
+        await back_up(dario)
+        await set_role(anna, "Dario", "reader")
+
+        laptop = another_machine(dario)
+        await join_device(laptop, dario)
+        async with laptop.running():
+            await meet(laptop, dario)
+            await meet(laptop, anna)
+            await settle()
+            assert "you are a reader" in await refused(write(laptop, "New", CIRCLE), "not-yours")
+
+        # The restored machine believes in its earlier role.
+        await anna.stop()
+        await dario.stop()
+        go_back(dario)
+        await dario.start()
+        await change(dario, rota, "Monday", "Never")
+        await anna.start()
+        await meet(dario, anna)
+        await settle()
+        for one in (anna, dario):
+            assert (await roles(one))["Dario"] == "reader"
+            assert "Monday" in str(await text_of(one.daemon, rota))
+        await set_role(anna, "Dario", "writer", yes=True)
+        assert "Never" in str(await text_of(dario.daemon, rota))
