@@ -16,13 +16,14 @@ from pkn_protocol.teams.disputes import (
     own_disputed,
     void_host,
 )
+from pkn_protocol.teams.sections import repetitions
 from pkn_protocol.teams.team import Team
 from pknd.social.circles.continuations import offers
 from pknd.social.trust.audiences import circle_label, circles_called, full_circle_name
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.social.circle_members import noted_circles
 from pknd.storage.store.social.disputes import forget_changes, refusers
-from pknd.storage.store.social.teams import arrivals_of, team_of
+from pknd.storage.store.social.teams import arrivals_of, team_of, teams
 
 _MOST_NAMED = 5
 
@@ -36,8 +37,8 @@ def refused_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> list[t
 
 def refused_team(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | None:
     """Find the team named `ref` if its members have refused removals by the user."""
-    teams = {name: one for name, one in view.teams.items() if refused_removals(db, view.me, one)}
-    return next((teams[one.id] for one in circles_called(teams, view, ref, members=True)), None)
+    refused = {name: one for name, one in view.teams.items() if refused_removals(db, view.me, one)}
+    return next((refused[one.id] for one in circles_called(refused, view, ref, members=True)), None)
 
 
 def forgetting_question(view: PeopleView, team: Team) -> str:
@@ -45,6 +46,7 @@ def forgetting_question(view: PeopleView, team: Team) -> str:
     people = _named(view, team, (act.person for _, act in own_disputed(team.log, view.me)))
     return (
         f"the members of {team.name} refused your removal of {people}; this machine would forget it,"
+        f"{' also in the sections,' if any(one.follows == team.id for one in view.teams.values()) else ''}"
         f" and if you are still a member, {people} would read what you wrote there since"
     )
 
@@ -52,7 +54,11 @@ def forgetting_question(view: PeopleView, team: Team) -> str:
 def forget_refused(db: sqlite3.Connection, me: AuthorId, circle: str) -> None:
     """Forget the user's refused removals, so that this machine agrees with the members again."""
     if (team := team_of(db, circle)) is not None:
-        forget_changes(db, circle, [one.id for one, _ in refused_removals(db, me, team)])
+        refused = refused_removals(db, me, team)
+        forget_changes(db, circle, [one.id for one, _ in refused])
+        for section in teams(db).values():
+            if section.follows == circle and (repeated := repetitions(section, refused)):
+                forget_changes(db, section.id, repeated)
 
 
 def dispute_alerts(db: sqlite3.Connection, view: PeopleView, now: int) -> list[Alert]:
