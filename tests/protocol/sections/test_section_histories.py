@@ -191,7 +191,7 @@ def test_writers_who_do_not_wait_would_leak() -> None:
 def test_a_removed_admin_cannot_hand_the_section_to_a_further_identity() -> None:
     anna, bruno, dario, guest = map(Machine, "ABDX")
     anna.sign(TEAM, *(Add(PEOPLE[one], admin=one in "AB") for one in "ABD"))
-    seats = [Add(anna.person, admin=True), Follows(TEAM), Add(dario.person)]
+    seats: list[Act] = [Add(anna.person, admin=True), Follows(TEAM), Add(dario.person)]
     anna.sign(SECTION, *seats)
     for circle in (TEAM, SECTION):
         for one in (bruno, dario):
