@@ -11,7 +11,7 @@ import pytest
 from pkn_protocol.control.items import ItemDetail, Published, PublishRequest
 from pkn_protocol.control.query import Hit, QueryRequest
 from pkn_protocol.control.remarks import Remark
-from pkn_protocol.records.ids import did_key
+from pkn_protocol.records.ids import did_key, parse_cid
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from tests.support.inside import Inside
@@ -82,4 +82,17 @@ async def finds(daemon: Daemon, words: str, *titles: str) -> None:
 async def keep(daemon: Daemon, url: str, audience: str | None = None, note: str | None = None) -> Published:
     return await daemon.library.items.publish(
         PublishRequest(url=url, audience=audience, text=note, fetch=True)
+    )
+
+
+async def lose_text(daemon: Daemon, version: str) -> None:
+    """Make the store as it is before a version's text has arrived."""
+    row = "(SELECT rowid FROM record WHERE id = ?)"
+    statements = (
+        f"DELETE FROM block WHERE cid IN (SELECT cid FROM block_use WHERE record = {row})",
+        f"DELETE FROM block_use WHERE record = {row}",
+        f"UPDATE payload SET complete = 0 WHERE record = {row}",
+    )
+    await daemon.storage.env.store.write(
+        lambda db: [db.execute(one, (parse_cid(version),)) for one in statements]
     )

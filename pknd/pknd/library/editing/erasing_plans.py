@@ -199,6 +199,11 @@ def writers(records: Iterable[Record], view: PeopleView) -> str:
     return ", ".join(filter(None, ("you" if view.me in people else "", view.listed(people - {view.me}))))
 
 
+def history_of(db: sqlite3.Connection, state: ItemState) -> History:
+    drops = [read_drop(one.record) for one in records_of(db, state.item) if one.record.kind == DROP]
+    return History(_versions(db, state), drops)
+
+
 def _versions(db: sqlite3.Connection, state: ItemState) -> list[Record]:
     found = (one.record for one in records_of(db, state.item))
     return sorted(
@@ -224,8 +229,7 @@ def _trash(state: ItemState, view: PeopleView) -> Erasure:
 def _trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Erasure:
     """Erase as much as a writer may: their versions behind the current text."""
     versions, merged = _versions(db, state), state.wording.merged
-    drops = [read_drop(one.record) for one in records_of(db, state.item) if one.record.kind == DROP]
-    past = History(versions, drops).upto(merged).difference(merged if len(merged) == 1 else ())
+    past = history_of(db, state).upto(merged).difference(merged if len(merged) == 1 else ())
     own = tuple(one for one in versions if one.author == view.me and one.id in past)
     others = writers((one for one in versions if one.author != view.me), view)
     loss = f", and loses {count(len(own), 'old version')} of yours" if own else ""

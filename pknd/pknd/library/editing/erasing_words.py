@@ -21,10 +21,20 @@ from pkn_protocol.records.suggestions import patch_of
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.library.editing.erasing_plans import Act, Erasure, described, remarks_in, rewritten, with_survivor
+from pknd.library.editing.erasing_plans import (
+    Act,
+    Erasure,
+    described,
+    history_of,
+    remarks_in,
+    rewritten,
+    with_survivor,
+    writers,
+)
 from pknd.library.links.tables import targets_in
 from pknd.library.publishing.publisher import Draft
 from pknd.library.publishing.uploads import with_ids
+from pknd.library.references import exact_ref
 from pknd.library.versions.item_text import ItemText, read_wording
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
@@ -38,7 +48,7 @@ from pknd.storage.store.store import Store
 GAP = "[erased]"
 _LEAST_CHARS = 4
 """Fewer would be found in most texts."""
-_MOST_FOLDERS = 20
+_MOST_NAMED = 20
 _READ_BYTES = 64 * 1024 * 1024
 
 
@@ -89,7 +99,7 @@ def note_on_folders(db: sqlite3.Connection, circle: str, words: Words) -> list[s
             found.add(words.cleaned(said.path or said.folder or ""))
     return [
         f"the folder {one!r} has or had the words in its name or title; members keep them after a renaming"
-        for one in sorted(found)[:_MOST_FOLDERS]
+        for one in sorted(found)[:_MOST_NAMED]
     ]
 
 
@@ -104,9 +114,17 @@ def find_words(
     ]
     texts = {one.record.id: _text(db, files, one) for one in held}
     versions = [one.record for one in held if words.are_in(texts[one.record.id], *_fields(one.record))]
+    # Erasing an edit whose text is on its way would take its other changes along.
+    on_its_way = [one for one in _unmerged(db, state, versions) if texts[one.id] is None]
+    versions = [one for one in versions if one not in on_its_way]
     dropped = (*versions, *(one for one in remarks_in(db, state) if words.are_in(*_fields(one))))
     problem = None
-    if None in texts.values():
+    if on_its_way:
+        problem = (
+            f"an edit by {writers(on_its_way, view)} has the words, and stays until its text has arrived;"
+            f" try again then, or erase that edit whole: {' '.join(map(exact_ref, on_its_way[:_MOST_NAMED]))}"
+        )
+    elif None in texts.values():
         problem = "some of its versions have not arrived, and were not searched; try again later"
     current = [one for one in versions if one.id in state.readable]
     if any(words.are_in(texts[one.id]) and merged_type(one) is None for one in current):
@@ -120,6 +138,14 @@ def find_words(
     version = _clean_version(db, files, state, words, view, {one.id: texts[one.id] or "" for one in beside})
     notes = (*plan.notes, f"its current version gets {GAP} in place of the words")
     return Finding(replace(plan, version=version, notes=notes), problem)
+
+
+def _unmerged(db: sqlite3.Connection, state: ItemState, versions: Sequence[Record]) -> list[Record]:
+    """Select the versions whose changes the readable text lacks."""
+    if not versions or not state.wording.awaited:
+        return []
+    past = history_of(db, state).upto(state.readable)
+    return [one for one in versions if one.id not in past]
 
 
 def _clean_version(

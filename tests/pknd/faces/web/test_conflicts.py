@@ -18,14 +18,14 @@ from pkn_protocol.control.exporting import BundleRequest, ExportRequest, ExportS
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import ImportRequest
-from pkn_protocol.records.ids import did_key, parse_cid
+from pkn_protocol.records.ids import did_key
 from pkn_protocol.text.conflicts import after_choice, named_disputes, split_lines
 from pkn_protocol.text.merge import count_conflicts
 from pknd.daemon import Daemon
 from pknd.formats.capture.syntax.headings import heading_of
 from pknd.formats.capture.syntax.marks import plain_markdown, without_conflict_marks
 from pknd.formats.html.rendering import markdown_html
-from tests.support.authoring import TEXT, friends, hits, reads, seen
+from tests.support.authoring import TEXT, friends, hits, lose_text, reads, seen
 from tests.support.inside import Inside
 from tests.support.page import Browser, anna, browser, browser_of, published
 from tests.support.settling import settle
@@ -195,19 +195,6 @@ async def test_a_text_without_its_base_is_taken_in_or_discarded(
     now = await seen(anna.daemon, item)
     assert (
         len(now.heads) == 1 and now.text and "240" in now.text and ("hourly" in now.text) == (act == "take")
-    )
-
-
-async def lose_text(daemon: Daemon, version: str) -> None:
-    """Make the store as it is before a version's text has arrived."""
-    row = "(SELECT rowid FROM record WHERE id = ?)"
-    statements = (
-        f"DELETE FROM block WHERE cid IN (SELECT cid FROM block_use WHERE record = {row})",
-        f"DELETE FROM block_use WHERE record = {row}",
-        f"UPDATE payload SET complete = 0 WHERE record = {row}",
-    )
-    await daemon.storage.env.store.write(
-        lambda db: [db.execute(one, (parse_cid(version),)) for one in statements]
     )
 
 

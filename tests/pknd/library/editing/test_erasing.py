@@ -13,7 +13,7 @@ from pkn_protocol.control.work import ImportRequest, RetractRequest
 from pkn_protocol.records.places import Placement, placement_fields
 from pknd.library.publishing.publisher import RecordDraft
 from pknd.storage.store.sources.source_files import all_sources
-from tests.support.authoring import finds, refused, seen, text_of
+from tests.support.authoring import finds, lose_text, refused, seen, text_of
 from tests.support.disk import files_with
 from tests.support.folders import write
 from tests.support.machines import meet
@@ -193,3 +193,23 @@ async def test_words_in_a_file_name_go_and_those_in_a_folder_title_are_named(tmp
         names = ben.daemon.storage.env.store.read_now(lambda db: [one.file.names for one in all_sources(db)])
         assert "qqsesame" not in str(names) and "VPN" in str(names)
         assert "erase words" in await refused(run(ben, words="Door", circle=CIRCLE), ErrorCode.NOT_YOURS)
+
+
+async def test_erasing_words_spares_the_edit_whose_text_is_on_its_way(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
+        item = await page(ann, TEXT)
+        await change(ben, item, "hall", "qqsesame hall")
+        late = await change(ben, item, "desk", "new counter")
+        await settle()
+        await ben.stop()
+        await lose_text(ann.daemon, late.id)
+
+        done = await run(ann, words="qqsesame", circle=CIRCLE)
+        assert "an edit by Ben has the words" in done.warnings[0] and late.id in done.warnings[0]
+        assert "[erased] hall" in str(await text_of(ann.daemon, item))
+        await ben.start()
+        await meet(ben, ann)
+        await settle()
+        await run(ann, words="qqsesame", circle=CIRCLE)
+        assert "new counter" in str(await text_of(ann.daemon, item))
+        assert not await has_on_disk(ann, b"qqsesame")
