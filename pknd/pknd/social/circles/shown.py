@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Iterable
 from dataclasses import replace
 
 from pkn_protocol.control.circles import Circle, CircleMember, Continuation
@@ -29,14 +30,17 @@ def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) ->
             did_key(person), name, claimed, past, person in circle.admins, reader=person in readers_of(circle)
         )
 
-    members, team = map(member, circle.members), view.teams.get(circle.id)
+    def by_name(people: Iterable[AuthorId]) -> tuple[CircleMember, ...]:
+        return tuple(sorted(map(member, people), key=lambda one: (one.name.casefold(), one.id)))
+
+    team = view.teams.get(circle.id)
     outer, due = followed_team(circle), view.due.get(circle.id, frozenset())
     return Circle(
         name=circle_label(view, circle),
         owner=member(circle.owner),
         mine=circle.owner == view.me,
         joined=circle.id in view.circles,
-        members=tuple(sorted(members, key=lambda one: (one.name.casefold(), one.id))),
+        members=by_name(circle.members),
         reader=view.me in readers_of(circle),
         items=notes_in_circle(db, circle.id),
         returning=tuple(map(member, returning(db, view, circle))),
@@ -47,13 +51,13 @@ def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) ->
             if one.id == circle.id
         ),
         owner_left=circle.owner not in circle.people,
-        voided=tuple(map(member, sorted(team.voided))) if team else (),
-        outdated=tuple(map(member, sorted(outdated(db, team.people)))) if team else (),
+        voided=by_name(team.voided) if team else (),
+        outdated=by_name(outdated(db, team.people)) if team else (),
         team=None if outer is None else audience_label(view, outer),
         sections=tuple(sorted(circle_label(view, one) for one in view.sections_of(circle.id))),
-        due=tuple(map(member, sorted(due))),
+        due=by_name(due),
         waiting=waiting_words(view, circle, due) if due else None,
-        older=tuple(map(member, sorted(seen_older(db, view, circle.people)))),
+        older=by_name(seen_older(db, view, circle.people)),
     )
 
 
