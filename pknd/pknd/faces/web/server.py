@@ -52,6 +52,7 @@ COOKIE_SECONDS = 400 * 24 * 3600
 """The longest that browsers keep one."""
 _FORM_BYTES = MOST_COPIED_BYTES
 _STATIC = Path(__file__).with_name("static")
+_TYPES = {".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
 _OPEN = ("/static/", "/enter/", "/feeds/")
 """Addresses that need no cookie: they show nothing of anybody, or hold a secret themselves."""
 _OF_PROXIES = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP", "Via")
@@ -126,7 +127,7 @@ def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteD
     made = web.Application(middlewares=[guard, _errors_as_views, inbox.counted], client_max_size=_FORM_BYTES)
     made[FACE] = face
     made.on_response_prepare.append(_with_headers)
-    made.add_routes([web.get("/static/style.css", _style), web.static("/static", _STATIC)])
+    made.add_routes([web.get("/static/style.css", _style), web.get("/static/{name:.+}", _static)])
     for route in routes:
         # What changes something is finished, even if the browser goes away.
         handler = route.handler if route.method == "GET" else acts.whole(route.handler)
@@ -150,6 +151,20 @@ async def _style(_: web.Request) -> web.StreamResponse:
         return own + text_style()
 
     return web.Response(body=await asyncio.to_thread(joined), content_type="text/css", charset="utf-8")
+
+
+async def _static(request: web.Request) -> web.StreamResponse:
+    """A script or picture. aiohttp's own handler leaves the file open if the browser goes away meanwhile."""
+
+    def find() -> web.Response | None:
+        for file in _STATIC.rglob("*.*"):
+            if file.relative_to(_STATIC).as_posix() == request.match_info["name"] and file.suffix in _TYPES:
+                return web.Response(body=file.read_bytes(), content_type=_TYPES[file.suffix], charset="utf-8")
+        return None
+
+    if (response := await asyncio.to_thread(find)) is None:
+        raise web.HTTPNotFound
+    return response
 
 
 async def _enter(request: web.Request) -> web.StreamResponse:
