@@ -192,8 +192,10 @@ def _linked_by_words(db: sqlite3.Connection, now: ItemText, words: Words) -> dic
 
 
 def _with_lines(text: str, others: Sequence[str]) -> str:
-    known = set(text.split("\n"))
-    lacking = [line for other in others for line in other.split("\n") if line.strip() and line not in known]
+    known, lacking = set(text.split("\n")), list[str]()
+    for other in others:
+        lacking += [line for line in other.split("\n") if line.strip() and line not in known]
+        known.update(lacking)
     return text.rstrip("\n") + "\n\n" + "\n".join(lacking) + "\n" if lacking else text
 
 
