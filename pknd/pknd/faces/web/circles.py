@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
 from urllib.parse import urlencode
 
@@ -102,17 +102,8 @@ async def _act(said: _Said, request: web.Request) -> web.StreamResponse:
         else:
             circle = await _carry_out(face, act, name, wanted)
     except DomainError as error:
-        if error.code != ErrorCode.UNCONFIRMED:
-            raise
-        return face.render(
-            request,
-            "circle_confirm.html",
-            message=error.message,
-            choices=error.candidates if act == "continue" else (),
-            action=request.path,
-            back="/circles" if act in ("join", "continue") else "/circle?" + urlencode({"name": name}),
-            fields=fields.items(),
-        )
+        back = "/circles" if act in ("join", "continue") else "/circle?" + urlencode({"name": name})
+        return ask_or_raise(request, error, fields.items(), back=back, offers_choices=act == "continue")
     if act == "join" and not circle.joined:
         raise DomainError(ErrorCode.CONFLICT, f"you are not in {circle.name} yet", "; ".join(circle.warnings))
     if act == "delete" or not circle.joined:
@@ -164,3 +155,25 @@ async def _ask_first(face: Face, act: str, name: str, wanted: CircleRequest) -> 
 def _candidates(near: Near) -> list[Person]:
     """The people to choose from. The name of anybody else is only claimed."""
     return [one for one in near.people if one.trust is Trust.TRUSTED]
+
+
+def ask_or_raise(
+    request: web.Request,
+    error: DomainError,
+    fields: Iterable[tuple[str, object]],
+    *,
+    back: str,
+    offers_choices: bool = False,
+) -> web.StreamResponse:
+    """Show an error that is a question, with a form that sends the same fields again. Raise any other."""
+    if error.code != ErrorCode.UNCONFIRMED:
+        raise error
+    return request.app[FACE].render(
+        request,
+        "circle_confirm.html",
+        message=error.message,
+        choices=error.candidates if offers_choices else (),
+        action=request.path,
+        back=back,
+        fields=fields,
+    )

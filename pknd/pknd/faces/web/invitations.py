@@ -8,12 +8,12 @@ from urllib.parse import urlencode
 from aiohttp import web
 from markupsafe import Markup
 
-from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.people import ConnectRequest
 from pkn_protocol.invitations.invitation import BadInvitation, Flaw
 from pkn_protocol.invitations.text import read_invitation
 from pknd.base.errors import DomainError
+from pknd.faces.web.circles import ask_or_raise
 from pknd.faces.web.face import FACE, field, go_to
 
 _DIAL_SECONDS = 15.0
@@ -67,16 +67,7 @@ async def _connect(request: web.Request) -> web.StreamResponse:
         try:
             joining = await face.services.joins.join(JoinRequest(given, yes=field(fields, "sure") == "yes"))
         except DomainError as error:
-            if error.code != ErrorCode.UNCONFIRMED:
-                raise
-            return face.render(
-                request,
-                "circle_confirm.html",
-                message=error.message,
-                action=request.path,
-                back="/circles",
-                fields=fields.items(),
-            )
+            return ask_or_raise(request, error, fields.items(), back="/circles")
         if joining.circle is not None:
             return go_to("/circle?" + urlencode({"name": joining.circle.name}))
         return go_to("/people#invite" if joining.person is None else f"/people/{joining.person.id}")
