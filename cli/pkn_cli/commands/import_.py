@@ -63,6 +63,13 @@ _PLAN_COLUMNS = 100
 @into_option
 @names_option
 @continue_option
+@click.option(
+    "--former-address",
+    "former_addresses",
+    metavar="URL",
+    multiple=True,
+    help="The address that the wiki had. Links to it lead to the imported pages.",
+)
 @click.option("--dry-run", is_flag=True, help="Show what would happen, and change nothing.")
 @click.option(
     "--again",
@@ -82,6 +89,7 @@ def import_paths(
     into: str | None,
     folder_names: bool | None,
     continues: bool,
+    former_addresses: tuple[str, ...],
     dry_run: bool,
     again: bool,
     everything: bool,
@@ -121,6 +129,7 @@ def import_paths(
         keep_metadata=keep_metadata,
         pages=kind == "page",
         continues=continues,
+        former_addresses=former_addresses,
     )
     asking = not yes and can_ask()
     if everything and not yes and not dry_run:

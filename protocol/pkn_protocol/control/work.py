@@ -36,6 +36,8 @@ class ImportRequest:
     """Whether readers see the names of subfolders. If it is null they do, unless it came without before."""
     continues: bool = False
     """The user's yes to continuing the items that other present members made of the same files."""
+    former_addresses: tuple[str, ...] = ()
+    """Web addresses that the wiki had. Links below them lead to the imported pages."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -142,6 +144,32 @@ class ImportedBundle:
 
 
 @dataclass(frozen=True, slots=True)
+class Omission:
+    """Things of one kind that an import left out, kept private or could not convert. `what` names `count` of
+    them, as in `restricted pages`. `outcome` says what became of them and why, and `cure` what the user can
+    do. `names` are titles, files or macros, as foreign text."""
+
+    count: int
+    what: str
+    outcome: str
+    cure: str = ""
+    names: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class ImportAccount:
+    """The texts of an import, changed or not. `links` and `pictures` count the targets in each text that its
+    readers can open, and `dead_links` and `dead_pictures` the others. Web addresses are not counted."""
+
+    pages: int = 0
+    links: int = 0
+    dead_links: int = 0
+    pictures: int = 0
+    dead_pictures: int = 0
+    omissions: tuple[Omission, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class ImportSummary:
     """`imported` counts new and changed files; `by_audience` how many of those go to whom; `skipped` are
     files that were left out because what they held was retracted; `linked` counts unchanged files with a new
@@ -184,6 +212,8 @@ class ImportSummary:
     """Files that would do so with `continues`, and are new items without it; `note` names the owner."""
     cautions: tuple[FileNote, ...] = ()
     """Files whose items are in the trash, had text erased, or cannot be edited; `note` says what happens."""
+    account: ImportAccount | None = None
+    """Older daemons give none."""
 
 
 @dataclass(frozen=True, slots=True)

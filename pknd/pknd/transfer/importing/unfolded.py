@@ -33,6 +33,7 @@ from pknd.formats.capture.exports.unread import kept_private, with_archive_priva
 from pknd.formats.capture.fields.audience import readers_of
 from pknd.formats.capture.files.reading import capture_file, shown
 from pknd.formats.capture.notes.stated_fields import narrowed
+from pknd.formats.capture.omissions import Omissions
 from pknd.library.sources.places import EXPORTS
 from pknd.transfer.importing.vault_folders import nested_tag, with_tag
 
@@ -61,6 +62,8 @@ class Unfolded:
 
     exports: list[Export] = field(default_factory=list)
     state: tuple[tuple[str, int, int], ...] = ()
+    omissions: Omissions = field(default_factory=Omissions)
+    """For the account of the whole import, also of one without exports."""
     _paths: dict[Path, str] = field(default_factory=dict)
 
     @property

@@ -22,6 +22,7 @@ from pkn_system import system
 from pknd.formats.capture.captured import CaptureError, first_line
 from pknd.formats.capture.fields.audience import readers_of
 from pknd.formats.capture.fields.front_matter import read_front_matter
+from pknd.formats.capture.omissions import Omissions
 
 MOST_ENTRIES = 1_000_000
 """Limit on the files of one export."""
@@ -72,6 +73,10 @@ class Unfolding:
     notes: int = 0
     written: list[NoteFacts] = field(default_factory=list)
     unread: set[str] = field(default_factory=set)  # Data files that may contain private notes.
+    omissions: Omissions = field(default_factory=Omissions)
+    outline: list[tuple[int, str, str]] = field(default_factory=list)
+    """The pages in the order of the program's navigation: depth, title and path."""
+    former_addresses: Sequence[str] = ()  # As in ImportRequest.
     _taken: dict[str, int] = field(default_factory=dict)
     _unchecked: int = _ROOM_STEP
 
