@@ -5,6 +5,7 @@ VENV := .venv
 PYTHON ?= python3
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
+NPM_STAMP := node_modules/.package-lock.json
 # Tests spend part of their time waiting for daemons, so three keep two cores busy.
 WORKERS ?= 3
 PYTEST := $(BIN)/python -m pytest
@@ -19,7 +20,7 @@ ALONE := $(addprefix tests/e2e/test_,people.py twenty_hosts.py film.py circle_li
 STARTS := $(addprefix tests/e2e/test_,$(addsuffix .py,denied joining_devices kills older_homes recovery refusals repair))
 STARTS += tests/cli/test_terminal.py
 
-.PHONY: bytecode demo test test-long $(LONG_STAGES) test-windows mutants check bench lock docs clean
+.PHONY: editor bytecode demo test test-long $(LONG_STAGES) test-windows mutants check bench lock docs clean
 
 $(STAMP): requirements/dev.txt pyproject.toml
 	$(PYTHON) -m venv $(VENV)
@@ -27,8 +28,15 @@ $(STAMP): requirements/dev.txt pyproject.toml
 	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation --editable .
 	touch $@
 
+$(NPM_STAMP): package-lock.json
+	npm ci --ignore-scripts --no-audit --no-fund
+
+# Without npm there is only the Markdown editor, and the tests of the visual one are skipped.
+editor: $(if $(shell command -v npm),$(NPM_STAMP))
+	$(if $^,npm run --silent build,@echo "npm was not found, so the visual editor is left out")
+
 # Once, before many processes each compile the source.
-bytecode: $(STAMP)
+bytecode: $(STAMP) editor
 	$(BIN)/python -m compileall -q protocol pknd cli
 
 demo: bytecode
@@ -62,24 +70,25 @@ test-windows: bytecode
 mutants: $(STAMP)
 	$(BIN)/python -m tests.mutants --workers $(WORKERS) $(ARGS)
 
-check: $(STAMP)
+check: $(STAMP) $(NPM_STAMP)
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy
 	$(BIN)/mypy --platform win32 --cache-dir .mypy_cache/win32 protocol pknd cli
 	$(BIN)/mypy --platform darwin --cache-dir .mypy_cache/darwin protocol pknd cli
 	$(BIN)/lint-imports
+	npm run --silent check
 	$(BIN)/python -m tests.packaging.licences
 	$(BIN)/python tools/docs/generate.py --check
 
 docs: $(STAMP)
 	$(BIN)/python tools/docs/generate.py
 
-bench: $(STAMP)
+bench: $(STAMP) editor
 	$(BIN)/python -m bench
 
 lock: $(STAMP)
 	$(BIN)/uv pip compile --quiet --universal --python-version 3.11 --generate-hashes --no-strip-extras --extra dev --no-emit-index-url --custom-compile-command "make lock" -o requirements/dev.txt pyproject.toml
 
 clean:
-	rm -rf $(VENV) build/wine .mypy_cache .ruff_cache .pytest_cache .hypothesis
+	rm -rf $(VENV) node_modules pknd/pknd/faces/web/static/built build/wine .mypy_cache .ruff_cache .pytest_cache .hypothesis

@@ -6,6 +6,7 @@ A licence that this check does not know is refused too.
 
 from __future__ import annotations
 
+import json
 import re
 import sys
 import tomllib
@@ -25,7 +26,22 @@ _UNSTATED = {("tokenizers", "1.0.0"): "Apache-2.0"}
 
 def refusals(requirements: Iterable[str]) -> list[str]:
     """Name each direct or indirect dependency whose licence is not allowed."""
-    stated = {package.name: _licence(package) for package in _dependencies(requirements)}
+    return _refused({package.name: _licence(package) for package in _dependencies(requirements)})
+
+
+def npm_refusals(lock: Path) -> list[str]:
+    """The same for the packages from which the browser's scripts are built."""
+    packages = json.loads(lock.read_text("utf-8"))["packages"]
+    return _refused(
+        {
+            path.rpartition("node_modules/")[2]: package.get("license", "")
+            for path, package in packages.items()
+            if path and not package.get("dev")
+        }
+    )
+
+
+def _refused(stated: dict[str, str]) -> list[str]:
     return [
         f'{name} has the licence "{licence}"; use a library under a permissive licence, the MPL or the LGPL'
         for name, licence in sorted(stated.items())
@@ -63,8 +79,10 @@ def _dependencies(requirements: Iterable[str]) -> Iterator[Distribution]:
 
 
 if __name__ == "__main__":
-    project = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text("utf-8"))["project"]
+    root = Path(__file__).parents[2]
+    project = tomllib.loads((root / "pyproject.toml").read_text("utf-8"))["project"]
     extras = [
         line for name, lines in project["optional-dependencies"].items() if name != "dev" for line in lines
     ]
-    sys.exit("\n".join(refusals([*project["dependencies"], *extras])) or None)
+    refused = refusals([*project["dependencies"], *extras]) + npm_refusals(root / "package-lock.json")
+    sys.exit("\n".join(refused) or None)

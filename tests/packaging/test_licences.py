@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 
 import pytest
 
-from tests.packaging.licences import refusals
+from tests.packaging.licences import npm_refusals, refusals
 
 
 @pytest.mark.parametrize(
@@ -35,3 +36,15 @@ def test_the_licence_of_an_indirect_dependency_counts(
     monkeypatch.syspath_prepend(tmp_path)
     assert refusals(["outer"]) == []
     assert [line.split()[0] for line in refusals(["outer[all]"])] == (["inner"] if is_refused else [])
+
+
+def test_the_licences_of_the_bundled_scripts_count(tmp_path):
+    packages = {
+        "": {},
+        "node_modules/outer": {"license": "MIT"},
+        "node_modules/outer/node_modules/inner": {"license": "GPL-3.0-only"},
+        "node_modules/silent": {},
+        "node_modules/linter": {"license": "GPL-3.0-only", "dev": True},
+    }
+    (lock := tmp_path / "package-lock.json").write_text(json.dumps({"packages": packages}))
+    assert [line.split()[0] for line in npm_refusals(lock)] == ["inner", "silent"]
