@@ -58,6 +58,13 @@ def _lacks(what: str) -> str | None:
         return None if shutil.which("chromium") else "Chromium is not installed"
     if what == "ffmpeg":
         return None if shutil.which("ffmpeg") else "ffmpeg is not installed"
+    if what == "pandoc":
+        listed = ["pandoc", "--list-input-formats"]
+        formats = subprocess.run(listed, capture_output=True).stdout if shutil.which("pandoc") else b""
+        return None if b"asciidoc" in formats else "pandoc 3.8.3 or newer is not installed"
+    if what == "editor":
+        built = Path(__file__).parents[1] / "pknd/pknd/faces/web/static/built/editor.js"
+        return None if built.exists() else "the visual editor is not built: make editor"
     if what == "miniupnpd":
         return (
             None if shutil.which("miniupnpd") and shutil.which("nft") else "miniupnpd or nft is not installed"
@@ -72,6 +79,8 @@ def _lacks(what: str) -> str | None:
         return why_no_release()
     if what == "posix":
         return "it uses modes, signals, links or names that Windows lacks" if os.name == "nt" else None
+    if what == "raw names":
+        return None if sys.platform == "linux" else "file names must be Unicode here"
     if what == "wine":
         return None if wine.is_ready() else "make test-windows sets up Wine"
     if what == "root":

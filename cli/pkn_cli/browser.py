@@ -6,8 +6,11 @@ import click
 
 
 def open_page(address: str) -> None:
-    """Open the address, or print it where no browser is found."""
+    """Open the address, and print it in case no browser comes."""
     import webbrowser
 
-    if not webbrowser.open(address):
+    if webbrowser.open(address):
+        # That only means that the opener has started. It can still fail, as under WSL.
+        click.echo(f"If no browser opens, go to {address}", err=True)
+    else:
         click.echo(address)

@@ -6,7 +6,7 @@ import os
 import re
 import stat
 import unicodedata
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 
@@ -71,6 +71,15 @@ def save_new(name: str, pieces: Iterable[bytes]) -> str:
     raise Failure(
         "exists", f"there are already {_MOST_NUMBERED} files called '{name}'", "choose a name with -o FILE"
     )
+
+
+def mark_download(path: Path, warn: Callable[[str], None]) -> None:
+    """Have programs distrust a saved content as they do a download, since it may be a stranger's."""
+    try:
+        if path.is_file():
+            system.mark_as_downloaded(path)
+    except OSError as error:
+        warn(f"the file is not marked as a download, so programs will trust it: {error.strerror}")
 
 
 def safe_name(name: str, ending: str = "") -> str:

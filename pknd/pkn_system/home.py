@@ -7,6 +7,8 @@ from pathlib import Path
 
 from pkn_system import system
 
+_OF_STORE_PYTHON = "Packages/PythonSoftwareFoundation.Python.*/LocalCache/Local/pkn"
+
 
 def home_folder(given: str | None) -> Path:
     """Return `--home`, else PKN_HOME, else the platform's data folder; absolute, with links resolved."""
@@ -21,4 +23,12 @@ def _data_folder() -> str:
         return usual
     from platformdirs import user_data_dir
 
-    return user_data_dir("pkn", appauthor=False)
+    folder = Path(user_data_dir("pkn", appauthor=False))
+    # Another Python would not see the home that the Microsoft Store's has made.
+    earlier = () if folder.exists() else sorted(folder.parent.glob(_OF_STORE_PYTHON))
+    return str(earlier[-1] if earlier else folder)
+
+
+def is_in_app_package(folder: Path) -> bool:
+    """Tell whether Windows deletes a folder together with an app from the Microsoft Store."""
+    return "/appdata/local/packages/" in Path(os.path.realpath(folder)).as_posix().casefold()

@@ -85,6 +85,9 @@ class Files(ABC):
 
 
 class Privacy(ABC):
+    private_files_travel = True
+    """A private file can be made on a NAS, and its owner can read it on their next computer."""
+
     @abstractmethod
     def user_id(self) -> int | str:
         """Return the system's id of the user."""
@@ -240,6 +243,10 @@ class Desktop(ABC):
     service_manager: Literal["systemd", "launchd"] | None = None
     usual_data_folder: str | None = None
     """Where platformdirs puts a home unless it is told otherwise."""
+    has_pager = True
+    """The system's own pager shows UTF-8."""
+    login_risk: str | None = None
+    """Why the start at login is not chosen for the user, in sentences for them."""
 
     def login_item(self, name: str) -> Manager:
         """Return what starts a program at login. Only a system without a `service_manager` has it."""
@@ -262,6 +269,9 @@ class Desktop(ABC):
     def typed_paths(self, word: str) -> list[str]:
         """Expand `~` and wildcards in an argument, where the shell leaves that to programs."""
         return [word]
+
+    def mark_as_downloaded(self, path: Path) -> None:
+        """Mark a file as a browser would, so that programs open it with their guards."""
 
     @abstractmethod
     def file_opener(self) -> Callable[[Path], None]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import fcntl
 import os
 import sys
@@ -27,6 +28,10 @@ class MacOS(Posix):
     watches_trees = True
     service_manager = "launchd"
     usual_data_folder = "~/Library/Application Support/pkn"
+    login_risk = (
+        "macOS can keep a program that starts at login off the local network. "
+        "If your colleagues are gone after a restart, turn this off again."
+    )
     _opener = "open"
 
     def sync_file(self, descriptor: int) -> None:
@@ -77,6 +82,15 @@ class MacOS(Posix):
 
         # The kernel refuses a limit below what is mapped, and the shared libraries alone map many gigabytes.
         super().confine(psutil.Process().memory_info().vms + memory_bytes)
+
+    def mark_as_downloaded(self, path: Path) -> None:
+        import subprocess
+
+        # Flags, time and program. Python has no call for attributes on macOS.
+        mark = f"0081;{int(path.stat().st_mtime):x};pkn;"
+        command = ["/usr/bin/xattr", "-w", "com.apple.quarantine", mark, str(path.absolute())]
+        if subprocess.run(command, capture_output=True, check=False).returncode:
+            raise OSError(errno.ENOTSUP, "This volume keeps no attributes")
 
     def gateway(self) -> str | None:
         from pkn_system.gateways import gateway_of_bsd, printed_by

@@ -521,6 +521,7 @@ def test_publish_several_prints_one_json_document_a_line(
     assert [json.loads(line)["id"] for line in lines] == [ITEM, ITEM]
 
 
+@pytest.mark.needs("raw names")
 def test_a_file_name_that_is_not_utf8_reaches_the_daemon(
     run: Run, daemon: FakeDaemon, tmp_path: Path
 ) -> None:

@@ -108,6 +108,7 @@ def test_a_file_that_failed_is_named_once(ann: InsideNode, notes: Path) -> None:
     assert "is a broken link" in shown.stdout
 
 
+@pytest.mark.needs("raw names")
 def test_whatever_lies_in_a_folder_is_imported_or_named_and_once_is_enough(
     ann: InsideNode, tmp_path: Path
 ) -> None:

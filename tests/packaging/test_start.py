@@ -48,9 +48,10 @@ def test_one_line_installs_for_good_and_ends_in_the_browser(tmp_path):
 
     pkn = ". ~/.bashrc; pkn"
     try:
-        for _ in ("install", "update"):
-            typed(f"{LINE} {QUIET}", download)
+        for words in ("--assistants", ""):
+            typed(f"{LINE} {words} {QUIET}", download)
             assert "Welcome to pkn" in shown()
+            assert list(home.glob(".local/share/uv/tools/pknd/lib/*/site-packages/mcp"))
         assert json.loads(typed(f"{pkn} status --json"))["name"] == ""
         shutil.rmtree(download)
         typed(f"uv cache clean; {pkn} down; pkn up --web {QUIET}")

@@ -73,6 +73,7 @@ def _findings(app: App) -> Iterator[Finding]:
     yield machine.disk(app.home)
     yield machine.keys(app.home)
     yield machine.service(installed(app.home), app.typed)
+    yield machine.editor()
 
 
 def _alerts(app: App) -> tuple[Alert, ...]:

@@ -6,6 +6,7 @@ import codecs
 import os
 import sys
 from contextlib import suppress
+from pathlib import Path
 
 import click
 
@@ -20,7 +21,7 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import short_ref
 from pkn_cli.output.terminal import can_ask, is_terminal
 from pkn_cli.output.unshown import unshown_lines
-from pkn_cli.saving import safe_name, save, save_new
+from pkn_cli.saving import mark_download, safe_name, save, save_new
 from pkn_protocol.control.items import ITEM, PAYLOAD, ShowOptions, Wait
 from pkn_system import system
 
@@ -87,6 +88,7 @@ def get(app: App, item: str, own_name: bool, output: str | None, force: bool, ti
         else:
             sys.stdout.buffer.writelines(line.watched(content.pieces(), content.size))
     if output is not None:
+        mark_download(Path(output), app.note)
         if app.json:
             app.print_json({"path": output, "size": content.size, "media_type": content.media_type})
         else:

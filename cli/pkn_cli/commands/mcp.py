@@ -34,6 +34,6 @@ def mcp(app: App, private: bool, ask_people: bool, write: bool) -> None:
         raise Failure(
             "not-installed",
             "the package mcp is not installed",
-            "install pkn together with it: pipx install '.[assistants]'",
+            "in the folder that you installed pkn from, run: uv run start.py --assistants",
         ) from None
     serve(app.client, Allowed(private=private, people=ask_people, write=write))

@@ -17,7 +17,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
-from pkn_cli.saving import safe_name, save
+from pkn_cli.saving import mark_download, safe_name, save
 from pkn_protocol.control.items import ITEM, PAYLOAD, ItemDetail, ShowOptions
 from pkn_system import system
 
@@ -87,6 +87,7 @@ def open_item(app: App, item: str) -> None:
             app.client.open(PAYLOAD.of(item)) as content,
         ):
             save(str(path), line.watched(content.pieces(), content.size))
+        mark_download(path, app.note)
         path.chmod(0o400)
     except BaseException:
         shutil.rmtree(folder, ignore_errors=True)

@@ -6,19 +6,27 @@ import shutil
 import sys
 import time
 from collections.abc import Callable
+from importlib.util import find_spec
 from pathlib import Path
 
 from pkn_cli.diagnosis.finding import Finding
 from pkn_cli.output.amounts import moment, size
 from pkn_cli.service.manager import Manager
 from pkn_system import system
+from pkn_system.home import is_in_app_package
 
 _LEAST_FREE = 500_000_000
 _CLOCK_SLACK_SECONDS = 3600
 
 
 def disk(home: Path) -> Finding:
-    """Check the free space of the volume with the home."""
+    """Check the place of the home, and the free space there."""
+    if is_in_app_package(home):
+        return Finding(
+            "disk",
+            f"Windows deletes {home} when the Microsoft Store's Python is uninstalled",
+            r"stop pkn, move that folder to %LOCALAPPDATA%\pkn in Explorer, and run: uv run start.py",
+        )
     free = shutil.disk_usage(home).free
     if free < _LEAST_FREE:
         return Finding("disk", f"only {size(free)} are free in {home}", "delete something on this volume")
@@ -69,6 +77,18 @@ def service(manager: Manager | None, typed: Callable[[str], str]) -> Finding:
     return Finding("service", "your daemon starts when you log in")
 
 
+def editor() -> Finding:
+    """Check that this installation has the visual editor. The wheel's build says why if it has not."""
+    daemon = find_spec("pknd")
+    built = Path(daemon.origin or "" if daemon else "").parent / "faces" / "web" / "static" / "built"
+    if (built / "editor.js").is_file():
+        return Finding("editor", "the visual editor is installed")
+    note = built / "missing.txt"
+    why = note.read_text("utf-8") if note.is_file() else "`make editor` has not run in this checkout"
+    # No fault, since all else works: scripts read the exit status.
+    return Finding("editor", f"Markdown only, because {why}; installing pkn again adds the visual one")
+
+
 def opening(firewall: str, port: int) -> str:
     """Return how to let peers in."""
     if firewall == "ufw":
@@ -77,7 +97,11 @@ def opening(firewall: str, port: int) -> str:
         rule = f"--add-service=mdns --add-port={port}/tcp"
         return f"sudo firewall-cmd --permanent {rule} && sudo firewall-cmd --reload"
     if firewall == "Windows":
+        # A venv's python.exe only starts the real one. An answer without an administrator left a block rule.
+        program = f'program="{Path(getattr(sys, "_base_executable", sys.executable)).resolve()}"'
         return (
-            "allow Python in Windows Security, Firewall & network protection, Allow an app through firewall"
+            f"an administrator types in cmd.exe: netsh advfirewall firewall delete rule name=all {program} & "
+            "netsh advfirewall firewall add rule name=pkn dir=in action=allow "
+            f"profile=private,domain {program}"
         )
     return "allow incoming connections for Python in System Settings, Network, Firewall"

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterable
 from itertools import chain
 
 import click
 
 from pkn_cli.output.terminal import columns
+from pkn_system import system
 
 _PROMPT_ROWS = 2
 
@@ -15,7 +17,7 @@ _PROMPT_ROWS = 2
 def print_lines(lines: Iterable[str]) -> None:
     """Print lines. Where the terminal is too small the pager opens, while later lines are still made."""
     width = columns()
-    if width is not None:
+    if width is not None and (system.has_pager or os.environ.get("PAGER")):
         import shutil
 
         room = shutil.get_terminal_size().lines - _PROMPT_ROWS

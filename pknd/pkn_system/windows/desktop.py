@@ -27,6 +27,9 @@ _ESCAPE_SEQUENCES = 0x4
 
 
 class WindowsDesktop(Desktop):
+    # `more` reads by the console's old code page.
+    has_pager = False
+
     def login_item(self, name: str) -> Manager:
         from pkn_system.windows.startup import Startup
 
@@ -71,6 +74,10 @@ class WindowsDesktop(Desktop):
         # Brackets are common in names, and no wildcard here.
         found = glob.glob(word.replace("[", "[[]")) if re.search(r"[*?]", word) else []  # noqa: PTH207
         return sorted(found) or [word]
+
+    def mark_as_downloaded(self, path: Path) -> None:
+        # Zone 3 is the internet. The path is absolute, or a name of one letter would be a drive.
+        Path(f"{path.absolute()}:Zone.Identifier").write_bytes(b"[ZoneTransfer]\r\nZoneId=3\r\n")
 
     def file_opener(self) -> Callable[[Path], None]:
         return os.startfile

@@ -26,6 +26,9 @@ _CLOSED_TO_CONFINED = "S:(ML;OICI;NWNR;;;ME)"
 
 
 class WindowsPrivacy(Privacy):
+    # Its rights name this machine's user, whom neither of them knows.
+    private_files_travel = False
+
     def user_id(self) -> str:
         return _user()
 

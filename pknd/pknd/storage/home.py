@@ -6,6 +6,7 @@ from pathlib import Path
 
 from pkn_protocol.values import value_class
 from pkn_system import system
+from pkn_system.home import is_in_app_package
 from pknd.base.errors import DomainError
 from pknd.storage.store.engine.lock import LOCK_NAME
 
@@ -78,6 +79,11 @@ def open_home(folder: Path) -> Home:
         ) from error
     if not is_own:
         raise HomeUnusable(f"{folder} belongs to another user", "name a folder of your own with --home")
+    if not names & _SIGNS and is_in_app_package(folder):
+        raise HomeUnusable(
+            "this Python is from the Microsoft Store, and Windows would delete your home together with it",
+            "install pkn with `uv run start.py`, or name a folder outside AppData with --home",
+        )
     if not names or not system.is_private(folder):
         if names and not names & _SIGNS:
             raise HomeUnusable(

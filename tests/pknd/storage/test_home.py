@@ -64,3 +64,18 @@ def test_which_home_is_meant(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) ->
     monkeypatch.delenv("PKN_HOME")
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
     assert home_folder(None).name == "pkn"
+
+
+def test_no_home_is_made_where_uninstalling_python_deletes_it_and_an_old_one_is_found(tmp_path, monkeypatch):
+    local = tmp_path / "AppData" / "Local"
+    kept = local / "Packages/PythonSoftwareFoundation.Python.3.13_qbz5n2kfra8p0/LocalCache/Local/pkn"
+    with pytest.raises(HomeUnusable, match="Microsoft Store"):
+        open_home(kept)
+
+    (kept / "pkn.db").touch()
+    monkeypatch.delenv("PKN_HOME", raising=False)
+    monkeypatch.setenv("XDG_DATA_HOME", str(local))
+    monkeypatch.setattr("platformdirs.user_data_dir", lambda *_, **__: str(local / "pkn"))
+    assert open_home(home_folder(None)).folder == kept
+    kept.rename(local / "pkn")
+    assert home_folder(None) == local / "pkn"

@@ -24,11 +24,15 @@ _MEDIA_TYPE = re.compile(r"[A-Za-z0-9][\w!#$&^.+-]{0,126}/[A-Za-z0-9][\w!#$&^.+-
 def byte_range(request: web.Request) -> tuple[int, int | None]:
     """First byte and the end (exclusive) of `Range: bytes=FIRST-[LAST]`; the whole without one. Other ranges
     are passed over, as RFC 9110 allows: the answer is the whole, then."""
+    return _asked_range(request) or (0, None)
+
+
+def _asked_range(request: web.Request) -> tuple[int, int | None] | None:
     found = _RANGE.fullmatch(request.headers.get("Range", ""))
     if found is None:
-        return 0, None
+        return None
     first, last = int(found[1]), int(found[2]) + 1 if found[2] else None
-    return (0, None) if last is not None and last <= first else (first, last)
+    return None if last is not None and last <= first else (first, last)
 
 
 async def send_content(
@@ -45,7 +49,8 @@ async def send_content(
     response.content_type = content.media_type if _MEDIA_TYPE.fullmatch(content.media_type) else _PLAIN
     last = content.size if content.last is None else content.last
     size = last - content.first
-    if _RANGE.fullmatch(request.headers.get("Range", "")) and (content.first or last < content.size):
+    # Also for a range over all. After a 200, Safari waits for all that lies before each jump.
+    if _asked_range(request) is not None and (content.size or content.first):
         if not size:
             raise DomainError(
                 ErrorCode.BAD_RANGE, f"the content has {content.size} bytes", "ask for some of them"

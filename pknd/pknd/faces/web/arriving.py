@@ -53,9 +53,13 @@ def unknown_browser(request: web.Request) -> web.Response:
         names = (name for name in request.cookies if name != cookie_name(face.port))
         ports = (found[1] for name in names if (found := _COOKIE.fullmatch(name)))
         others = [(port, f"http://{HOST}:{port}{path}") for port in ports]
-    if not others:
-        return face.stranger(request)
-    return face.render(request, "arriving.html", others=others)
+    if others:
+        return face.render(request, "arriving.html", others=others)
+    if is_arrival(request):
+        # Safari keeps the cookie back when a link from another site is reloaded, but sends it after a click.
+        onward = _ONWARD + request.rel_url.raw_path_qs
+        return face.render(request, "arriving.html", status=403, onward=onward)
+    return face.stranger(request)
 
 
 async def _onward(request: web.Request) -> web.StreamResponse:

@@ -10,6 +10,7 @@ from aiohttp import web
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import JoinRequest
+from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.faces.web.login import run_service
@@ -30,7 +31,12 @@ async def _ask(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     if not await face.services.identity.awaits_name():
         return go_to("/")
-    return face.render(request, "welcome.html", typed={"login": "on"})
+    return face.render(
+        request,
+        "welcome.html",
+        typed={"login": "" if system.login_risk else "on"},
+        login_risk=system.login_risk,
+    )
 
 
 async def _begin(request: web.Request) -> web.StreamResponse:
@@ -44,7 +50,9 @@ async def _begin(request: web.Request) -> web.StreamResponse:
         await face.services.config.set("name", typed["name"])
         address, warnings = await _join(face, typed["link"]) if typed["link"] else ("/", [])
     except DomainError as error:
-        return face.render(request, "welcome.html", status=422, typed=typed, trouble=error)
+        return face.render(
+            request, "welcome.html", status=422, typed=typed, trouble=error, login_risk=system.login_risk
+        )
     if typed["login"]:
         try:
             await run_service((await face.services.status.status()).home, "install")

@@ -46,7 +46,7 @@ class _Model:
         self._first, self._last = self._tokenizer.encode("", padding=None).ids
         trained = _settings(folder / LENGTH).get("max_seq_length") or _MOST_TOKENS
         self._room = min(trained, config["max_position_embeddings"], _MOST_TOKENS) - 1
-        self._by_first = _settings(folder / POOLING).get("pooling_mode_cls_token", False)
+        self._by_first = _pools_by_first(folder)
         self._head = struct.pack("<II", config["hidden_size"], config["vocab_size"])
 
     def answer(self, request: bytes) -> bytes:
@@ -72,6 +72,20 @@ class _Model:
 
     def _ids(self, text: str) -> list[int]:
         return self._tokenizer.encode(text, add_special_tokens=False, padding=None, truncation=None).ids
+
+
+def _pools_by_first(folder: Path) -> bool:
+    """Tell whether the first token stands for a text, or the mean of all.
+
+    sentence-transformers names the mode since its version 5.4. Before, each mode had a flag.
+    """
+    stated = _settings(folder / POOLING)
+    flagged = [key.removeprefix("pooling_mode_") for key, on in stated.items() if "_mode_" in key and on]
+    modes = stated.get("pooling_mode") or flagged or "mean"
+    mode = modes if isinstance(modes, str) else " and ".join(modes)
+    if mode not in ("cls", "cls_token", "mean", "mean_tokens"):
+        raise ModelError(f"the model in {folder} pools by {mode}, and pkn knows only mean and cls")
+    return mode.startswith("cls")
 
 
 def _settings(path: Path) -> dict[str, Any]:

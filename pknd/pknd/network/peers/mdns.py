@@ -126,7 +126,9 @@ class LocalDiscovery:
         # Told over IPv4, which the same machines hear; who has no IPv4 here is told by hand.
         further = [] if self._loopback or not everywhere else interface_addresses_6()
         try:
-            _check_own(addresses)
+            # The library would leave its sockets open.
+            if not addresses or not all(map(_is_own, addresses)):
+                raise OSError("there is no network")
             self._zeroconf = AsyncZeroconf(interfaces=addresses, ip_version=_version(addresses))
             self._service = AsyncServiceInfo(
                 SERVICE,
@@ -197,9 +199,9 @@ class LocalDiscovery:
 
 def interface_addresses() -> list[str]:
     """The IPv4 addresses of this machine at which others may reach it."""
-    return reachable(
-        [ip.ip for adapter in ifaddr.get_adapters() for ip in adapter.ips if isinstance(ip.ip, str)]
-    )
+    listed = [ip.ip for adapter in ifaddr.get_adapters() for ip in adapter.ips if isinstance(ip.ip, str)]
+    # Windows also lists the fixed address of an unplugged adapter. Plugging it in then counts as a change.
+    return reachable([address for address in listed if _is_own(address)])
 
 
 def has_network() -> bool:
@@ -267,14 +269,13 @@ def _is_denied(address: str) -> bool:
     return False
 
 
-def _check_own(addresses: list[str]) -> None:
-    """Raise OSError for an address that is not this machine's: the library would leave sockets open."""
-    if not addresses:
-        raise OSError("there is no network")
-    for address in addresses:
-        family = socket.AF_INET6 if ":" in address else socket.AF_INET
-        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+def _is_own(address: str) -> bool:
+    try:
+        with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET, socket.SOCK_DGRAM) as probe:
             probe.bind((address, 0))
+    except OSError:
+        return False
+    return True
 
 
 def _packed(address: str) -> bytes:

@@ -79,7 +79,8 @@ def make_backup(
             "nothing-to-back-up", f"there is no identity in {home.folder}", NextStep(Step.START)
         )
     _check_target(target)
-    with Replacement(target, private=True) as new:
+    # It is encrypted, so its folder's rights will do.
+    with Replacement(target, private=system.private_files_travel) as new:
         file = new.file
         with _snapshot(home, progress) as (db, copy):
             joined = device_block(db, DeviceId(device_key.public))

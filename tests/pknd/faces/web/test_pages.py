@@ -139,6 +139,9 @@ async def test_a_player_gets_the_part_that_it_asks_for(
     async with browser.session.get(f"{browser.address}/items/{item}/content", headers=headers) as answer:
         assert answer.status == 206
         assert await answer.read() == bytes(range(10))
+    headers = {"Range": "bytes=0-247"}
+    async with browser.session.get(f"{browser.address}/items/{item}/content", headers=headers) as answer:
+        assert (answer.status, answer.headers["Content-Range"]) == (206, "bytes 0-247/248")
 
 
 async def test_port_and_browsers_are_kept_until_the_page_is_shut(anna: Inside, browser: Browser) -> None:

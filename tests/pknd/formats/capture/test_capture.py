@@ -170,7 +170,7 @@ def test_a_walk_leaves_nothing_out_silently_and_never_leaves_the_folder(tmp_path
     }
 
 
-@pytest.mark.needs("posix")
+@pytest.mark.needs("raw names")
 def test_a_name_that_is_no_text_can_still_be_captured(tmp_path: Path) -> None:
     path = tmp_path / os.fsdecode(b"caf\xe9.md")
     path.write_bytes(b"espresso")

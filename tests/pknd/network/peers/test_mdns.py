@@ -8,6 +8,7 @@ import sys
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
+import ifaddr
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -82,6 +83,16 @@ async def test_two_find_each_other_on_loopback_and_not_themselves(make: Callable
     assert (found.addresses, found.port) == ((LOOPBACK,), 4321)
     assert not ada.of(ada.device) and not bruno.of(bruno.device)
     assert ada.discovery.announcement is Announcement.SEEN
+
+
+async def test_an_unplugged_adapter_does_not_end_discovery(make, monkeypatch):
+    unplugged, plugged = (ifaddr.Adapter(ip, ip, [ifaddr.IP(ip, 8, ip)]) for ip in ("203.0.113.9", LOOPBACK))
+    monkeypatch.setattr(ifaddr, "get_adapters", lambda: [unplugged, plugged])
+    ada, bruno = make(), make()
+    await ada.discovery.start(LOOPBACK, 1234)
+    await bruno.discovery.start(None, 4321)
+    await ada.until(lambda: bool(ada.of(bruno.device)))
+    assert ada.of(bruno.device)[0].addresses == (LOOPBACK,)
 
 
 async def test_a_goodbye_is_told_and_a_new_start_has_a_new_name(make: Callable[[], Seen]) -> None:

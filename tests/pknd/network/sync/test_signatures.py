@@ -17,6 +17,7 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.records.signing import Ed25519Key, Signed
+from pkn_system import system
 from pknd.network.sync.signatures import FEWEST, Signatures
 from tests.support.harness import wait_for
 
@@ -57,10 +58,6 @@ def _started_process(signatures: Signatures) -> int:
     return signatures.process
 
 
-def _is_running(process: int) -> bool:
-    return Path(f"/proc/{process}").exists()
-
-
 def test_each_is_judged_by_itself_with_and_without_a_process(
     signatures: Signatures, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -96,7 +93,7 @@ def test_the_process_ends_when_it_is_closed() -> None:
     signatures = Signatures(processors=2)
     process = _started_process(signatures)
     signatures.close()
-    assert not _is_running(process)
+    assert not system.is_running(process)
 
 
 def test_a_process_that_was_stopped_holds_nobody_up() -> None:
@@ -107,7 +104,7 @@ def test_a_process_that_was_stopped_holds_nobody_up() -> None:
     with ThreadPoolExecutor(3) as threads:
         judged = [threads.submit(signatures.verify, signed) for _ in range(3)]
         assert [one.result(_DEADLINE_SECONDS) for one in judged] == [valid] * 3
-    assert not _is_running(stopped)
+    assert not system.is_running(stopped)
     signatures.close()
 
 
@@ -163,10 +160,10 @@ def test_the_process_ends_with_one_that_was_killed() -> None:
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as daemon:
         assert daemon.stdout is not None
         process = int(daemon.stdout.readline())
-        assert _is_running(process)
+        assert system.is_running(process)
         daemon.kill()
         daemon.wait(_DEADLINE_SECONDS)
-    wait_for("the process to end with the daemon", lambda: not _is_running(process))
+    wait_for("the process to end with the daemon", lambda: not system.is_running(process))
 
 
 def test_a_batch_is_finished_while_it_is_closed(signatures: Signatures) -> None:
@@ -176,6 +173,6 @@ def test_a_batch_is_finished_while_it_is_closed(signatures: Signatures) -> None:
         judged = threads.submit(signatures.verify, signed)
         signatures.close()
         assert judged.result(_DEADLINE_SECONDS) == valid
-    assert not _is_running(process)
+    assert not system.is_running(process)
     assert signatures.verify(signed) == valid
     assert signatures.process is None

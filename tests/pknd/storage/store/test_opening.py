@@ -319,7 +319,9 @@ def said_in_shell(words: str) -> bytes:
     return subprocess.run(["sh", "-c", f"printf %s {words}"], capture_output=True, check=True).stdout
 
 
-@pytest.mark.parametrize("name", [b"a `b` $(c) 'd'", b"caf\xe9 100%"])
+@pytest.mark.parametrize(
+    "name", [b"a `b` $(c) 'd'", pytest.param(b"caf\xe9 100%", marks=pytest.mark.needs("raw names"))]
+)
 @pytest.mark.needs("posix")
 async def test_any_home_opens_twice_and_its_name_survives_a_shell(tmp_path: Path, name: bytes) -> None:
     home = Path(os.fsdecode(bytes(tmp_path) + b"/" + name))
