@@ -47,6 +47,7 @@ from pknd.library.editing.service import Editing
 from pknd.library.items import Items
 from pknd.library.news.service import NewsFeed
 from pknd.library.reading.collections import Collections
+from pknd.library.reading.shelf import Shelf
 from pknd.library.remarks.service import Remarks
 from pknd.library.search.discovering import Discovering
 from pknd.library.search.service import Queries
@@ -179,6 +180,7 @@ class Services:
     review: ReviewService
     identity: Identity
     collections: Collections
+    shelf: Shelf
     items: Items
     editing: Editing
     readers: ItemReaders

@@ -21,6 +21,7 @@ from pknd.library.news.service import NewsFeed
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.web_pages import WebPageFetcher
 from pknd.library.reading.collections import Collections
+from pknd.library.reading.shelf import Shelf
 from pknd.library.reading.summaries import online_holders
 from pknd.library.remarks.relay import RemarkRelay
 from pknd.library.remarks.service import Remarks
@@ -72,6 +73,7 @@ class LibraryWing:
         )
         holders = partial(online_holders, channel, env.keys.device)
         self.collections = Collections(env, publisher)
+        self.shelf = Shelf(env, publisher)
         self.duplicates = DuplicateItems(env, publisher)
         self.meaning = meaning = Meaning(env.store, config, network.retention.has_room)
         self.queries = Queries(env, config, people, channel, sync, fetcher, holders, meaning)
@@ -107,9 +109,11 @@ class LibraryWing:
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
             "meaning": meaning.run,
             "news": gatherer.run,
+            "shelf": self.shelf.run,
         }
 
     async def close(self) -> None:
+        await self.shelf.close()
         for part in (self.index_media, self.media, self.web_page_fetcher):
             await asyncio.to_thread(part.close)
 

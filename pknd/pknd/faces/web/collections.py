@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from contextlib import aclosing
 from dataclasses import replace
 from typing import Any
-from urllib.parse import quote
+from urllib.parse import parse_qsl, quote
 
 from aiohttp import web
 
@@ -19,6 +19,7 @@ from pknd.faces.web.face import FACE, Face, Near, field, go_to
 from pknd.faces.web.reading import rendered
 from pknd.faces.web.trees import TreeView
 from pknd.faces.web.versions import may_edit
+from pknd.faces.web.words import sentence
 from pknd.library.editing.moves import no_folder
 
 _LISTED, _RECENT, _CHANGES, _NAMED = 100, 6, 50, 10
@@ -121,7 +122,7 @@ async def _move_form(request: web.Request, **refused: Any) -> web.StreamResponse
 
 
 async def _move(request: web.Request) -> web.StreamResponse:
-    """Take the form for a move, or a drag, which also names the view that it was made in."""
+    """Take the form for a move, or a drag, which names the view that it was made in and gets JSON."""
     face, item, form = request.app[FACE], request.query.get("item"), await request.app[FACE].form(request)
     near = await face.speakers()
     wanted, collections = _wanted(request.query, near), face.services.collections
@@ -136,12 +137,14 @@ async def _move(request: web.Request) -> web.StreamResponse:
         first=side == "first",
         # An untouched field must not undo a colleague's new title.
         title=field(form, "title") if field(form, "title") != field(form, "old_title") else None,
-        mine="author" in request.query,
+        mine=wanted.circle is None and ("author" in request.query or "viewed" in form),
     )
     try:
         async with aclosing(collections.move(move)) as steps:
             [done] = [step async for step in steps if isinstance(step, MoveSummary)]
     except DomainError as error:
+        if "viewed" in form:
+            return web.json_response({"warnings": [sentence(error.message)]})
         return await _move_form(request, status=422, refusal=error, typed=form)
     warnings = [
         *done.notes,
@@ -149,12 +152,29 @@ async def _move(request: web.Request) -> web.StreamResponse:
     ]
     if done.left[_NAMED:]:
         warnings.append(f"{len(done.left) - _NAMED} more stay there too")
-    viewed = field(form, "viewed_folder")
-    if shown := field(form, "viewed_item") or (not viewed and item):
-        return face.saved(request, f"/items/{quote(shown, safe='')}", warnings)
-    # The viewed folder may have moved, or have lost its last item.
-    for path in (viewed or done.to, done.to, wanted.folder):
-        tree = TreeView(await collections.branch(replace(wanted, folder=path, limit=1)), near)
+    if "viewed" in form:
+        onward = await _onward(face, near, field(form, "viewed"), done.to)
+        if onward is not None:
+            face.saved(request, onward, warnings)
+        return web.json_response({"to": done.to, "onward": onward, "warnings": [*map(sentence, warnings)]})
+    if item:
+        return face.saved(request, f"/items/{quote(item, safe='')}", warnings)
+    return face.saved(request, (await _first_folder(face, near, wanted, done.to, wanted.folder))[1], warnings)
+
+
+async def _onward(face: Face, near: Near, viewed: str, to: str) -> str | None:
+    """Find another address for the view of a folder that has moved, or has lost its last item."""
+    if not viewed.startswith("/folder?"):
+        return None
+    wanted = _wanted(dict(parse_qsl(viewed.partition("?")[2])), near)
+    path, address = await _first_folder(face, near, wanted, wanted.folder, to)
+    return None if path == wanted.folder else address
+
+
+async def _first_folder(face: Face, near: Near, wanted: TreeRequest, *paths: str) -> tuple[str, str]:
+    """Choose the first of some folders that exists, or else the top. Return its path and its address."""
+    for path in (*paths, TOP):
+        tree = TreeView(await face.services.collections.branch(replace(wanted, folder=path, limit=1)), near)
         if tree.folder.children:
             break
-    return face.saved(request, tree.address(tree.folder.path), warnings)
+    return path, tree.address(tree.folder.path)

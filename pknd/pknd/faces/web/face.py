@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hmac
+import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from hashlib import blake2b
@@ -21,6 +22,7 @@ from pkn_protocol.control.summaries import ItemSummary
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.faces.services import Services
+from pknd.faces.web import signs
 from pknd.faces.web.advice import way_on
 from pknd.faces.web.gate import Gate
 from pknd.faces.web.mentions import with_mentions
@@ -48,6 +50,8 @@ from pknd.storage.store.changes import Changes
 
 COOKIE = web.RequestKey("cookie", str)
 UNREAD = web.RequestKey("unread", int)
+SHOWN = web.RequestKey("shown", tuple[str, Mapping[str, Any]])
+"""The template of the answer and its values, for the sidebar."""
 ON_PHONE = web.AppKey("on_phone", bool)
 TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
 
@@ -193,6 +197,9 @@ class Face:
             "in_words": in_words,
         }
         self._templates.globals |= {
+            **{one.__name__: one for one in (signs.icon, signs.avatar, signs.tile)},
+            "kind_icon": signs.kind_icon,
+            "hue": signs.hue,
             "circle_names": services.collections.circle_names,
             "old_trust": services.old_trust,
             "most_uploaded": MOST_COPIED_BYTES,
@@ -200,7 +207,7 @@ class Face:
 
     def prepare(self) -> None:
         """Compile the templates of the first views; blocking."""
-        shared = ("base", "parts", "inbox_link", "collection/parts", "collection/menu", "verdicts")
+        shared = ("base", "parts", "sidebar", "icons", "collection/parts", "collection/tree", "verdicts")
         for name in (*shared, "home", "news", "alerts", "search", "found"):
             self._templates.get_template(f"{name}.html")
 
@@ -245,7 +252,12 @@ class Face:
         """Render a template as the answer."""
         if request.headers.get("Sec-Fetch-Mode", "navigate") == "navigate":
             context["saved"] = self._saved.pop(request.get(COOKIE, ""), None)
-        text = self._templates.get_template(template).render(
+        request[SHOWN] = template, context
+        text = self.text(request, template, **context)
+        return web.Response(text=text, status=status, content_type="text/html", charset="utf-8")
+
+    def text(self, request: web.Request, template: str, **context: Any) -> str:
+        return self._templates.get_template(template).render(
             here=request.path,
             on_phone=ON_PHONE in request.app,
             admitted=COOKIE in request,
@@ -253,7 +265,6 @@ class Face:
             token=self.gate.form_token(request.get(COOKIE, "")),
             **context,
         )
-        return web.Response(text=text, status=status, content_type="text/html", charset="utf-8")
 
     def saved(
         self, request: web.Request, address: str, warnings: Sequence[str], *, draft: str = ""
@@ -294,6 +305,11 @@ def field(fields: Mapping[str, Any], name: str) -> str:
     """A text of a form, empty where there is none; browsers send line breaks as CR LF."""
     value = fields.get(name, "")
     return value.replace("\r\n", "\n") if isinstance(value, str) else ""
+
+
+def own_address(given: str) -> str | None:
+    """Accept an address from a form only if it stays within the web interface."""
+    return given if re.fullmatch(r"/(?![/\\])[!-~]*", given) else None
 
 
 def go_to(address: str) -> web.Response:

@@ -30,10 +30,15 @@ async def counted(request: web.Request, handler: Handler) -> web.StreamResponse:
 
 
 async def read_entries(request: web.Request, item: str) -> None:
-    """Mark the news about an item as read. A view that only refreshes itself may have no reader."""
+    """Mark the news about an item as read."""
     news = request.app[FACE].services.news
-    if _is_navigation(request) and "Sec-Purpose" not in request.headers and await news.opened(item):
+    if is_read(request) and await news.opened(item):
         request[UNREAD] = await news.unread()
+
+
+def is_read(request: web.Request) -> bool:
+    """Tell whether a person will see the answer, which is not so for a refresh or a prefetch."""
+    return _is_navigation(request) and "Sec-Purpose" not in request.headers
 
 
 def _is_navigation(request: web.Request) -> bool:

@@ -36,6 +36,8 @@ from pknd.faces.web import (
     review,
     searching,
     sharing,
+    shelf,
+    sidebar,
     sources,
     suggestions,
     trash,
@@ -116,6 +118,8 @@ def all_routes() -> list[web.RouteDef]:
         devices,
         feeds,
         sharing,
+        shelf,
+        sidebar,
         sources,
         trash,
     )
@@ -124,8 +128,9 @@ def all_routes() -> list[web.RouteDef]:
 
 def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteDef]) -> web.Application:
     """Put routes and the static files behind a guard."""
-    made = web.Application(middlewares=[guard, _errors_as_views, inbox.counted], client_max_size=_FORM_BYTES)
-    made[FACE] = face
+    middlewares = [guard, sidebar.with_sidebar, _errors_as_views, inbox.counted]
+    made = web.Application(middlewares=middlewares, client_max_size=_FORM_BYTES)
+    made[FACE], made[sidebar.OPEN] = face, {}
     made.on_response_prepare.append(_with_headers)
     made.add_routes([web.get("/static/style.css", _style), web.get("/static/{name:.+}", _static)])
     for route in routes:

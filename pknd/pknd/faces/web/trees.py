@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
 from pkn_protocol.control.items import ItemDetail
@@ -15,6 +16,25 @@ SIDEBAR_ROWS = 50
 """Items and subfolders of one level beside a text. The folder's own view has all."""
 
 
+class Root(NamedTuple):
+    """The tree of a circle or of another person, or else the user's own."""
+
+    circle: str | None = None
+    author: str | None = None
+
+    @property
+    def query(self) -> str:
+        return urlencode({name: value for name, value in self._asdict().items() if value})
+
+    def address(self, path: str = TOP) -> str:
+        # Paths stand in the query, where no browser shortens them.
+        if path != TOP:
+            return f"/folder?{self.query}{'&' if any(self) else ''}path={quote(path)}"
+        if self.circle is not None:
+            return "/circle?" + urlencode({"name": self.circle})
+        return "/mine" if self.author is None else f"/people/{self.author}"
+
+
 class TreeView:
     rows = SIDEBAR_ROWS
 
@@ -23,16 +43,14 @@ class TreeView:
         self.folder = branch.levels[-1]
         self.is_writable = not branch.is_read_only
         if branch.circle is not None:
-            self.name, self.query = branch.circle, urlencode({"circle": branch.circle})
-            self._top = "/circle?" + urlencode({"name": branch.circle})
+            self.name, self.root, self.query = branch.circle, Root(branch.circle), Root(branch.circle).query
         else:
             by = near.by_id(branch.author or "", "somebody", claimed=False)
-            self.name, self.query = "My notes" if by.own else by.name, urlencode({"author": by.id})
-            self._top, self.is_writable = f"/people/{by.id}", by.own
+            self.name, self.query = "My notes" if by.own else by.name, Root(author=by.id).query
+            self.root, self.is_writable = Root(author=None if by.own else by.id), by.own
 
     def address(self, path: str = TOP) -> str:
-        # Paths stand in the query, where no browser shortens them.
-        return self._top if path == TOP else f"/folder?{self.query}&path={quote(path)}"
+        return self.root.address(path)
 
     def write_address(self, title: str = "") -> str:
         values = {"to": self.circle, "folder": self.folder.path[1:], "title": title}

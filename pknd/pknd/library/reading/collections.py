@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import Counter
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Sequence
 from contextlib import aclosing
 from dataclasses import replace
 
@@ -19,7 +19,9 @@ from pkn_protocol.control.collections import (
 from pkn_protocol.control.work import Progress
 from pkn_protocol.records.ids import cid_text, did_key
 from pkn_protocol.records.paths import TOP, names_in, trail
+from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.library.editing.filing import place_items, set_folders
 from pknd.library.editing.moves import no_folder, plan_move
@@ -64,6 +66,15 @@ class Branch:
     """The user is a reader in the circle."""
 
 
+@value_class
+class TeamTree:
+    """A circle and its sections by their names. The user is a reader in those that are `read_only`."""
+
+    name: str
+    sections: tuple[str, ...]
+    read_only: frozenset[str]
+
+
 class Collections:
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
@@ -73,6 +84,33 @@ class Collections:
         """List the names of the user's circles (teams), without reading the database."""
         view = self._publisher.people
         return sorted((audience_label(view, one) for one in view.circles), key=name_order)
+
+    def teams(self) -> list[TeamTree]:
+        """List the user's circles with their sections, without reading the database."""
+        view = self._publisher.people
+        names = {one: audience_label(view, one) for one in view.circles}
+        read_only = frozenset(name for one, name in names.items() if only_reads(view, one))
+        found = [
+            TeamTree(
+                name,
+                tuple(sorted((names[part.id] for part in view.sections_of(one)), key=name_order)),
+                read_only,
+            )
+            for one, name in names.items()
+            if followed_team(view.circles[one]) not in names
+        ]
+        return sorted(found, key=lambda one: name_order(one.name))
+
+    async def levels(self, requests: Sequence[TreeRequest]) -> list[Level | None]:
+        """List the contents of single folders. None stands for one whose collection is gone."""
+
+        def level(db: sqlite3.Connection, request: TreeRequest) -> Level | None:
+            try:
+                return _level(self._reader(db, request), checked_folder(request.folder), request.limit)
+            except DomainError:
+                return None
+
+        return await self._env.store.read(lambda db: [level(db, one) for one in requests])
 
     async def tree(self, request: TreeRequest) -> Tree:
         """List the items and subfolders of a folder, down to the requested depth."""
@@ -170,10 +208,7 @@ class Collections:
 
     def _branch(self, db: sqlite3.Connection, request: TreeRequest, skip: int = 0) -> Branch:
         reader, folder, limit = self._reader(db, request), checked_folder(request.folder), request.limit
-        levels = []
-        for path in trail(folder):
-            found = reader.children(path, limit=limit + 1, skip=skip if path == folder else 0)
-            levels.append(Level(path, reader.folder(path).label, found[:limit], len(found) > limit))
+        levels = [_level(reader, path, limit, skip if path == folder else 0) for path in trail(folder)]
         view = self._publisher.people
         audience = None if request.circle is None else find_audience(view, request.circle)
         circle = None if audience is None else audience_label(view, audience)
@@ -189,3 +224,8 @@ class Collections:
             clean_tags(request.tags), None, request.kind, request.since, audience, self._env.now()
         )
         return TreeReader(db, replace(wanted, private=request.private), owner)
+
+
+def _level(reader: TreeReader, path: str, limit: int, skip: int = 0) -> Level:
+    found = reader.children(path, limit=limit + 1, skip=skip)
+    return Level(path, reader.folder(path).label, found[:limit], len(found) > limit)

@@ -8,18 +8,16 @@ const textAt = (address) => fetch(address).then((answer) => (answer.ok ? answer.
 
 if (field) {
   // The view makes room for the results and comes back when the field is empty: nothing is lost, nothing jumps.
-  const results = document.createElement("div");
-  results.className = "text found live";
+  const results = document.createElement("main");
+  results.className = "sheet found live";
   results.hidden = true;
   const status = document.createElement("p");
   status.className = "note";
   status.setAttribute("role", "status");
   const list = document.createElement("ol");
+  list.className = "list results after";
   results.append(status, list);
-  const form = field.closest(".ask");
-  (form || main).after(results);
-  const others = form ? [...main.querySelectorAll(".text > section, .beside")] : [main];
-  if (form) results.classList.remove("text");
+  main.after(results);
   const began = field.value;
   let asking = false;
   let wantsFirst = false;
@@ -34,7 +32,7 @@ if (field) {
     }
     if (words !== field.value.trimStart()) return showFor(field.value.trimStart());
     results.hidden = !show;
-    others.forEach((part) => (part.hidden = show));
+    main.hidden = show;
     if (!show) return;
     list.innerHTML = rows;
     status.textContent = list.children.length
@@ -54,12 +52,14 @@ if (field) {
   field.addEventListener("compositionend", look);
 
   document.addEventListener("keydown", (event) => {
-    const typing = event.target.matches("input, textarea, select");
+    const typing = event.target.matches("input, textarea, select") || event.target.isContentEditable;
     const links = [...document.querySelectorAll(".found h2 a, .says .what a:first-of-type")].filter((a) => a.offsetParent);
     const at = links.indexOf(document.activeElement);
     if (event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
-    if (event.key === "/" && !typing) field.select();
-    else if (event.key === "?" && (!typing || (event.target === field && !field.value))) document.querySelector("#keys").showModal();
+    if (event.key === "/" && !typing) {
+      if (!field.checkVisibility()) document.querySelector("#sidebar").showPopover();
+      field.select();
+    } else if (event.key === "?" && (!typing || (event.target === field && !field.value))) document.querySelector("#keys").showModal();
     else if (event.key === "Escape" && !results.hidden) {
       field.value = began;
       field.focus();
@@ -82,7 +82,7 @@ if (followed) {
   const typedIn = (part) => [...part.querySelectorAll("textarea, input:not([type])")].some((one) => one.value !== one.defaultValue);
   const inUse = (part) =>
     typedIn(part) ||
-    part.querySelector("details[open]:not(.callout, .suggestion), :focus-visible, :active, [aria-busy]") ||
+    part.querySelector("details[open]:not(.callout, .suggestion, .same), :focus-visible, :active, [aria-busy]") ||
     [...part.querySelectorAll("audio, video")].some((one) => one.currentTime && !one.ended);
   let isFirstDay = Boolean(document.querySelector("#first"));
   // A reload would cancel the link that the user has just followed.
@@ -109,7 +109,7 @@ if (followed) {
     if (data === followed.dataset.digest) return;
     followed.dataset.digest = data;
     const mine = ++asked;
-    const text = await textAt(location.pathname);
+    const text = await textAt(location.pathname + location.search);
     if (mine !== asked) return;
     if (text) take(new DOMParser().parseFromString(text, "text/html"));
     else followed.dataset.digest = ""; // the next event asks again
@@ -133,7 +133,7 @@ if (followed) {
 }
 
 for (const code of navigator.clipboard ? document.querySelectorAll("[data-copy]") : []) {
-  const button = Object.assign(document.createElement("button"), { className: "main after", textContent: "Copy" });
+  const button = Object.assign(document.createElement("button"), { className: "primary after", textContent: "Copy" });
   button.addEventListener("click", () =>
     navigator.clipboard.writeText(code.textContent).then(
       () => (button.textContent = "Copied"),

@@ -1,0 +1,33 @@
+"""Favourites, pins, and the view of recently viewed pages."""
+
+from __future__ import annotations
+
+from urllib.parse import quote
+
+from aiohttp import web
+
+from pknd.faces.web.face import FACE, field, own_address
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/viewed", _viewed),
+        web.post("/items/{item}/favourite", _mark),
+        web.post("/items/{item}/pin", _mark),
+    ]
+
+
+async def _viewed(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    return face.render(request, "viewed.html", viewed=await face.services.shelf.viewed())
+
+
+async def _mark(request: web.Request) -> web.StreamResponse:
+    face, ref = request.app[FACE], request.match_info["item"]
+    fields, notes = await face.form(request), []
+    wanted = field(fields, "wanted") == "yes"
+    if request.path.endswith("/pin"):
+        notes = await face.services.shelf.pin(ref, wanted=wanted)
+    else:
+        await face.services.shelf.star(ref, wanted=wanted)
+    return face.saved(request, own_address(field(fields, "back")) or f"/items/{quote(ref, safe='')}", notes)

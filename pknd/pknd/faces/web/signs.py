@@ -1,0 +1,48 @@
+"""Icons, avatars and the tiles of teams. Templates call these many times in a view, so they are cached."""
+
+from __future__ import annotations
+
+from functools import lru_cache
+from zlib import crc32
+
+from markupsafe import Markup
+
+_HUES = 6
+_ICONS = {"question": "question", "file": "file", "bookmark": "bookmark"}
+
+
+@lru_cache(maxsize=256)
+def icon(name: str, label: str = "", classes: str = "") -> Markup:
+    """Show a symbol of templates/icons.html. Screen readers pass over one without a label."""
+    meaning = Markup('role="img" aria-label="{}"').format(label) if label else Markup('aria-hidden="true"')
+    classes = f"icon {classes}".strip()
+    return Markup('<svg class="{}" {}><use href="#i-{}"/></svg>').format(classes, meaning, name)
+
+
+def kind_icon(kind: str) -> Markup:
+    return icon(_ICONS.get(kind, "page"))
+
+
+def hue(key: str) -> str:
+    """Choose a colour by a key, so that it is the same on every machine."""
+    return f"hue-{crc32(key.encode(errors='replace')) % _HUES + 1}"
+
+
+@lru_cache(maxsize=256)
+def avatar(person: str, name: str, large: bool = False) -> Markup:
+    letters = "".join(_first_letter(word) for word in name.split())[: 2 if large else 1].upper()
+    return _sign(f"avatar {'large ' * large}{hue(person)}", letters)
+
+
+@lru_cache(maxsize=64)
+def tile(team: str) -> Markup:
+    name = team.rpartition("/")[2]
+    return _sign(f"tile team {hue(name)}", _first_letter(name))
+
+
+def _first_letter(word: str) -> str:
+    return next(filter(str.isalnum, word), "")
+
+
+def _sign(classes: str, letters: str) -> Markup:
+    return Markup('<span class="{}" data-letters="{}" aria-hidden="true"></span>').format(classes, letters)

@@ -1,0 +1,71 @@
+// The trees of the sidebar: folders load when they open, arrow keys walk, and the place stays in sight.
+
+const scroller = document.querySelector("#places")?.parentElement;
+
+/**
+ * Find the arrow and the contents of a row, if it is a folder.
+ * @param {Element} row
+ */
+export const folderOf = (row) =>
+  row.nextElementSibling instanceof HTMLDetailsElement ? row.nextElementSibling : null;
+
+/**
+ * Tell the daemon that a folder is open or closed, so that the next view shows it so. Load an open one.
+ * @param {HTMLDetailsElement} folder
+ * @param {boolean} open
+ */
+export async function unfold(folder, open) {
+  const list = folder.querySelector(":scope > [data-rows]");
+  if (!list) return;
+  const query = new URLSearchParams(folder.closest("[data-tree]")?.getAttribute("data-tree") ?? "");
+  query.set("path", list.getAttribute("data-rows") ?? "/");
+  if (!open) query.set("closed", "1");
+  const answer = await fetch(`/tree?${query}`).catch(() => null);
+  // After a failure the link to the folder's own view stays.
+  if (open && answer?.ok && list.querySelector(":scope > [data-unloaded]")) list.innerHTML = await answer.text();
+}
+
+scroller?.addEventListener("click", ({ target }) => {
+  const folder = target instanceof Element ? target.closest("summary")?.parentElement : null;
+  if (folder instanceof HTMLDetailsElement) unfold(folder, !folder.open);
+});
+
+scroller?.addEventListener("keydown", (event) => {
+  const row = event.target;
+  if (event.ctrlKey || event.metaKey || event.altKey || event.shiftKey) return;
+  if (!(row instanceof HTMLElement && row.matches(".entry"))) return;
+  const rows = [...scroller.querySelectorAll("a")].filter((one) => one.matches(".entry") && one.checkVisibility());
+  const at = rows.findIndex((one) => one === row);
+  const folder = folderOf(row);
+  const opens = event.key === "ArrowRight";
+  /** @type {Element | null | undefined} */
+  let next = null;
+  if (event.key === "ArrowDown") next = rows[at + 1];
+  else if (event.key === "ArrowUp") next = rows[at - 1];
+  else if (!opens && event.key !== "ArrowLeft") return;
+  else if (folder && folder.open !== opens) folder.querySelector("summary")?.click();
+  else next = opens ? folder && rows[at + 1] : row.closest("details")?.previousElementSibling;
+  if (next instanceof HTMLElement) next.focus();
+  event.preventDefault();
+});
+
+/** Scroll as in the view before, and then no farther than the current page needs. */
+function showPlace() {
+  if (!scroller) return;
+  scroller.scrollTop = Number(sessionStorage.getItem("sidebar"));
+  const current = scroller.querySelector("#places [aria-current]")?.getBoundingClientRect();
+  const frame = scroller.getBoundingClientRect();
+  if (current && (current.top < frame.top || current.bottom > frame.bottom)) {
+    // Near the lower edge, so that its folders are in sight above it.
+    scroller.scrollTop += current.bottom - frame.bottom + 2 * current.height;
+  }
+}
+showPlace();
+document.querySelector("#sidebar")?.addEventListener("toggle", showPlace);
+scroller?.addEventListener("scroll", () => sessionStorage.setItem("sidebar", String(scroller.scrollTop)), {
+  passive: true,
+});
+
+for (const list of document.querySelectorAll("details[open] > [data-rows]:has(> [data-unloaded])")) {
+  if (list.parentElement instanceof HTMLDetailsElement && list.checkVisibility()) unfold(list.parentElement, true);
+}

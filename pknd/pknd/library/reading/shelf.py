@@ -1,0 +1,214 @@
+"""Pages kept at hand: the user's favourites and recently viewed ones, and a team's pinned ones."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import asdict, dataclass, field
+from typing import NamedTuple
+
+import cbor2
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
+from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.places import Placement
+from pknd.base.errors import DomainError
+from pknd.base.wakeup import Wakeup
+from pknd.library.editing.filing import set_folders
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.references import find_item
+from pknd.social.circles.read_only import check_writer, only_reads
+from pknd.social.trust.audiences import audience_label, find_circle
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.storage.environment import Environment
+from pknd.storage.store.errors import DiskFull
+from pknd.storage.store.records.audience_changes import present_id
+from pknd.storage.store.records.folder_settings import setting_of, settings_in
+from pknd.storage.store.records.lookup import Filter, decoded, filter_clauses
+from pknd.storage.store.records.places import key_path
+from pknd.storage.store.records.states import OF_ITEM, state_of
+from pknd.storage.store.settings import get_setting, put_setting
+
+PINS = "/.pinned"
+"""An item is pinned while the folder with its id below this one has a title (SPEC, Pages, The tree)."""
+MOST_FAVOURITES, MOST_VIEWED, MOST_PINS = 100, 50, 24
+_SETTING = "shelf"
+_SAVE_SECONDS = 30.0
+"""Views are saved together. Each commit syncs the disk and wakes all open tabs."""
+_VISIT_MS = 30 * 60_000
+"""A longer pause ends a visit."""
+
+
+class Shelved(NamedTuple):
+    id: str
+    title: str
+    kind: str
+    audience: str
+    folder: str
+    excerpt: str
+
+
+class Marks(NamedTuple):
+    item: str
+    is_favourite: bool
+    is_pinned: bool
+    pins_in: str | None
+    """The name of the item's circle, if the user may pin there."""
+
+
+@dataclass(slots=True)
+class _Kept:
+    """Only ids and times, so that erased words leave nothing here."""
+
+    favourites: list[Cid] = field(default_factory=list)
+    viewed: list[Cid] = field(default_factory=list)
+    visits: dict[str, list[int]] = field(default_factory=dict)
+    """For each circle, the end of the visit before and the latest moment of the last one."""
+
+
+class Shelf:
+    """Favourites, views and visits stay on this machine. Pins are records of the circle."""
+
+    def __init__(self, env: Environment, publisher: Publisher) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._kept: _Kept | None = None
+        self._changed = Wakeup()
+        self._starring = asyncio.Lock()
+
+    async def run(self) -> None:
+        while True:
+            await self._changed.wait(gather=_SAVE_SECONDS)
+            with suppress(DiskFull):
+                await self._save(await self._loaded())
+
+    async def close(self) -> None:
+        if self._changed.is_set():
+            # A full or damaged store must not hold up the stop.
+            with suppress(Exception):
+                await self._save(await self._loaded())
+
+    async def favourites(self) -> list[Shelved]:
+        return await self._shown((await self._loaded()).favourites)
+
+    async def viewed(self, limit: int = MOST_VIEWED) -> list[Shelved]:
+        """List the pages that the user opened, the last first."""
+        return (await self._shown((await self._loaded()).viewed))[:limit]
+
+    async def note_view(self, item: str) -> None:
+        kept, cid = await self._loaded(), parse_cid(item)
+        kept.viewed = list(dict.fromkeys((cid, *kept.viewed)))[:MOST_VIEWED]
+        self._changed.set()
+
+    async def visit(self, circle: str) -> int | None:
+        """Note a look at a circle's home. Return the end of the visit before this one, if there was one."""
+        kept, now = await self._loaded(), self._env.now()
+        audience = find_circle(self._publisher.people, circle).id
+        before, latest = kept.visits.get(audience, (0, 0))
+        before = latest if now - latest > _VISIT_MS else before
+        kept.visits[audience] = [before, now]
+        self._changed.set()
+        return before or None
+
+    async def marks(self, item: str) -> Marks:
+        favourites, view, cid = (
+            tuple((await self._loaded()).favourites),
+            self._publisher.people,
+            parse_cid(item),
+        )
+
+        def work(db: sqlite3.Connection) -> Marks:
+            is_favourite = cid in favourites or any(present_id(db, one) == cid for one in favourites)
+            circle = state_of(db, cid).circle
+            if circle is None or circle not in view.circles or only_reads(view, circle):
+                return Marks(item, is_favourite, False, None)
+            is_pinned = bool(setting_of(db, circle, f"{PINS}/{item}").title)
+            return Marks(item, is_favourite, is_pinned, audience_label(view, circle))
+
+        return await self._env.store.read(work)
+
+    async def star(self, ref: str, *, wanted: bool) -> None:
+        """Add a favourite or remove it. Raises DomainError if there are too many."""
+        kept = await self._loaded()
+
+        def work(db: sqlite3.Connection) -> list[Cid]:
+            item = find_item(db, ref).record.item_id
+            others = [one for one in kept.favourites if present_id(db, one) != item]
+            if wanted and len(others) >= MOST_FAVOURITES:
+                # Until now they were kept, since a page can come back from the trash.
+                others = [one for one in others if self._read(db, [one])]
+            if wanted and len(others) >= MOST_FAVOURITES:
+                message = f"you already have {MOST_FAVOURITES} favourites, the maximum"
+                raise DomainError(ErrorCode.CONFLICT, message, "remove one first")
+            return [*others, item] if wanted else others
+
+        async with self._starring:
+            kept.favourites = await self._env.store.read(work)
+            await self._save(kept)
+
+    async def pinned(self, circle: str) -> list[Shelved]:
+        """List a circle's pinned pages in the order of pinning."""
+        audience = find_circle(self._publisher.people, circle).id
+        return await self._env.store.read(lambda db: self._pinned(db, audience))
+
+    async def pin(self, ref: str, *, wanted: bool) -> list[str]:
+        """Pin a page for all in its circle, or end that. Return a sentence if it did not work."""
+        view = self._publisher.people
+
+        def work(db: sqlite3.Connection) -> tuple[str, str]:
+            state = state_of(db, find_item(db, ref).record.item_id)
+            if state.circle is None or state.circle not in view.circles:
+                raise DomainError(ErrorCode.BAD_REQUEST, "only a page of your team can be pinned")
+            check_writer(view, state.circle)
+            if wanted and len(self._pinned(db, state.circle)) >= MOST_PINS:
+                message = f"{MOST_PINS} pages are pinned already, the maximum"
+                raise DomainError(ErrorCode.CONFLICT, message, "unpin one first")
+            return state.circle, f"{PINS}/{cid_text(state.item)}"
+
+        circle, path = await self._env.store.read(work)
+        setting = {(circle, path): Placement(folder=path, title="pinned" if wanted else "")}
+        failed = await set_folders(self._env.store, self._publisher, setting)
+        return ["the pin was last changed at a time ahead of this machine's clock; try again later"] * len(
+            failed
+        )
+
+    def _pinned(self, db: sqlite3.Connection, circle: str) -> list[Shelved]:
+        ids = []
+        for name, one in sorted(settings_in(db, circle, PINS).items(), key=lambda pair: pair[1].titled):
+            with suppress(ValueError):
+                ids += [parse_cid(name)] if one.title else []
+        label = audience_label(self._publisher.people, circle)
+        return [one for one in self._read(db, ids) if one.audience == label][:MOST_PINS]
+
+    async def _shown(self, items: Iterable[Cid]) -> list[Shelved]:
+        ids = tuple(items)
+        return await self._env.store.read(lambda db: self._read(db, ids)) if ids else []
+
+    def _read(self, db: sqlite3.Connection, items: Iterable[Cid]) -> list[Shelved]:
+        """Read the items that are still there, outside of the trash and of circles that the user has left."""
+        view, found = self._publisher.people, {}
+        clause, values = filter_clauses(Filter(now=self._env.now()))
+        columns = "record.item, title, kind, circle, audience, folder, block"
+        query = f"SELECT {columns} FROM {OF_ITEM} AND live AND {clause}"  # noqa: S608
+        for cid in items:
+            row = db.execute(query, (cid, *values)).fetchone()
+            row = row or db.execute(query, (present_id(db, cid), *values)).fetchone()
+            if row is not None and (row[3] is None or row[3] in view.circles):
+                item, title, kind, _, audience, folder, block = row
+                label, path = audience_label(view, audience or PUBLIC), key_path(folder or TOP)
+                excerpt = getattr(decoded(block).body, "excerpt", "") or ""
+                found[item] = Shelved(cid_text(item), title, kind, label, path, excerpt)
+        return list(found.values())
+
+    async def _loaded(self) -> _Kept:
+        if self._kept is None:
+            stored = await self._env.store.read(lambda db: get_setting(db, _SETTING))
+            self._kept = self._kept or _Kept(**cbor2.loads(stored or cbor2.dumps({})))
+        return self._kept
+
+    async def _save(self, kept: _Kept) -> None:
+        data = cbor2.dumps(asdict(kept))
+        await self._env.store.write(lambda db: put_setting(db, _SETTING, data))
