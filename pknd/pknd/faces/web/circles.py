@@ -29,6 +29,7 @@ def routes() -> list[web.RouteDef]:
     return [
         web.get("/circles", _all),
         web.get("/circle", partial(_one, said)),
+        web.get("/circle/people", partial(_one, said)),
         web.post(f"/circles/{{act:{_ACTS}}}", partial(_act, said)),
     ]
 
