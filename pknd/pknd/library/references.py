@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import sqlite3
 from base64 import b32decode
-from collections.abc import Sequence
 
 from pkn_protocol.control.errors import Candidate, ErrorCode
 from pkn_protocol.control.references import FIRST_VERSION, VERSION_MARK, split_version, without_address
@@ -12,14 +11,16 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import CID_BYTES, Cid, cid_text
 from pkn_protocol.records.model import ABOUT_KINDS, Record
 from pkn_protocol.records.rosters import name_in
-from pkn_protocol.text.ancestry import Ancestry
 from pknd.base.errors import DomainError
 from pknd.storage.store.records.audience_changes import new_item_of, new_item_within, notice_of
 from pknd.storage.store.records.drops import items_of_dropped
 from pknd.storage.store.records.item_names import titled
-from pknd.storage.store.records.lookup import Held, current, get, versions, with_prefix
+from pknd.storage.store.records.lookup import Held, current, get, with_prefix
 from pknd.storage.store.records.remarks import current_remark, edited_comment
 from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.records.version_list import (
+    numbered_versions,
+)
 
 _BEGINNING = "bafyrei"
 _LEAST_CHARS = 4
@@ -194,13 +195,6 @@ def version_before(db: sqlite3.Connection, held: Held) -> Held:
     return before
 
 
-def version_numbers(held: Sequence[Held], item: Cid) -> dict[Cid, int]:
-    """Number an item's stored versions, oldest first. The original is 1, even if it is missing."""
-    ages = {one.record.id: (one.record.time, bytes(one.record.id)) for one in held if one.record.id != item}
-    ordered = Ancestry({one.record.id: one.record.replaces for one in held}).in_order(ages, ages.__getitem__)
-    return {item: 1, **{cid: number for number, cid in enumerate(ordered, 2)}}
-
-
 def _number_of(version: str, typed: str, reference: str) -> int:
     if version.isascii() and version.isdigit() and len(version) <= _NUMBER_CHARS and int(version):
         return int(version)
@@ -215,14 +209,13 @@ def _numbered(db: sqlite3.Connection, held: Held, number: int) -> Held:
     if number == 1:
         return _first(db, held)
     item = held.record.item_id
-    found = versions(db, item)
-    numbers = version_numbers(found, item)
-    for one in found:
-        if numbers[one.record.id] == number:
-            return one
+    found = numbered_versions(db, item, before=number + 1, limit=1)
+    newest = found[0][0] if found else 1
+    if newest == number:
+        return found[0][1]
     raise DomainError(
         ErrorCode.NO_SUCH_ITEM,
-        f"there is no version {number} of it: the newest is {max(numbers.values())}",
+        f"there is no version {number} of it: the newest is {newest}",
         NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)}),
     )
 

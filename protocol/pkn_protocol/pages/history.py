@@ -72,9 +72,13 @@ class History(Ancestry[Cid]):
         """Return all that some versions follow, directly or not."""
         return self.upto(parent for cid in versions for parent in self.parents.get(cid, ()))
 
+    def shared(self, sides: Sequence[Collection[Cid]]) -> list[Cid]:
+        """Find the nearest versions that all sides have or follow."""
+        return self.newest(set.intersection(*map(self.upto, sides)))
+
     def common(self, one: Collection[Cid], other: Collection[Cid]) -> list[Cid]:
         """Find the nearest shared versions. A missing one that no drop names yields to the others."""
-        nearest = super().common(one, other)
+        nearest = self.shared([one, other])
         return [cid for cid in nearest if cid in self.versions or cid in self.dropped] or nearest
 
     def wording(self, heads: Sequence[Cid], leader: Cid, has_text: Callable[[Record], bool]) -> Wording:
@@ -107,7 +111,7 @@ class History(Ancestry[Cid]):
 
     def base_of(self, versions: Sequence[Cid]) -> Item | None:
         """Find the nearest version that some versions share. None if it is ambiguous or missing."""
-        nearest = self.newest(set.intersection(*(self.upto([cid]) for cid in versions)))
+        nearest = self.shared([[cid] for cid in versions])
         held = [body_of(self.versions[cid]) for cid in nearest if cid in self.versions]
         return held[0] if len(held) == 1 else None
 

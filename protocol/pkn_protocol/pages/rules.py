@@ -5,9 +5,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from pkn_protocol.pages.history import History, body_of, wording_of
+from pkn_protocol.pages.recent import RecentHistory
 from pkn_protocol.pages.rights import Knowledge, Rights, rights_of
 from pkn_protocol.pages.state import PAGE, ItemState, Position, Trash, Wording
 from pkn_protocol.records import drops, places
@@ -104,13 +105,7 @@ def after_version(
     """
     rights, body = Rights(state.owner, state.audience, state.kind == PAGE, known), body_of(version)
     if not (
-        state.heads
-        and (version.kind, version.audience) == (state.kind, state.audience)
-        and (known.first_author is not None or (rights.in_circle and body.owner in (None, state.owner)))
-        and version.id not in state.expected
-        and not (state.has_notice or is_notice(version))
-        and ATTACHED not in version.extra
-        and rights.may_change(version)
+        _is_plain_edit(state, version, rights)
         and all(cid in version.replaces and rights.may_replace(version, current[cid]) for cid in state.heads)
     ):
         return None
@@ -130,6 +125,45 @@ def after_version(
     )
 
 
+def after_fork(
+    state: ItemState, version: Record, history: RecentHistory, known: Knowledge
+) -> ItemState | None:
+    """Advance a circle's page by a version that no held one follows, and that may leave heads beside it.
+
+    None means that `item_state` is needed.
+    """
+    rights, body = Rights(state.owner, state.audience, True, known), body_of(version)
+    stated, names = body if rights.governs(version) else Item(""), _names([version])
+    if not (
+        rights.in_circle
+        and state.kind == PAGE
+        and _is_plain_edit(state, version, rights)
+        and any(map(history.counts, version.replaces))
+        # Otherwise these depend on the order of all versions.
+        and (body.path is None or body.placed is not None)
+        and stated.was in ((), state.was)
+        and stated.editors in (None, state.editors)
+        and names == state.names[: len(names)]
+    ):
+        return None
+    heads = sorted(history.newest((version.id, *state.heads)), key=history.age, reverse=True)
+    state = state._replace(heads=tuple(heads), stated=_position(version, state.stated, is_first=False))
+    return after_texts_of_fork(state, history, known)
+
+
+def after_texts_of_fork(state: ItemState, history: RecentHistory, known: Knowledge) -> ItemState | None:
+    """Advance a state with any number of heads after texts came or went. None: `item_state` is needed."""
+    if state.circle is None or state.has_notice or not state.heads:
+        return None
+
+    def is_readable(cid: Cid) -> bool:
+        return history.counts(cid) and known.has_text(history.versions[cid])
+
+    readable = sorted(history.nearest([state.heads], is_readable), key=history.age, reverse=True)
+    missing, shown = set(state.heads).difference(readable), readable or state.heads
+    return state._replace(wording=_merged(history, shown, shown[0], missing, known.has_text))
+
+
 def after_text(state: ItemState, head: Record, known: Knowledge) -> ItemState | None:
     """Advance a state after texts came or went. None means that `item_state` is needed."""
     is_plain = state.heads == (head.id,) and (state.circle is None or known.has_text(head))
@@ -139,6 +173,20 @@ def after_text(state: ItemState, head: Record, known: Knowledge) -> ItemState | 
 def names_of(body: Item) -> list[bytes]:
     """Hash the names by which a link finds a version."""
     return [former_name(key) for key in dict.fromkeys(map(name_key, (body.title, body.name or ""))) if key]
+
+
+def _is_plain_edit(state: ItemState, version: Record, rights: Rights) -> bool:
+    """Tell whether a version counts, and leaves the rights and the earlier versions as they are."""
+    keeps_owner = rights.in_circle and body_of(version).owner in (None, state.owner)
+    return (
+        bool(state.heads)
+        and (version.kind, version.audience) == (state.kind, state.audience)
+        and (rights.known.first_author is not None or keeps_owner)
+        and version.id not in state.expected
+        and not (state.has_notice or is_notice(version))
+        and ATTACHED not in version.extra
+        and rights.may_change(version)
+    )
 
 
 def _is_owners_notice(version: Record, rights: Rights) -> bool:
@@ -176,7 +224,17 @@ def _wording(
         past = history.upto([head]) if kept else set()
         return len(by_admins & past), len(kept & past), history.age(head)
 
-    wording = history.wording(readable, max(readable, key=lead), has_text)
+    return _merged(history, readable, max(readable, key=lead), missing, has_text)
+
+
+def _merged(
+    history: History,
+    readable: Sequence[Cid],
+    leader: Cid,
+    missing: set[Cid],
+    has_text: Callable[[Record], bool],
+) -> Wording:
+    wording = history.wording(readable, leader, has_text)
     return wording._replace(awaited=tuple(sorted(missing.union(wording.awaited).difference(wording.merged))))
 
 

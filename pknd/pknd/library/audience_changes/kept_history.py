@@ -15,7 +15,6 @@ from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.library.audience_changes.drafts import body_of
 from pknd.library.publishing.publisher import Draft
-from pknd.library.references import version_numbers
 from pknd.library.sources.carry_over import stored_text
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
@@ -25,6 +24,9 @@ from pknd.storage.store.records.item_names import titled
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.records.version_list import (
+    version_numbers,
+)
 
 
 def past_of(db: sqlite3.Connection, item: Cid, now: int) -> tuple[list[Held], list[Held]]:

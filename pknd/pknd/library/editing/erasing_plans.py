@@ -28,6 +28,7 @@ from pknd.library.versions.editors import is_admin, is_own, may_edit
 from pknd.social.circles.read_only import check_writer
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.distinct import distinct_records
 from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
 from pknd.storage.store.records.remarks import REMARKS, name_of
@@ -75,7 +76,11 @@ class Erasure:
 
 def is_joint(db: sqlite3.Connection, view: PeopleView, state: ItemState) -> bool:
     """Tell whether other people wrote on an item of one of the user's circles, also in dropped versions."""
-    query = "SELECT 1 FROM record WHERE item = ? AND kind IN (?, ?, ?) AND +author <> ? AND +audience = ?"
+    by_others = "+author <> ?5 AND +audience = ?6"
+    query = (
+        f"SELECT 1 FROM {distinct_records('?1')} AND kind IN (?2, ?3) AND {by_others}"  # noqa: S608
+        f" UNION ALL SELECT 1 FROM record WHERE item = ?1 AND kind = ?4 AND {by_others}"
+    )
     values = (state.item, PAGE, state.kind, DROP, view.me, state.circle)
     return state.circle in view.circles and db.execute(query, values).fetchone() is not None
 

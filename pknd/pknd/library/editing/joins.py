@@ -77,7 +77,7 @@ class Joins:
         """List the items that have several heads, one of them the user's."""
         query = (
             "SELECT item FROM item_state WHERE circle = ? AND live AND NOT attached AND state IS NOT NULL AND"
-            " (SELECT count(*) > 1 AND max(author = ?) FROM record WHERE item = item_state.item AND +head)"
+            " (SELECT count(*) > 1 AND max(author = ?) FROM record WHERE item = item_state.item AND head)"
         )
         return [Cid(item) for one in circles for (item,) in db.execute(query, (one, self._env.keys.author))]
 

@@ -8,10 +8,11 @@ from collections.abc import Callable, Sequence
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.pages import MergeRequest
 from pkn_protocol.control.steps import NextStep, Step
-from pkn_protocol.pages.history import History
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item
-from pkn_protocol.text.ancestry import Ancestry
+from pkn_protocol.text.ancestry import Ancestry, MergePlan
+from pkn_protocol.text.ancestry import plan_merge as plan_in
 from pkn_protocol.text.merge import merge_tags, merge_values
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -21,31 +22,34 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.editing.edit import origin_of
 from pknd.library.publishing.publisher import Draft
-from pknd.library.references import exact_ref, find_item, find_record, version_numbers
+from pknd.library.references import exact_ref, find_item, find_record
 from pknd.library.versions.editors import check_may_edit
 from pknd.library.versions.item_text import held_versions, read_wording
-from pknd.library.versions.successors import kind_after, replaced_by
+from pknd.library.versions.successors import kind_after, replaced_with
 from pknd.social.trust.audiences import widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.lookup import Held, time_of, versions
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.version_list import (
+    number_of,
+    recent_history,
+)
 
 _MARKDOWN = "text/markdown"
 
 
 @value_class
 class Merging:
-    """The versions that one merge combines, with the history needed to find their common base."""
+    """The versions that one merge combines, with their common bases."""
 
     held: Held  # a version of the item that gets the result
     own: tuple[Held, ...]  # the versions of that item to merge
     others: tuple[Held, ...]  # the versions to merge from the item's excerpts, or from its original
-    found: tuple[Held, ...]  # all versions of the item
-    known: tuple[Held, ...]  # `found`, and all versions of the items in `others`
-    ancestry: Ancestry[Cid]
-    numbers: dict[Cid, int]  # as in `pkn history`
+    numbers: dict[Cid, int]  # those of `own`, as in `pkn history`
+    plan: MergePlan[Cid]
+    base: Item | None  # the nearest version that `own` share
 
     @property
     def versions(self) -> tuple[Held, ...]:
@@ -70,23 +74,22 @@ def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], view: Pe
     item = held.record.item_id
     state = state_of(db, item)
     check_may_edit(state, view)
-    found = versions(db, item)
     named = {one.record.id: one for one in (find_item(db, other) for other in others)}
     if not others:
-        named = {one.record.id: one for one in found if one.record.id in state.readable} or {
-            held.record.id: held
-        }
+        named = {one.record.id: one for one in held_versions(db, state.readable) or [held]}
     elif len(named) == 1 or all(one.record.item_id != item for one in named.values()):
         named = {held.record.id: held, **named}
     foreign = [one for one in named.values() if one.record.item_id != item]
-    related = [*found, *(one for other in foreign for one in versions(db, other.record.item_id))]
-    ancestry = Ancestry({one.record.id: _written_from(one) for one in related})
+    history = recent_history(db, item)
+    ancestry: Ancestry[Cid] = history
+    if foreign or any(body_of(one.record).derived_from for one in named.values()):
+        items = {item, *(one.record.item_id for one in foreign)}
+        ancestry = Ancestry({one.record.id: _written_from(one) for cid in items for one in versions(db, cid)})
     for one in foreign:
         _check_related(held, one, ancestry)
         _check_readers(held, one, view.me)
-    own = [one for one in named.values() if one.record.item_id == item]
-    old = ancestry.upto(before for one in own for before in _written_from(one))
-    merged = [one for cid, one in named.items() if cid not in old]
+    ids = [cid for cid, one in named.items() if one.record.item_id == item]
+    merged = [one for cid, one in named.items() if cid in ancestry.newest([*ids, cid])]
     # A single one that is not current comes from a stranger: merging it means to take it over.
     if len(merged) == 1 and (not others or merged[0].record.id in state.readable):
         raise DomainError(
@@ -95,14 +98,14 @@ def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], view: Pe
             + ("the current version has all of it" if others else "the item has one current version"),
             NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)}),
         )
+    own = tuple(one for one in merged if one.record.item_id == item)
     return Merging(
         held,
-        tuple(one for one in merged if one.record.item_id == item),
+        own,
         tuple(one for one in merged if one.record.item_id != item),
-        tuple(found),
-        tuple(related),
-        ancestry,
-        version_numbers(found, item),
+        {one.record.id: number_of(db, one.record) for one in own},
+        plan_in(ancestry, [one.record.id for one in merged], lambda cid: (time_of(db, cid) or 0, cid)),
+        history.base_of([one.record.id for one in own]),
     )
 
 
@@ -130,7 +133,7 @@ def merged_draft(
     own = sorted(merging.own, key=lambda one: (one.record.time, one.record.id))
     bodies = [one.record.body for one in own if isinstance(one.record.body, Item)]
     newest, record = bodies[-1], own[-1].record
-    base = History(one.record for one in merging.found).base_of([one.record.id for one in own])
+    base = merging.base
     merged_title, disputed = merge_values(None if base is None else base.title, [one.title for one in bodies])
     notes: tuple[str, ...] = ()
     if all(
@@ -161,7 +164,7 @@ def merged_draft(
         captured,
         merging.audience,
         item,
-        replaced_by(merging.found, [one.record.id for one in own]),
+        replaced_with(db, [one.record.id for one in own]),
         tuple(dict.fromkeys(links)),
         derived_from=newest.derived_from,
     )

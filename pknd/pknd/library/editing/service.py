@@ -16,7 +16,7 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
-from pkn_protocol.text.ancestry import MergedVersions, merge_versions
+from pkn_protocol.text.ancestry import MergedVersions, run_merge
 from pkn_protocol.text.cuttings import has_lines, with_left_out
 from pkn_protocol.text.differences import unified_diff
 from pknd.base.errors import DomainError
@@ -37,7 +37,6 @@ from pknd.library.references import (
     find_record,
     find_version,
     version_before,
-    version_numbers,
 )
 from pknd.library.versions.editors import check_may_edit
 from pknd.library.versions.history import version_of
@@ -48,8 +47,11 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.audience_changes import present_id
-from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.version_list import (
+    number_of,
+)
 
 
 class Editing:
@@ -168,8 +170,8 @@ class Editing:
             held = find_item(db, ref)
             new = held if after is None else find_version(db, held, after)
             old = version_before(db, new) if before is None else find_version(db, held, before)
-            item = held.record.item_id
-            return old, new, version_numbers(versions(db, item), item), state_of(db, item)
+            numbers = {one.record.id: number_of(db, one.record) for one in (old, new)}
+            return old, new, numbers, state_of(db, held.record.item_id)
 
         old, new, numbers, state = await self._env.store.read(find)
         texts = VersionTexts(self._env, self._items.contents, timeout_s)
@@ -202,7 +204,7 @@ class Editing:
         return merging, texts, merged
 
     async def _merged(self, merging: Merging, texts: VersionTexts) -> MergedVersions:
-        view, ages = self._people.view, {one.record.id: one.record.time for one in merging.known}
+        view = self._people.view
 
         def name(cid: Cid) -> str:
             held = next(one for one in merging.versions if one.record.id == cid)
@@ -211,14 +213,7 @@ class Editing:
             plain = " ".join("".join(char for char in author if char.isprintable()).split())
             return f"{'cutting' if number is None else f'version {number}'} by {plain}"
 
-        work = partial(
-            merge_versions,
-            merging.ancestry,
-            [one.record.id for one in merging.versions],
-            known_text(texts.known),
-            age=lambda cid: (ages.get(cid, 0), bytes(cid)),
-            name=name,
-        )
+        work = partial(run_merge, merging.plan, known_text(texts.known), name)
         while True:
             try:
                 return await compared(work)

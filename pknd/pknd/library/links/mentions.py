@@ -23,7 +23,10 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
-from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row, versions
+from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
+from pknd.storage.store.records.version_list import (
+    distinct_versions,
+)
 
 _Request = TypeVar("_Request", PublishRequest, EditRequest)
 _PROSE = ("text/markdown", "text/plain")
@@ -56,7 +59,7 @@ def readers_for(view: PeopleView, audience: str) -> Readers:
 
 def readers_of(db: sqlite3.Connection, view: PeopleView, item: Cid) -> Readers:
     """Return the readers of an item and of the comments on it."""
-    first = (get(db, item) or versions(db, item)[-1]).record
+    first = (get(db, item) or distinct_versions(db, item)[-1]).record
     audience = first.audience or PUBLIC
     if first.author != view.me and audience == TRUSTED:
         wrote = db.execute("SELECT DISTINCT author FROM record WHERE item = ? AND shown", (item,))

@@ -34,9 +34,14 @@ from pknd.library.links.targets import PublishedNames, local_hrefs, named_item
 from pknd.library.links.titles import Origin, Titles, name_in_link, names_file, origin_in
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.records.audience_changes import later_items, present_id
+from pknd.storage.store.records.distinct import distinct_rows
 from pknd.storage.store.records.links import linked_ids, target_item
-from pknd.storage.store.records.lookup import VISIBLE, decoded, get, versions
+from pknd.storage.store.records.lookup import VISIBLE, decoded, get
 from pknd.storage.store.records.states import OF_ITEM
+from pknd.storage.store.records.version_list import (
+    distinct_versions,
+    number_of,
+)
 from pknd.storage.store.sources.source_files import path_of, source_at
 
 Targets = Mapping[str, bytes]
@@ -44,6 +49,8 @@ Targets = Mapping[str, bytes]
 
 _ENVELOPE_BYTES = 1280
 """Size of a record without its body: keys, signature, audience, times, and 16 replaced versions."""
+_MOST_WITHOUT_TABLE = 50
+"""Limit on the earlier versions in which a table is looked for."""
 _MOST_NEIGHBOURS = 5000
 """Limit on the items tried by name when a text has more links than fit in its record."""
 
@@ -209,8 +216,8 @@ def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
         "SELECT handle FROM record LEFT JOIN handle ON handle.record = record.rowid WHERE id = ? AND shown"
     )
     later = (
-        "SELECT handle FROM record JOIN handle ON handle.record = record.rowid"
-        " WHERE item = ? AND shown ORDER BY time LIMIT 1"
+        "SELECT handle FROM handle CROSS JOIN record ON handle.record = record.rowid"  # noqa: S608
+        f" WHERE handle.record IN ({distinct_rows('?1')}) AND shown ORDER BY time LIMIT 1"
     )
     row = db.execute(first, (item,)).fetchone() or db.execute(later, (item,)).fetchone()
     return None if row is None or row[0] is None else bytes(row[0])
@@ -260,11 +267,13 @@ def _table(db: sqlite3.Connection, record: Record) -> dict[bytes, bytes]:
     packed = record.body.targets if isinstance(record.body, Item) else None
     # Older releases store no table, so try the earlier versions.
     if packed is None and record.replaces:
-        earlier = (
-            one.record.body
-            for one in versions(db, record.item_id)
-            if one.shown and (one.record.time <= record.time or one.record.id in record.replaces)
+        rows = db.execute(
+            "SELECT block FROM version CROSS JOIN record ON record.rowid = version.record"
+            " WHERE version.item = ?1 AND number BETWEEN ?2 - ?3 AND ?2 AND shown"
+            " AND instr(block, CAST('gtargets' AS BLOB)) ORDER BY number DESC",
+            (record.item_id, number_of(db, record), _MOST_WITHOUT_TABLE),
         )
+        earlier = (decoded(block).body for (block,) in rows.fetchall())
         packed = next((one.targets for one in earlier if isinstance(one, Item) and one.targets), None)
     return unpack_targets(packed)
 
@@ -284,7 +293,7 @@ def _by_own_files(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) 
 
 def _neighbours(db: sqlite3.Connection, record: Record) -> dict[Cid, Item]:
     """Read the items that the same author published around the same time, as likely link targets."""
-    first = versions(db, record.item_id)[-1].record
+    first = distinct_versions(db, record.item_id)[-1].record
     rows = db.execute(
         f"SELECT item FROM record WHERE author = ? AND audience IS ? AND {VISIBLE}"  # noqa: S608
         " ORDER BY abs(time - ?) LIMIT ?",

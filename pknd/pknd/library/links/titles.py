@@ -6,6 +6,7 @@ import posixpath
 import re
 import sqlite3
 from collections.abc import Iterator
+from functools import cache
 from itertools import takewhile
 from typing import NamedTuple
 from urllib.parse import unquote
@@ -19,6 +20,7 @@ from pkn_protocol.values import value_class
 from pknd.library.links.file_names import FOLDER_NOTES
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.store.records.audience_changes import earlier_items, new_item_of
+from pknd.storage.store.records.distinct import distinct_rows
 from pknd.storage.store.records.item_names import MOST_NAMESAKES, NAMED, PRESENT_FOLDER, folder_key
 from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, NO_FEED_ENTRY, VISIBLE, Held, held_of_row
 from pknd.storage.store.records.states import state_of
@@ -158,7 +160,7 @@ class Titles:
         name = name_key(name_in_link(href, self.origin.folder)).rpartition("/")[2]
         has_it = (
             "SELECT 1 FROM record CROSS JOIN item_name ON item_name.record = record.rowid"
-            " WHERE item = ? AND +head AND +name = ?"
+            " WHERE item = ? AND head AND +name = ?"
         )
         if self._db.execute(has_it, (item, name)).fetchone():
             return False
@@ -199,7 +201,7 @@ class Titles:
     def _present(self, one: Namesake) -> Namesake | None:
         """Bring a match without a head up to date with its item's current id. None if the item is gone."""
         # An item gets a new id when its audience changes.
-        head = "SELECT item, coalesce(audience, 'public') FROM record WHERE item = ? AND +head"
+        head = "SELECT item, coalesce(audience, 'public') FROM record WHERE item = ? AND head"
         new = self._db.execute(head, (new_item_of(self._db, one.item),)).fetchone()
         if new is None:
             return one if one.is_trashed else None
@@ -234,8 +236,8 @@ class Titles:
 def linking_by_name(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Held]:
     """List the texts that link to an item by its title or path rather than by its id."""
     names = (
-        f"SELECT DISTINCT name, folder, {PRESENT_FOLDER} FROM record CROSS JOIN item_name"  # noqa: S608
-        " ON item_name.record = record.rowid WHERE item = ? AND +shown LIMIT ?"
+        f"SELECT DISTINCT name, folder, {PRESENT_FOLDER} FROM {NAMED}"  # noqa: S608
+        f" WHERE item_name.record IN ({distinct_rows('?1')}) AND +shown LIMIT ?2"
     )
     rows = [row for one in (item, *earlier_items(db, item)) for row in db.execute(names, (one, most))]
     plain = [row for row in rows if isinstance(row[0], str)]
@@ -245,6 +247,13 @@ def linking_by_name(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Hel
     hashes = {row[0] for row in rows if isinstance(row[0], bytes)}.difference(map(former_name, keys))
     found: dict[Cid, Held] = {}
     wanted: list[str | bytes] = [*keys, *sorted(hashes)]
+
+    @cache
+    def meant_by(origin: Origin, key: str | bytes) -> Cid | None:
+        titles = Titles(db, origin)
+        meant = titles.called(key) if isinstance(key, str) else titles.formerly_called(key)
+        return None if meant is None else meant.item
+
     for key in wanted:
         target = wanted_target(key) if isinstance(key, str) else key
         linking = db.execute(
@@ -253,9 +262,8 @@ def linking_by_name(db: sqlite3.Connection, item: Cid, *, most: int) -> list[Hel
             (target, item, most - len(found)),
         ).fetchall()
         for held in map(held_of_row, linking):
-            titles = Titles(db, origin_in(db, held.record))
-            meant = titles.called(key) if isinstance(key, str) else titles.formerly_called(key)
-            if meant is not None and meant.item == item:
+            origin = origin_in(db, held.record)
+            if meant_by(origin, key) == item:
                 found[held.record.item_id] = held
     return list(found.values())
 

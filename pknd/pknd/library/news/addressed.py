@@ -5,12 +5,15 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.control.verdicts import OUT_OF_DATE
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Item
 from pkn_protocol.records.suggestions import ACCEPTED
 from pknd.storage.store.news.unread import was_seen
-from pknd.storage.store.records.lookup import Held, get, get_row, versions
-from pknd.storage.store.records.remarks import name_of, remarks_named, remarks_on
+from pknd.storage.store.records.lookup import COLUMNS, Held, get, get_row, held_of_row
+from pknd.storage.store.records.remarks import name_of, remarks_named
+from pknd.storage.store.records.version_list import (
+    distinct_versions,
+)
 
 
 def mentions(held: Held, me: AuthorId) -> bool:
@@ -23,8 +26,8 @@ def is_new_mention(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
         return False
     if not isinstance(body := held.record.body, Item):
         return not was_seen(db, [one for one in other_wordings(db, held) if mentions(one, me)])
-    others = (one for item in (held.record.item_id, *body.was) for one in versions(db, item))
-    comments = remarks_on(db, held.record.item_id, now=held.received).comments
+    others = (one for item in (held.record.item_id, *body.was) for one in distinct_versions(db, item))
+    comments = _comments_with(db, held.record.item_id, "epatch")
     changes = (one for one in comments if isinstance(one.record.body, Comment) and one.record.body.patch)
     return not any(one.shown and one.rowid < held.rowid and mentions(one, me) for one in (*others, *changes))
 
@@ -46,7 +49,7 @@ def is_answer(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
         return about.record.author == me
     if body.patch is None and body.mark != OUT_OF_DATE:
         return False
-    return any(one.record.author == me for one in versions(db, held.record.item_id))
+    return any(one.record.author == me for one in distinct_versions(db, held.record.item_id))
 
 
 def accepted_versions(db: sqlite3.Connection, reply: Held, me: AuthorId) -> list[int]:
@@ -59,7 +62,18 @@ def accepted_versions(db: sqlite3.Connection, reply: Held, me: AuthorId) -> list
     return [one.rowid for one in named if one and (one.record.author, one.record.item_id) == own]
 
 
-def is_accepted_change(db: sqlite3.Connection, version: Held, me: AuthorId, *, now: int) -> bool:
+def is_accepted_change(db: sqlite3.Connection, version: Held, me: AuthorId) -> bool:
     """Tell whether a reply says that a version is the user's accepted change."""
-    comments = remarks_on(db, version.record.item_id, now=now).comments
+    comments = _comments_with(db, version.record.item_id, "dmark")
     return any(version.rowid in accepted_versions(db, one, me) for one in comments)
+
+
+def _comments_with(db: sqlite3.Connection, item: Cid, field: str) -> list[Held]:
+    """List the shown comments that may have a field, given in CBOR. Partial indexes find these."""
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind = 'comment' AND +shown"  # noqa: S608
+        f" AND instr(block, CAST('{field}' AS BLOB))"
+        " AND +author NOT IN (SELECT author FROM person WHERE trust = 'blocked')",
+        (item,),
+    )
+    return [held_of_row(row) for row in rows]

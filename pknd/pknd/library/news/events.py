@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from pkn_protocol.control.news import (
@@ -24,11 +25,15 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ITEM_KINDS, Record
 from pkn_protocol.records.places import KIND as PLACE
 from pknd.library.editing.erasing_plans import ERASED_TITLE
+from pknd.library.versions.item_text import held_versions
 from pknd.storage.store.news.arrivals import Came
 from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.kept_copies import copy_of
 from pknd.storage.store.records.lookup import decoded, get_row
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.version_list import (
+    number_of,
+)
 from pknd.storage.store.records.versions import records_of
 
 
@@ -69,7 +74,7 @@ def as_it_is_now(db: sqlite3.Connection, event: str, state: ItemState) -> tuple[
 
 def _is_late(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
     """Tell whether a version follows one that the user erased, and not the clean one."""
-    query = "SELECT block FROM record WHERE item = ? AND +kind = ? AND +author = ? AND understood"
+    query = "SELECT block FROM record WHERE item = ? AND kind = ? AND +author = ? AND understood"
     drops = [read_drop(decoded(block)) for (block,) in db.execute(query, (version.item_id, DROP, me))]
     if not drops:
         return False
@@ -86,7 +91,10 @@ def _is_late(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
 
 def _revival(db: sqlite3.Connection, record: Record, state: ItemState, me: AuthorId) -> Event | None:
     """Tell the trasher and the editors once, by the last to arrive of trash, trashed heads and first edit."""
-    history, trash = _history(db, state.item), state.trash
+    trash = state.trash
+    if record.is_item and _follows_later_edit(db, record, trash.heads):
+        return None
+    history = _history(db, state.item)
     if trash.author is None or not set(trash.heads) <= history.versions.keys() | history.dropped:
         return None
     trashed = history.upto(trash.heads)
@@ -100,6 +108,14 @@ def _revival(db: sqlite3.Connection, record: Record, state: ItemState, me: Autho
     if me in editors:
         return Event(OWN_REVIVED, trash.author)
     return None
+
+
+def _follows_later_edit(db: sqlite3.Connection, version: Record, trashed: Sequence[Cid]) -> bool:
+    """Recognise most edits of a page that once came back from the trash, without its history."""
+    heads = held_versions(db, trashed)
+    last = max((number_of(db, one.record) for one in heads), default=0)
+    parents = held_versions(db, version.replaces[:1])
+    return len(heads) == len(trashed) and any(number_of(db, one.record) > last for one in parents)
 
 
 def _history(db: sqlite3.Connection, item: Cid) -> History:

@@ -43,8 +43,10 @@ from pknd.storage.store.index.index import query_languages
 from pknd.storage.store.news.arrivals import Came, arrivals_after, forget_arrivals
 from pknd.storage.store.news.unread import FoundNews, put_news, was_seen
 from pknd.storage.store.news.watches import SavedWatch, saved_watches
-from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Filter, Held, get, get_row
+from pknd.storage.store.records.distinct import distinct_records
+from pknd.storage.store.records.lookup import Filter, Held, get, get_row
 from pknd.storage.store.records.relayed import passed_on_by
+from pknd.storage.store.records.remarks import REMARKS as IS_REMARK
 from pknd.storage.store.sources.feeds import is_feed_news
 
 MOST_WATCHING = 64
@@ -52,6 +54,7 @@ MOST_WATCHING = 64
 MATCHES_WAITING = 256
 """Matches that wait for whoever reads them; what comes while there is no room is counted, not kept."""
 _AT_ONCE = 500
+_OTHER_ACTS = "('drop', 'hidden', 'relayed')"
 _LOOKED_AT_KEPT = 1_000
 """Arrivals without news are forgotten by so many: a write for each would cost more than to look again."""
 
@@ -277,7 +280,7 @@ class Gatherer:
         reason = reason_for(arrival, may_know)
         # The reply that accepts a change tells of its version too. The two arrive in any order.
         if reason is Reason.VERSION and near and (version := get_row(db, came.rowid)) is not None:
-            return None if is_accepted_change(db, version, view.me, now=self._env.now()) else reason
+            return None if is_accepted_change(db, version, view.me) else reason
         return reason
 
 
@@ -306,12 +309,13 @@ def _is_cutting_of_mine(db: sqlite3.Connection, came: Came, me: AuthorId) -> boo
 
 def _took_part(db: sqlite3.Connection, item: Cid, me: AuthorId, *, wrote: bool = False) -> bool:
     """Tell whether the user wrote a version of an item, or (unless `wrote`) something about it."""
-    condition = f"kind IN ({ITEM_KIND_LIST})" if wrote else "kind NOT IN ('retraction', 'place')"
-    row = db.execute(
-        f"SELECT 1 FROM record WHERE item = ? AND author = ? AND {condition} LIMIT 1",  # noqa: S608
-        (item, me),
-    ).fetchone()
-    return row is not None
+    query = f"SELECT 1 FROM {distinct_records('?1')} AND author = ?2"  # noqa: S608
+    if not wrote:
+        query += (
+            f" UNION ALL SELECT 1 FROM record WHERE item = ?1 AND author = ?2 AND {IS_REMARK}"  # noqa: S608
+            f" UNION ALL SELECT 1 FROM record WHERE item = ?1 AND +author = ?2 AND kind IN {_OTHER_ACTS}"
+        )
+    return db.execute(query, (item, me)).fetchone() is not None
 
 
 def _match(

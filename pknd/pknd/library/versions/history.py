@@ -10,12 +10,12 @@ from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.model import Item, Record
-from pknd.library.references import version_numbers
 from pknd.library.versions.suggestions import accepted_by_version
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.records.relayed import name_passed_on
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.version_list import version_numbers
 
 
 def history_of(db: sqlite3.Connection, held: Held, view: PeopleView) -> History:

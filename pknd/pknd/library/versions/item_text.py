@@ -19,6 +19,10 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.version_list import (
+    has_drops,
+    recent_history,
+)
 from pknd.storage.store.records.versions import knowledge, records_of
 
 
@@ -89,11 +93,21 @@ def wording_for(db: sqlite3.Connection, wanted: Sequence[Held]) -> Wording:
     item = wanted[0].record.item_id
     if ids == set((current := state_of(db, item).wording).merged):
         return current._replace(beside=(), awaited=())
-    records = [one.record for one in records_of(db, item)]
-    drops = [read_drop(one) for one in records if one.kind == DROP and one.understood]
-    history = History([one for one in records if one.is_item], drops)
+    history = _history(db, item, ids)
     heads = sorted(ids & history.versions.keys(), key=history.age, reverse=True)
     return history.wording(heads, heads[0], knowledge(db, item).has_text) if heads else Wording()
+
+
+def _history(db: sqlite3.Connection, item: Cid, versions: Collection[Cid]) -> History:
+    """Offer an item's history for a merge of some versions. Only an item with drops is read whole."""
+    if not has_drops(db, item):
+        recent = recent_history(db, item)
+        for cid in versions:
+            recent.load(cid)
+        return recent
+    records = [one.record for one in records_of(db, item)]
+    drops = [read_drop(one) for one in records if one.kind == DROP and one.understood]
+    return History([one for one in records if one.is_item], drops)
 
 
 def held_versions(db: sqlite3.Connection, ids: Collection[Cid]) -> list[Held]:

@@ -6,16 +6,25 @@ import sqlite3
 from collections.abc import Sequence
 from random import Random
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rules import item_state
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.departures import apply_admin
+from pknd.storage.store.records.lookup import versions
+from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.version_list import (
+    count_versions,
+    numbered_versions,
+    version_numbers,
+    writers_of,
+)
 from pknd.storage.store.records.versions import knowledge, records_of, refresh_stale, set_near
 from tests.protocol.pages.forgeries import PEOPLE, Forger
-from tests.protocol.pages.members import ADMIN, CIRCLE
+from tests.protocol.pages.members import ADMIN, CIRCLE, payload_of
 from tests.support.people import NOW
 from tests.support.records import EPOCH
 from tests.support.sizes import sizes
@@ -51,9 +60,20 @@ def receive(db: sqlite3.Connection, random: Random, records: Sequence[Record], t
         batch, waiting = waiting[:size], waiting[size:]
         ingest_many(db, [arrival_of(one, has_text=random.random() < 0.5) for one in batch], now=NOW)
         set_texts(db, random.sample(records, 2), texts)
-        defined, _ = item_state(item, (one.record for one in records_of(db, item)), knowledge(db, item))
-        assert state_of(db, item) == defined
+        assert_as_defined(db, item)
     set_texts(db, records, texts)
+
+
+def assert_as_defined(db: sqlite3.Connection, item: Cid) -> None:
+    defined, _ = item_state(item, (one.record for one in records_of(db, item)), knowledge(db, item))
+    assert state_of(db, item) == defined
+    held = versions(db, item)
+    numbers = version_numbers(held, item)
+    expected = sorted(((numbers[one.record.id], one.rowid) for one in held), reverse=True)
+    assert [(number, one.rowid) for number, one in numbered_versions(db, item)] == expected
+    assert count_versions(db, item) == len(held)
+    writers = dict.fromkeys(one.record.author for one in reversed(held) if one.shown)
+    assert writers_of(db, item) == list(writers)
 
 
 def set_texts(db: sqlite3.Connection, records: Sequence[Record], texts: set[Cid]) -> None:
@@ -89,4 +109,40 @@ def test_any_order_and_batching_gives_one_state(db: sqlite3.Connection, historie
             assert all(head == is_indexed for _, head, _, is_indexed in db.execute(_QUERIES[0]))
             db.execute("ROLLBACK TO empty")
         assert results[0] == results[1] == results[2]
+    db.execute("ROLLBACK")
+
+
+@sizes("histories", 4, 100)
+def test_forks_with_wrong_clocks_and_late_texts_give_the_defined_state(
+    db: sqlite3.Connection, histories: int
+) -> None:
+    db.execute("BEGIN")
+    for one in PEOPLE:
+        one.join(db)
+    for seed in range(histories):
+        print("seed", seed)
+        random, records = Random(seed), list[Record]()
+        for number in range(30):
+            bases = random.sample(records[-5:], min(number, random.choice([1, 1, 2, 3])))
+            replaces = dict.fromkeys(cid for one in bases for cid in (one.id, *one.replaces[:2]))
+            title = "Rota" if random.random() < 0.9 else "Plan"
+            body = Item(title, payload=payload_of(f"{seed} {number}"), path="/", placed=0)
+            time, item = NOW + number + random.randrange(4), records[0].id if records else None
+            records.append(
+                random.choice(PEOPLE[:3]).record(
+                    "page", body, time=time, audience=CIRCLE, item=item, replaces=tuple(replaces)
+                )
+            )
+            # Some versions never arrive.
+            if not number or random.random() < 0.95:
+                ingest_many(db, [arrival_of(records[-1], has_text=random.random() < 0.5)], now=NOW)
+                assert_as_defined(db, records[0].id)
+            set_texts(db, records[-3:], {one.id for one in records if random.random() < 0.8})
+            assert_as_defined(db, records[0].id)
+        for one in reversed(versions(db, records[0].id)[-4:]):
+            remove_records(db, [one.rowid])
+            assert_as_defined(db, records[0].id)
+            names = "SELECT name FROM item_name CROSS JOIN record ON record.rowid = record WHERE item = ?"
+            titles = {body_of(held.record).title.lower() for held in versions(db, records[0].id)}
+            assert {name for (name,) in db.execute(names, (records[0].id,))} == titles
     db.execute("ROLLBACK")

@@ -40,7 +40,7 @@ def choose_model(db: sqlite3.Connection, fingerprint: str | None) -> None:
     """Delete the vectors of another model, and queue all documents for this one."""
     if model_of(db) == fingerprint:
         return
-    for table in ("embedding_model", "embedding", "unembedded_document"):
+    for table in ("embedding_model", "embedding", "former_embedding", "unembedded_document"):
         db.execute(f"DELETE FROM {table}")  # noqa: S608
     if fingerprint is not None:
         db.execute("INSERT INTO embedding_model VALUES (?)", (fingerprint,))

@@ -6,6 +6,7 @@ from sqlite_utils import Database
 
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.model import Item
+from pknd.storage.store.migrations.m37_old_pages import VERSION_LIST
 from pknd.storage.store.records.drops import apply_drop
 from pknd.storage.store.records.ingest import take_waiting
 from pknd.storage.store.records.item_names import index_names
@@ -47,7 +48,7 @@ _STATEMENTS = (
 
 
 def item_states(db: Database) -> None:
-    for statement in _STATEMENTS:
+    for statement in (*_STATEMENTS, *VERSION_LIST):
         db.execute(statement)
     conn = db.conn
     plain = conn.execute(

@@ -19,6 +19,7 @@ from pknd.storage.store.migrations.m26_author_totals import author_totals
 from pknd.storage.store.migrations.m34_item_states import item_states
 from pknd.storage.store.migrations.m35_folder_settings import folder_settings
 from pknd.storage.store.migrations.m36_kept_words import kept_words
+from pknd.storage.store.migrations.m37_old_pages import old_pages
 from pknd.storage.store.migrations.records import (
     audience_changes,
     handles,
@@ -327,3 +328,4 @@ _add_sql("0033_embeddings", sql_only.EMBEDDINGS)
 MIGRATIONS(name="0034_item_states")(item_states)
 MIGRATIONS(name="0035_folder_settings")(folder_settings)
 MIGRATIONS(name="0036_kept_words")(kept_words)
+MIGRATIONS(name="0037_old_pages")(old_pages)

@@ -100,9 +100,9 @@ def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -
     # Since the check, a record may have been retracted, its row reused, or a question removed.
     insert_found(
         db,
-        "INSERT OR IGNORE INTO news (seq, record, reason, event, actor)",
-        "SELECT seq, record, column3, column4, column5"
-        " FROM found JOIN arrival ON (seq, record) = (column1, column2)",
+        "INSERT OR IGNORE INTO news (seq, record, reason, event, actor, about)",
+        "SELECT seq, record, column3, column4, column5, item FROM found"
+        " JOIN arrival ON (seq, record) = (column1, column2) CROSS JOIN record ON record.rowid = column2",
         [(one.seq, one.rowid, one.reason, one.event, one.actor) for one in found],
     )
     for one in found:
@@ -236,17 +236,17 @@ def _on_visible_item(now: int) -> tuple[str, list[object]]:
 
 
 def has_news(db: sqlite3.Connection, item: Cid, *, now: int) -> bool:
-    found = "SELECT 1 FROM record CROSS JOIN news ON news.record = record.rowid WHERE item = ? AND time <= ?"
+    found = "SELECT 1 FROM news CROSS JOIN record ON news.record = record.rowid WHERE about = ? AND time <= ?"
     return db.execute(found, (item, now + MOST_AHEAD_MS)).fetchone() is not None
 
 
 def mark_item_seen(db: sqlite3.Connection, item: Cid, *, now: int) -> None:
     """Mark the news about one item as seen."""
-    _move_to_history(db, "record.item = ?", [item], now)
+    _move_to_history(db, "about = ?", [item], now)
 
 
 def _move_to_history(db: sqlite3.Connection, which: str, values: Sequence[object], now: int) -> None:
-    chosen = f"FROM news JOIN record ON record.rowid = news.record WHERE {which} AND +record.time <= ?"
+    chosen = f"FROM news CROSS JOIN record ON record.rowid = news.record WHERE {which} AND +record.time <= ?"
     values = [*values, now + MOST_AHEAD_MS]
     clause, more = _visible(now)
     db.execute(

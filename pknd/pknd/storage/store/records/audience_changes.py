@@ -11,6 +11,7 @@ from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.records.admins import has_admin_right
+from pknd.storage.store.records.distinct import distinct_rows
 from pknd.storage.store.rows import insert_rows
 from pknd.storage.store.settings import get_setting, put_setting
 
@@ -73,21 +74,18 @@ def later_items(db: sqlite3.Connection, old: Cid) -> list[Cid]:
 
 def is_private_now(db: sqlite3.Connection, old: Cid) -> bool:
     """Tell whether a private item has taken an item's place."""
-    query = "SELECT 1 FROM record WHERE item = ? AND +head AND audience = 'private'"
+    query = "SELECT 1 FROM record WHERE item = ? AND head AND audience = 'private'"
     return any(db.execute(query, (item,)).fetchone() for item in later_items(db, old))
 
 
 def earlier_items(db: sqlite3.Connection, item: Cid) -> list[Cid]:
     """List the ids that lead to an item."""
-    rows = db.execute(
-        "SELECT DISTINCT old FROM record CROSS JOIN moved ON moved.record = record.rowid WHERE item = ?",
-        (item,),
-    )
+    rows = db.execute(f"SELECT DISTINCT old FROM moved WHERE record IN ({distinct_rows('?1')})", (item,))  # noqa: S608
     return [old for (old,) in rows.fetchall() if new_item_of(db, old) == item]
 
 
 def has_head(db: sqlite3.Connection, item: Cid) -> bool:
-    return db.execute("SELECT 1 FROM record WHERE item = ? AND +head LIMIT 1", (item,)).fetchone() is not None
+    return db.execute("SELECT 1 FROM record WHERE item = ? AND head LIMIT 1", (item,)).fetchone() is not None
 
 
 def notice_of(db: sqlite3.Connection, item: Cid) -> Record | None:

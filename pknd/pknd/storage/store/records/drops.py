@@ -99,7 +99,7 @@ def dropped_versions(db: sqlite3.Connection, item: Cid) -> set[Cid]:
     """Return the ids that the drops of an item name, and that are not held."""
     rows = db.execute(
         "SELECT old FROM record CROSS JOIN replaced ON replaced.record = record.rowid"
-        " WHERE item = ? AND +kind = ? AND NOT EXISTS (SELECT 1 FROM record WHERE id = old)",
+        " WHERE item = ? AND kind = ? AND NOT EXISTS (SELECT 1 FROM record WHERE id = old)",
         (item, DROP),
     )
     return {Cid(cid) for (cid,) in rows}

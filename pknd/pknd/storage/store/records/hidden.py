@@ -13,7 +13,7 @@ from pknd.storage.store.records.lookup import COLUMNS, OWNER, Held, get_row, hel
 def hidden_records(db: sqlite3.Connection, item: Cid, about: Cid) -> list[Held]:
     """Find the records with the comments of one version of an item, or of one remark on it."""
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM record WHERE item = ? AND +kind = ? AND +audience = 'private'"  # noqa: S608
+        f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind = ? AND +audience = 'private'"  # noqa: S608
         " AND +author = (SELECT value FROM setting WHERE key = ?) AND understood AND instr(block, ?)",
         (item, KIND, OWNER, about),
     )

@@ -1,4 +1,4 @@
-"""Index of the titles and file names of items. Old versions stay in it, so an old name still leads on.
+"""Index of the titles and file names of items. Distinct versions stay in it, so an old name leads on.
 
 The names of dropped versions stay as the hashes in `formerly`. These are blobs in the column `name`.
 """

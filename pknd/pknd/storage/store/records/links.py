@@ -9,19 +9,21 @@ from pkn_protocol.records.ids import Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import ITSELF, NOWHERE, unpack_targets
 from pknd.storage.store.records.audience_changes import new_item_within, present_id
+from pknd.storage.store.records.distinct import distinct_records, distinct_rows
 from pknd.storage.store.rows import insert_rows
 
 _NAMES = (
-    "SELECT substr(?1, 5, 8) AS name, author, id = item AS is_proven FROM record WHERE item = ?1 AND shown"
-    " UNION SELECT handle, author, 0 FROM record JOIN handle ON handle.record = record.rowid"
-    " WHERE item = ?1 AND shown"
+    "SELECT substr(?1, 5, 8) AS name, author, id = item AS is_proven"  # noqa: S608
+    f" FROM {distinct_records('?1')} AND shown"
+    " UNION SELECT handle, author, 0 FROM handle CROSS JOIN record ON handle.record = record.rowid"
+    f" WHERE handle.record IN ({distinct_rows('?1')}) AND shown"
 )
 LINKING = (
     "record.rowid IN (SELECT link.record FROM link WHERE target = ?1"  # noqa: S608
     f" UNION SELECT link.record FROM ({_NAMES}) AS named CROSS JOIN link ON target = name"
     " CROSS JOIN record AS linking ON linking.rowid = link.record"
     " WHERE is_proven OR named.author IN"
-    " (SELECT author FROM record WHERE item = linking.item AND shown AND +kind IN (linking.kind, 'page')))"
+    f" (SELECT author FROM {distinct_records('linking.item')} AND shown AND kind IN (linking.kind, 'page')))"
 )
 """SQL for the records that link to the item ?1: by its id, its short id or its handle."""
 
@@ -30,6 +32,10 @@ def index_links(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> No
     """Note the links and handles of items, each with its row."""
     rows = [(target, row) for row, item in items for target in (*item.links, *_further(item))]
     insert_rows(db, "INSERT INTO link (target, record)", 2, rows, then="ON CONFLICT DO NOTHING")
+    index_handles(db, items)
+
+
+def index_handles(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
     if handles := [(row, item.handle) for row, item in items if item.handle is not None]:
         insert_rows(db, "INSERT INTO handle (record, handle)", 2, handles, then="ON CONFLICT DO NOTHING")
 
@@ -52,14 +58,15 @@ def target_item(db: sqlite3.Connection, record: Record, target: bytes) -> Cid | 
     for cid in record.body.links if isinstance(record.body, Item) else ():
         if low <= cid <= high:
             return present_id(db, cid)
-    first = "SELECT item FROM record WHERE item BETWEEN ? AND ? AND +id = +item AND +shown"
+    first = "SELECT item FROM record WHERE id BETWEEN ? AND ? AND +id = +item AND +shown"
     row = db.execute(first, (low, high)).fetchone()
     if row is None:
         # Anybody can copy a handle, or sign a later version of an item whose id they made up.
         row = db.execute(
-            "SELECT item FROM record NOT INDEXED WHERE rowid IN (SELECT record FROM handle WHERE handle = ?1"
-            " UNION SELECT rowid FROM record WHERE item BETWEEN ?2 AND ?3) AND shown AND author IN"
-            " (SELECT author FROM record WHERE item = ?4 AND shown AND +kind IN (?5, 'page'))"
+            "SELECT item FROM record NOT INDEXED WHERE rowid IN (SELECT record FROM handle WHERE handle = ?1"  # noqa: S608
+            " UNION SELECT record FROM version WHERE item BETWEEN ?2 AND ?3 AND is_distinct)"
+            f" AND shown AND author IN (SELECT author FROM {distinct_records('?4')}"
+            " AND shown AND kind IN (?5, 'page'))"
             " ORDER BY author <> ?6, author IS NOT (SELECT author FROM record WHERE id = ?4), time, id"
             " LIMIT 1",
             (target, low, high, record.item_id, record.kind, record.author),

@@ -14,7 +14,7 @@ from types import MappingProxyType
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rights import Knowledge
-from pkn_protocol.pages.rules import after_text, after_version, item_state
+from pkn_protocol.pages.rules import after_fork, after_text, after_texts_of_fork, after_version, item_state
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
@@ -27,6 +27,13 @@ from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, OWNER, He
 from pknd.storage.store.records.owners import proven_owner
 from pknd.storage.store.records.places import put_state
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.version_list import (
+    append_version,
+    has_drops,
+    list_versions,
+    recent_history,
+    retire_version,
+)
 from pknd.storage.store.settings import get_setting
 from pknd.storage.store.sources.web_pages import reindex_web_pages
 
@@ -56,6 +63,8 @@ def refresh_item(
         key=lambda one: (one.record.id == state.lead, one.record.is_item, one.record.time, one.record.id),
         default=None,
     )
+    current = {*state.heads, *([] if lead is None else [lead.record.id])}
+    list_versions(db, item, [one for one in held if one.record.is_item], counting, current)
     _put(db, state, lead)
 
 
@@ -77,17 +86,35 @@ def add_version(
         " AND NOT EXISTS (SELECT 1 FROM stale_item WHERE item = ?2)",
         (version, item),
     ).fetchone()[0]
-    before = state_of(db, item)
-    current = {cid: one for cid in {*before.heads, *before.wording.merged} if (one := get(db, cid))}
-    records = {cid: one.record for cid, one in current.items()}
-    if is_latest and (state := after_version(before, new.record, records, knowledge(db, item, near))):
-        for one in (*current.values(), new):
-            _mark(db, one, state, True, text)
-        _put(db, state, new)
-    elif text is not None:
+    if is_latest and _advance_by_version(db, new, near, text):
+        return
+    if text is not None:
         refresh_item(db, item, near, {new.rowid: text})
     else:
         mark_stale(db, item)
+
+
+def _advance_by_version(
+    db: sqlite3.Connection, new: Held, near: Collection[AuthorId], text: Sketch | None
+) -> bool:
+    """Store the state after a version that no held one follows. Return False if that needs the history."""
+    item = new.record.item_id
+    before, known = state_of(db, item), knowledge(db, item, near)
+    if not before.heads:
+        return False
+    current = {cid: one for cid in {*before.heads, *before.wording.merged} if (one := get(db, cid))}
+    append_version(db, new)
+    state = after_version(before, new.record, {cid: one.record for cid, one in current.items()}, known)
+    if state is None and not has_drops(db, item):
+        state = after_fork(before, new.record, recent_history(db, item), known)
+    if state is None:
+        return False
+    for one in (*current.values(), new):
+        _mark(db, one, state, True, text)
+    for cid in set(before.heads).difference(state.heads):
+        retire_version(db, current[cid], state.heads)
+    _put(db, state, current.get(state.lead or item, new))
+    return True
 
 
 def mark_stale(db: sqlite3.Connection, item: Cid) -> None:
@@ -104,10 +131,14 @@ def refresh_stale(db: sqlite3.Connection, near: Collection[AuthorId] = ()) -> No
 def _advance_by_texts(db: sqlite3.Connection, item: Cid, near: Collection[AuthorId]) -> bool:
     """Store an item's state after texts came or went. Return False if that needs the history."""
     before = state_of(db, item)
-    head = None if before.lead is None else get(db, before.lead)
-    state = None if head is None else after_text(before, head.record, knowledge(db, item, near))
+    if before.lead is None or (head := get(db, before.lead)) is None:
+        return False
+    known = knowledge(db, item, near)
+    state = after_text(before, head.record, known)
+    if state is None and not has_drops(db, item):
+        state = after_texts_of_fork(before, recent_history(db, item), known)
     if state is not None and state != before:
-        put_state(db, state, head)
+        put_state(db, state, get(db, state.lead or item))
     return state is not None
 
 
