@@ -185,6 +185,7 @@ class Filter:
     - `unanswered`: questions within the horizon that only their author or strangers commented on.
     - `author` wrote the version, and `owner` began the item.
     - `once`: of several heads, only the one that stands for the item.
+    - `folder`: in or below this path. `sections`: further audiences that count as `audience`.
     """
 
     tags: tuple[str, ...] = ()
@@ -200,6 +201,8 @@ class Filter:
     private: bool = True
     owner: AuthorId | None = None
     once: bool = False
+    folder: str | None = None
+    sections: tuple[str, ...] = ()
 
 
 def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
@@ -231,8 +234,14 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
     elif wanted.audience == "sealed":
         clauses.append("record.scope <> x''")
     elif wanted.audience is not None:
-        clauses.append("record.audience = ?")
-        values.append(wanted.audience)
+        clauses.append(f"record.audience IN (?{', ?' * len(wanted.sections)})")
+        values += [wanted.audience, *wanted.sections]
+    if wanted.folder is not None:
+        clauses.append(
+            "EXISTS (SELECT 1 FROM item_state AS placed WHERE placed.item = record.item"
+            " AND placed.folder >= ? AND placed.folder < ?)"
+        )
+        values += [wanted.folder + "/", wanted.folder + "0"]
     if wanted.unanswered:
         clauses.append(
             f"record.kind = 'question' AND {BY_KNOWN} AND NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
