@@ -20,9 +20,9 @@ _BLOCKS = frozenset(
         *("details", "summary", "center", "form", "fieldset", "address", "caption"),
     }
 )
-_ONE_LINE = frozenset({"h1", "h2", "h3", "h4", "h5", "h6"})
+HEADINGS = frozenset({"h1", "h2", "h3", "h4", "h5", "h6"})
 _UNSEEN = frozenset({"script", "style", "head", "template", "title", "meta", "link", "noscript", "iframe"})
-_AROUND = {
+EMPHASIS = {
     **dict.fromkeys(("b", "strong"), "**"),
     **dict.fromkeys(("i", "em", "cite"), "*"),
     **dict.fromkeys(("s", "del", "strike"), "~~"),
@@ -34,7 +34,7 @@ _SPECIAL = re.compile(
 )
 _ANY_MARK = re.compile(r"[\\`*_\[\]<]|~(?=~)|&(?=#?\w+;)")
 _BEGINS_BLOCK = re.compile(r"^(?:(?=>|(?:#{1,6}|[-=]+|\+)(?:\s|$))|\d{1,9}(?=[.)](?:\s|$)))", re.MULTILINE)
-_MOST_SPAN = 32
+_MOST_SPAN = 64
 """Limit on the table columns in which merged cells are tracked."""
 CONTROLS = re.compile("[\x00-\x08\x0b\x0c\x0e-\x1f\ud800-\udfff\ufffe\uffff]")
 """Characters that lxml reads, but refuses to put into an element."""
@@ -50,16 +50,16 @@ Replace = Callable[[Element], str | None]
 """Hook that converts a program's own element to Markdown, and returns None for ordinary ones."""
 
 
-class _Sort(Enum):
+class Sort(Enum):
     LINE = 1
     PARAGRAPH = 2
     ITEM = 3
 
 
 @value_class
-class _Block:
+class Block:
     text: str
-    sort: _Sort = _Sort.PARAGRAPH
+    sort: Sort = Sort.PARAGRAPH
 
 
 def markdown_of_xhtml(source: str, replace: Replace = lambda _: None) -> str:
@@ -89,7 +89,7 @@ def markdown_of_element(
 ) -> str:
     """Convert a parsed HTML element to Markdown."""
     # Text such as "- milk" becomes a Markdown list. `is_foreign` escapes such syntax in other people's HTML.
-    return _joined(_Converter(replace, is_foreign=is_foreign).blocks(element, 0))
+    return joined(Converter(replace, is_foreign=is_foreign).blocks(element, 0))
 
 
 def literal(text: str | None) -> str:
@@ -113,31 +113,49 @@ def _is_cut(parser: Element) -> bool:
     return any("depth" in one.message for one in parser.error_log)
 
 
-class _Converter:
+class Converter:
+    """Converter of notes and feeds. `html_documents` refines it."""
+
     def __init__(self, replace: Replace, *, is_foreign: bool) -> None:
         self._is_foreign = is_foreign
         self._text = literal if is_foreign else _text
         self._replace = replace
 
-    def blocks(self, element: Element, level: int, sort: _Sort = _Sort.PARAGRAPH) -> list[_Block]:
+    def _anchor(self, element: Element) -> str:
+        """Write the place that links to an element lead to."""
+        return ""
+
+    def _finished(self, text: str) -> str:
+        return text
+
+    def _is_too_deep(self, level: int) -> bool:
+        return level > _MOST_LEVELS
+
+    def _entry(self, element: Element, level: int) -> str:
+        return joined(self.blocks(element, level, Sort.LINE))
+
+    def _run(self, element: Element, level: int) -> str:
+        return _run(self._parts(element, level))
+
+    def blocks(self, element: Element, level: int, sort: Sort = Sort.PARAGRAPH) -> list[Block]:
         """Convert the children of an element into Markdown blocks."""
         if level > _MOST_LEVELS:
-            return [_Block(self._text("".join(element.itertext())), sort)]
-        found: list[_Block] = []
-        run = [self._text(element.text)]
+            return [Block(self._text("".join(element.itertext())), sort)]
+        found: list[Block] = []
+        run = [self._anchor(element), self._text(element.text)]
 
         def end_run() -> None:
-            text = _tidy(_run(run))
-            if self._is_foreign and _name(element) not in _ONE_LINE:
+            text = self._finished(_tidy(_run(run)))
+            if self._is_foreign and tag_name(element) not in HEADINGS:
                 text = _BEGINS_BLOCK.sub(r"\g<0>\\", text)
             run.clear()
-            if text.startswith((_CHECKED, _UNCHECKED)) and _name(element) != "li":
-                found.append(_Block(f"- {text}", _Sort.ITEM))
+            if text.startswith((_CHECKED, _UNCHECKED)) and tag_name(element) != "li":
+                found.append(Block(f"- {text}", Sort.ITEM))
             elif text:
-                found.append(_Block(text, _Sort.PARAGRAPH if _RULE.fullmatch(text) else sort))
+                found.append(Block(text, Sort.PARAGRAPH if _RULE.fullmatch(text) else sort))
 
         for child in element:
-            name = _name(child)
+            name = tag_name(child)
             if name and name not in _UNSEEN:
                 if (text := self._replace(child)) is not None:
                     run.append(text)
@@ -146,81 +164,75 @@ class _Converter:
                 elif name in _BLOCKS:
                     end_run()
                     found += self._block(child, name, level + 1)
-                elif any(_name(one) in _BLOCKS for one in child.iter()):
+                elif any(tag_name(one) in _BLOCKS for one in child.iter()):
                     end_run()
                     found += self.blocks(child, level + 1, sort)
                     if name == "a" and (target := child.get("href")):
-                        found.append(_Block(f"[{literal(target)}]({link_target(target)})"))
+                        found.append(Block(f"[{literal(target)}]({link_target(target)})"))
                 else:
                     run.append(self._inline(child, name, level + 1))
             run.append(self._text(child.tail))
         end_run()
         return found
 
-    def _block(self, element: Element, name: str, level: int) -> list[_Block]:
+    def _block(self, element: Element, name: str, level: int) -> list[Block]:
         if name in ("ul", "ol"):
             return self._list(element, level, is_numbered=name == "ol")
         if name == "table":
             return self._table(element, level)
         if name == "pre" or "-en-codeblock:true" in _style(element):
-            return [_Block(_fenced(_code(element)))]
+            return [Block(fenced(code_of(element)))]
         if name == "hr":
-            return [_Block("---")]
+            return [Block("---")]
         if name[0] == "h" and name[1:].isdigit():
-            text = " ".join(_joined(self.blocks(element, level)).split())
-            return [_Block(f"{'#' * int(name[1])} {text}")] if text else []
+            text = " ".join(joined(self.blocks(element, level)).split())
+            return [Block(f"{'#' * int(name[1])} {text}")] if text else []
         if name == "blockquote":
-            text = _joined(self.blocks(element, level))
-            return [_Block("\n".join(f"> {line}".rstrip() for line in text.splitlines()))] if text else []
+            text = joined(self.blocks(element, level))
+            return [Block(quoted(text))] if text else []
         if name == "div":
             # An editor's lines; an empty one parts paragraphs.
-            return self.blocks(element, level, _Sort.LINE) or [_Block("")]
+            return self.blocks(element, level, Sort.LINE) or [Block("")]
         return self.blocks(element, level)
 
-    def _list(self, element: Element, level: int, *, is_numbered: bool) -> list[_Block]:
+    def _list(self, element: Element, level: int, *, is_numbered: bool) -> list[Block]:
         has_boxes = "--en-todo:true" in _style(element)
         lines: list[str] = []
         number, mark = _number(element, "start") - 1, ""
         for child in _list_entries(element):
-            name = _name(child)
+            name = tag_name(child)
             if name in ("ul", "ol") and lines:
                 # Evernote has an inner list beside the entry that it belongs to.
-                inner = _joined(self._list(child, level + 1, is_numbered=name == "ol"))
+                inner = joined(self._list(child, level + 1, is_numbered=name == "ol"))
                 lines.append(_indented(inner, " " * len(mark)))
                 continue
             number += 1
             mark = f"{number}. " if is_numbered else "- "
-            text = _joined(self.blocks(child, level + 1, _Sort.LINE))
+            text = self._entry(child, level + 1)
             if has_boxes:
                 text = (_CHECKED if "--en-checked:true" in _style(child) else _UNCHECKED) + text
             if text:
                 lines.append(mark + _indented(text, " " * len(mark)).lstrip())
-        return [_Block("\n".join(lines), _Sort.ITEM)] if lines else []
+        return [Block("\n".join(lines), Sort.ITEM)] if lines else []
 
-    def _table(self, element: Element, level: int) -> list[_Block]:
-        rows = [
-            [cell for cell in row if _name(cell) in ("td", "th")]
-            for row in element.iter()
-            if _name(row) == "tr" and next(row.iterancestors("table"), None) is element
-        ]
-        rows = [row for row in rows if row]
-        if not rows:
-            return self.blocks(element, level)
-        caption = [block for one in element.findall("caption") for block in self.blocks(one, level + 1)]
+    def _table(self, element: Element, level: int) -> list[Block]:
+        rows = rows_of(element)
         # Newsletters lay out their text in tables within tables, and blogs their code beside line numbers.
-        if max(map(len, rows)) == 1 or next(element.iterdescendants("table", "pre"), None) is not None:
-            return caption + [block for row in rows for cell in row for block in self.blocks(cell, level + 1)]
-        grid = list(_grid(rows))
-        width = max(map(len, grid))
-        lines = []
-        for row in grid:
-            cells = [
-                "" if cell is None else _joined(self.blocks(cell, level + 1, _Sort.LINE)) for cell in row
-            ]
-            cells = [re.sub(r"\s*\n\s*", "<br>", cell.replace("|", "\\|")) for cell in cells]
-            lines.append(f"| {' | '.join(cells + [''] * (width - len(cells)))} |")
-        lines.insert(1, "|" + " --- |" * width)
-        return [*caption, _Block("\n".join(lines))]
+        if (
+            max(map(len, rows), default=0) < 2
+            or next(element.iterdescendants("table", "pre"), None) is not None
+        ):
+            return self._unframed(element, rows, level)
+        caption = [block for one in element.findall("caption") for block in self.blocks(one, level + 1)]
+        return [
+            *caption,
+            Block(table_text(rows, lambda cell: joined(self.blocks(cell, level + 1, Sort.LINE)))),
+        ]
+
+    def _unframed(self, table: Element, rows: Sequence[Sequence[Element]], level: int) -> list[Block]:
+        """Convert the cells of a table one after the other."""
+        cells = [*table.findall("caption"), *(cell for row in rows for cell in row)] if rows else [table]
+        return [block for cell in cells for block in self.blocks(cell, level + 1)]
 
     def _inline(self, element: Element, name: str, level: int) -> str:
         if name == "br":
@@ -238,16 +250,16 @@ class _Converter:
             return f"`{text}`" if text and "`" not in text else self._text(text)
         if level > _MOST_LEVELS:
             return self._text("".join(element.itertext()))
-        text = _run(self._parts(element, level))
+        text = self._run(element, level)
         if name == "a" and (target := element.get("href")):
-            return _around(text, "[", f"]({link_target(target)})")
-        mark = _AROUND.get(name)
-        return text if mark is None or mark in text else _around(text, mark, mark)
+            return around(text, "[", f"]({link_target(target)})")
+        mark = EMPHASIS.get(name)
+        return text if mark is None or mark in text else around(text, mark, mark)
 
     def _parts(self, element: Element, level: int) -> Iterator[str]:
         yield self._text(element.text)
         for child in element:
-            name = _name(child)
+            name = tag_name(child)
             if name and name not in _UNSEEN:
                 said = self._replace(child)
                 yield self._inline(child, name, level + 1) if said is None else said
@@ -259,17 +271,45 @@ def _list_entries(element: Element) -> Iterator[Element]:
     loose = element.makeelement("li")
     loose.text = CONTROLS.sub(" ", element.text or "")
     for child in [*element, None]:
-        if child is not None and _name(child) not in _BLOCKS:
+        if child is not None and tag_name(child) not in _BLOCKS:
             loose.append(child)
             continue
         if (loose.text or "").strip() or any(
-            _name(one) not in ("", "br") or (one.tail or "").strip() for one in loose
+            tag_name(one) not in ("", "br") or (one.tail or "").strip() for one in loose
         ):
             yield loose
         if child is not None:
             yield child
             loose = element.makeelement("li")
             loose.text = CONTROLS.sub(" ", child.tail or "")
+
+
+def rows_of(table: Element) -> list[list[Element]]:
+    """List the cells of a table by rows, without those of tables within it."""
+    rows = (
+        [cell for cell in row if tag_name(cell) in ("td", "th")]
+        for row in table.iter()
+        if tag_name(row) == "tr" and next(row.iterancestors("table"), None) is table
+    )
+    return [row for row in rows if row]
+
+
+def table_text(rows: Sequence[Sequence[Element]], text_of: Callable[[Element], str]) -> str:
+    """Write a Markdown table, whose first row is its head."""
+    grid = list(_grid(rows))
+    width, lines = max(map(len, grid)), list[str]()
+    for row in grid:
+        cells = ["" if cell is None else text_of(cell).replace("|", "\\|") for cell in row]
+        cells = ["<br>".join(filter(None, map(str.strip, cell.split("\n")))) for cell in cells]
+        # Only the head must have all columns. One wide row would else multiply the size of the text.
+        cells += [""] * ((min(width, _MOST_SPAN) if lines else width) - len(cells))
+        lines.append(f"| {' | '.join(cells)} |")
+    lines.insert(1, "|" + " --- |" * width)
+    return "\n".join(lines)
+
+
+def quoted(text: str) -> str:
+    return "\n".join(f"> {line}" if line else ">" for line in text.split("\n"))
 
 
 def _grid(rows: Sequence[Sequence[Element]]) -> Iterator[list[Element | None]]:
@@ -304,7 +344,7 @@ def _run(parts: Iterable[str]) -> str:
     return "".join(found)
 
 
-def _name(element: Element) -> str:
+def tag_name(element: Element) -> str:
     """Return an element's tag name in lower case, or "" for comments and the like."""
     tag = element.tag
     return tag.rpartition("}")[2].lower() if isinstance(tag, str) else ""
@@ -337,7 +377,7 @@ def link_target(href: str) -> str:
     return f"<{href}>" if re.search(r"[\s()]", href) else href
 
 
-def _around(text: str, begin: str, end: str) -> str:
+def around(text: str, begin: str, end: str) -> str:
     """Wrap a text in `begin` and `end`, keeping leading and trailing spaces outside."""
     bare = text.strip()
     if not bare:
@@ -346,9 +386,9 @@ def _around(text: str, begin: str, end: str) -> str:
     return f"{text[:at]}{begin}{bare}{end}{text[at + len(bare) :]}"
 
 
-def _code(element: Element) -> str:
+def code_of(element: Element) -> str:
     """Return the text of a code block, whose lines may be `div` elements or end in `br`."""
-    lines = [child for child in element if _name(child) == "div"]
+    lines = [child for child in element if tag_name(child) == "div"]
     if lines:
         return "\n".join("".join(line.itertext()).rstrip("\n") for line in lines)
     for line_end in element.iter("br"):
@@ -356,25 +396,23 @@ def _code(element: Element) -> str:
     return "".join(element.itertext()).strip("\n")
 
 
-def _fenced(code: str) -> str:
-    fence = "```"
-    while fence in code:
-        fence += "`"
-    return f"{fence}\n{code}\n{fence}"
+def fenced(code: str, language: str = "") -> str:
+    fence = "`" * max(3, *(len(run) + 1 for run in re.findall("`+|$", code)))
+    return f"{fence}{language}\n{code}\n{fence}"
 
 
 def _indented(text: str, indent: str) -> str:
     return "\n".join(indent + line if line else line for line in text.split("\n"))
 
 
-def _joined(blocks: Sequence[_Block]) -> str:
+def joined(blocks: Sequence[Block]) -> str:
     """Join Markdown blocks, such as paragraphs and list items, into one text."""
     parts: list[str] = []
-    before: _Block | None = None
+    before: Block | None = None
     for block in blocks:
         if block.text and before is not None:
             is_near = block.sort is before.sort and before.text != ""
-            between = {_Sort.LINE: _BREAK, _Sort.ITEM: "\n"}.get(block.sort, "\n\n") if is_near else "\n\n"
+            between = {Sort.LINE: _BREAK, Sort.ITEM: "\n"}.get(block.sort, "\n\n") if is_near else "\n\n"
             parts.append(between if parts else "")
         parts.append(block.text)
         before = block
