@@ -122,6 +122,8 @@ def _install_and_use(python: str, wheel: Path, tmp_path: Path) -> None:
 
     pkn("up", "--name", "Anna", "--listen", "127.0.0.1:0", "--no-mdns")
     try:
+        if shutil.which("npm"):
+            assert list(place.glob("lib/*/site-packages/pknd/faces/web/static/built/editor.js"))
         pkn("publish", "-", text="Wheels alone carry this note.\n")
         assert "Wheels alone" in pkn("query", "carry", "--local")
         page = tmp_path / "saved.html"

@@ -23,7 +23,9 @@ def test_one_line_installs_for_good_and_ends_in_the_browser(tmp_path):
     assert LINE in (REPOSITORY / "README.md").read_text("utf-8").splitlines()[:20]
     home, tools, download = tmp_path / "a user", tmp_path / "tools", tmp_path / "pkn (1)"
     # Wine's drive Z in build/ is a link to the whole disk.
-    left_out = shutil.ignore_patterns(".*", "__pycache__", "tests", "bench", "build", "collections")
+    left_out = shutil.ignore_patterns(
+        ".*", "__pycache__", "tests", "bench", "build", "collections", "node_modules"
+    )
     shutil.copytree(REPOSITORY, download, ignore=left_out)
     home.mkdir()
     tools.mkdir()
@@ -32,7 +34,7 @@ def test_one_line_installs_for_good_and_ends_in_the_browser(tmp_path):
     for name, script in {"browser": 'echo "$1" > "$HOME/opened"', "systemctl": "", "loginctl": ""}.items():
         (tools / name).write_text(f"#!/bin/sh\n{script}\n")
         (tools / name).chmod(0o755)
-    passed = ("SSL_", "UV_DEFAULT_INDEX", "UV_INDEX", "HTTPS_PROXY")
+    passed = ("SSL_", "NODE_EXTRA_CA", "NPM_CONFIG_", "UV_DEFAULT_INDEX", "UV_INDEX", "HTTPS_PROXY")
     env = {name: value for name, value in os.environ.items() if name.upper().startswith(passed)}
     env |= {"HOME": str(home), "PATH": f"{tools}:/usr/bin:/bin", "BROWSER": "browser", "SHELL": "/bin/bash"}
 
