@@ -273,6 +273,7 @@ const marks: Record<string, MarkSpec> = {
   highlight: element("mark"),
   tag: {
     attrs: { name: oneOf(...TAGS) },
+    excludes: "",
     parseDOM: TAGS.map((name) => ({ tag: name, attrs: { name } })),
     toDOM: (mark) => [TAGS.includes(mark.attrs.name) ? mark.attrs.name : "span", 0],
   },

@@ -1,0 +1,243 @@
+// Hidden comments, found by the daemon's rules (SPEC, Records, Hidden comments). The daemon removes them before it
+// reads Markdown. Here each becomes a short stand-in, so that no rule of Markdown can cut one apart.
+
+const r = String.raw;
+const BULLET = r`(?:[-*+]|\d{1,9}[.)]|\[\^[^\]\n]{1,99}\]:|:|!!!|\?\?\?\+?|===)[ \t]`;
+const MARGIN = r`(?:[ \t>\ufeff]|${BULLET})*`;
+const PERCENTS = r`(?<!%)%%(?!%)|(?<=[^%\n])%%(?=%%[^%\n])|(?<=[^%\n]%%)%%(?=[^%\n])`;
+const TOKEN = new RegExp(
+  [
+    r`(?<![^\n])(?<margin>${MARGIN})(?<fence>\x60{3,}(?=[^\x60\n]*(?![^\n]))|~{3,}|:::(?= ?mermaid))`,
+    r`(?<![^\n])(?<indent>[ \t]+)(?=\S)`,
+    r`\\[\\\x60<%]|\]\([^\s()]*\)`,
+    r`(?<ticks>\x60+)`,
+    r`<(?<element>pre|code|script|style|textarea|div(?= class=.mermaid))(?=[\s>])`,
+    r`\{(?:%-?|\{[<%]) ?(?<shortcode>highlight|mermaid)\b`,
+    `(?<html><!--)|(?<percents>${PERCENTS})`,
+  ].join("|"),
+  "gi",
+);
+const LINE_MARGIN = new RegExp(`^${MARGIN}`);
+const BLANK_LINE = r`\n[ \t\r>]*(?=\n)`;
+const BLOCK_END = r`${BLANK_LINE}|\n[ \t>]*(?:${BULLET}|#+ |<!--|%%|\x60{3}|~~~)`;
+const AMOUNT = /(?:\d|%(?:\(\w+\))?[\d.]*[dfgis])$/;
+const ALPHANUMERIC = /[\p{L}\p{N}]/u;
+const MOST_READINGS = 8;
+const NEAR_CHARS = 80;
+
+function search(pattern: RegExp, text: string, at: number): RegExpExecArray | null {
+  pattern.lastIndex = at;
+  return pattern.exec(text);
+}
+
+/** Count the entries of a sorted list that are below a value. */
+function below(sorted: number[], value: number): number {
+  let [low, high] = [0, sorted.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (sorted[middle] < value) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** Replace tabs by spaces up to the next multiple of four columns. */
+export function expandTabs(text: string): string {
+  return text.split("\t").reduce((done, part) => done + " ".repeat(4 - (done.length % 4)) + part);
+}
+
+const endOf = (found: RegExpExecArray) => found.index + found[0].length;
+
+/** Port of `_Scanner` in the daemon's `comments.py`, which explains the rules. A test compares the two. */
+class Scanner {
+  private budget: number;
+  private readonly places = new Map<string, number[]>();
+
+  constructor(private readonly text: string) {
+    this.budget = MOST_READINGS * text.length;
+  }
+
+  *comments(): Generator<[number, number]> {
+    let at = 0;
+    for (let token = search(TOKEN, this.text, at); token; token = search(TOKEN, this.text, at)) {
+      if (token.groups?.html || token.groups?.percents) {
+        const end = token.groups.html ? this.htmlEnd(token.index) : this.percentsEnd(token.index);
+        if (end !== null) yield [token.index, end];
+        at = end ?? endOf(token);
+      } else at = this.codeEnd(token);
+    }
+  }
+
+  private htmlEnd(begin: number): number | null {
+    const [end, size] = [this.next("-->", begin + 2), this.text.length];
+    if (this.beginsLine(begin)) return Math.min(end + 3, size);
+    const another = this.next("<!--", begin + 1);
+    return end === size || (this.next(BLANK_LINE, begin) < another && another < end) ? null : end + 3;
+  }
+
+  private percentsEnd(begin: number): number | null {
+    const [text, inside, size] = [this.text, begin + 2, this.text.length];
+    const end = this.next(PERCENTS, inside);
+    const endsLine = search(/[ \t\r]*(?:\n|$)/y, text, end + 2) !== null;
+    if (AMOUNT.test(text.slice(Math.max(0, begin - NEAR_CHARS), begin))) {
+      if (end >= this.next("\n", begin)) return null;
+      return /^\p{L}/u.test(text.slice(inside, inside + 2)) || (text[end - 1] === " " && endsLine)
+        ? end + 2
+        : null;
+    }
+    if (this.beginsLine(begin) && /\s/.test(text.charAt(inside)))
+      return Math.min((this.closing(inside, size) ?? end) + 2, size);
+    const closing = this.closing(inside, this.next(BLANK_LINE, begin));
+    if (closing !== null) return closing + 2;
+    if (end === size) return null;
+    const marks = this.all(PERCENTS);
+    const isPaired = (marks.length - below(marks, inside)) % 2 || text[end - 1].trim();
+    const isAmount = /\d/.test(text[end - 1]) && !this.beginsLine(begin);
+    const isEnd = endsLine || (!" \n`".includes(text[end - 1]) && !ALPHANUMERIC.test(text[end + 2]));
+    return isEnd && isPaired && !isAmount ? end + 2 : null;
+  }
+
+  private closing(from: number, limit: number): number | null {
+    const text = this.text.slice(0, limit);
+    let at = from;
+    while (this.budget > 0) {
+      const token = search(TOKEN, text, at);
+      this.budget -= Math.max(0, (token ? endOf(token) : limit) - at);
+      if (!token) return null;
+      const { percents, fence, ticks } = token.groups ?? {};
+      if (percents) return token.index;
+      if (token[0] === "\\%") {
+        at = token.index + 1;
+        continue;
+      }
+      const isCode = fence || (ticks && !ALPHANUMERIC.test(text[token.index - 1]));
+      const end = isCode ? this.codeEnd(token) : endOf(token);
+      this.budget -= end - endOf(token);
+      at = fence && end === this.text.length ? endOf(token) : end;
+    }
+    const end = this.next(PERCENTS, at);
+    return end < limit ? end : null;
+  }
+
+  private codeEnd(token: RegExpExecArray): number {
+    const { fence, margin, indent, ticks, element, shortcode } = token.groups ?? {};
+    const at = endOf(token);
+    if (fence) return this.fenceEnd(fence, margin, at);
+    if (indent) return Math.max(this.indentedEnd(token.index), at);
+    if (ticks) {
+      const end = this.next(r`(?<!\x60)\x60{${ticks.length}}(?!\x60)`, at);
+      return end < this.next(BLOCK_END, at) ? end + ticks.length : at;
+    }
+    const name = (element ?? shortcode)?.toLowerCase();
+    if (!name) return at;
+    const end = element ? this.next(r`</${name}\s*>`, at, "gi") : this.next(r`(?:end|/ ?)${name}\b`, at);
+    return end < this.text.length ? end : at;
+  }
+
+  private fenceEnd(fence: string, margin: string, at: number): number {
+    const deepest = expandTabs(margin).length + 3;
+    let closing = r`\n[ \t>]{0,${deepest}}${fence[0]}{${fence.length},}[ \t\r]*(?![^\n])`;
+    if (margin.includes(">")) closing += r`|(?=\n(?![ \t]*>))`;
+    else if (/[^ \ufeff]/.test(margin) || margin.length > 3) closing += r`|(?=\n\S)`;
+    const end = search(new RegExp(closing, "g"), this.text, at);
+    return end ? endOf(end) : this.text.length;
+  }
+
+  private indentedEnd(start: number): number {
+    const text = this.text;
+    let [above, least, at] = [start, 4, start];
+    while (above && /\s/.test(text[above - 1])) above--;
+    if (above) {
+      const line = text.slice(text.lastIndexOf("\n", above - 1) + 1, above);
+      if (!/\n.*\n/s.test(text.slice(above, start)) && !/^#[ #]/.test(line)) return start;
+      least += expandTabs(LINE_MARGIN.exec(line)?.[0] ?? "").length;
+    }
+    while (at < text.length) {
+      const end = this.next("\n", at);
+      if (/\S/.test(expandTabs(text.slice(at, Math.min(end, at + least))).slice(0, least))) break;
+      at = end + 1;
+    }
+    return at;
+  }
+
+  private beginsLine(at: number): boolean {
+    return /(?:^|\n)[ \t>\ufeff]*$/.test(this.text.slice(Math.max(0, at - NEAR_CHARS), at));
+  }
+
+  private next(pattern: string, at: number, flags = "g"): number {
+    const places = this.all(pattern, flags);
+    return places[below(places, at)] ?? this.text.length;
+  }
+
+  private all(pattern: string, flags = "g"): number[] {
+    let places = this.places.get(pattern);
+    if (!places) {
+      places = Array.from(this.text.matchAll(new RegExp(pattern, flags)), (found) => found.index);
+      this.places.set(pattern, places);
+    }
+    return places;
+  }
+}
+
+/** Find where each hidden comment begins and ends. An empty one hides nothing. */
+export function commentSpans(text: string): [number, number][] {
+  if (!text.includes("%%") && !text.includes("<!--")) return [];
+  return [...new Scanner(text).comments()].filter((span) => /[^<!>% \t\r\n-]/.test(text.slice(...span)));
+}
+
+/** Return a comment without its marks. */
+export function wordsOf(comment: string): string {
+  return comment.slice(comment[0] === "%" ? 2 : 4).replace(comment[0] === "%" ? /%%$/ : /-->$/, "");
+}
+
+/** Two rare signs of punctuation enclose a stand-in's number. */
+export const OPEN = "\u2e00";
+export const STAND_IN = /\u2e00(\d+)\u2e01/g;
+export const withoutStandIns = (text: string) => (text.includes(OPEN) ? text.replace(STAND_IN, "") : text);
+
+/** Table of the comments that stand-ins name. */
+export class Masks {
+  private readonly comments: string[] = [];
+  private readonly numbers = new Map<string, number>();
+
+  standIn(comment: string): string {
+    if (!this.numbers.has(comment)) this.numbers.set(comment, this.comments.push(comment) - 1);
+    return `${OPEN}${this.numbers.get(comment)}\u2e01`;
+  }
+
+  /** Keep a text's own signs from being read as a stand-in. They get one too. */
+  guard(text: string): string {
+    return text.includes(OPEN) ? text.replaceAll(OPEN, this.standIn(OPEN)) : text;
+  }
+
+  mask(text: string): string {
+    let [masked, at] = ["", 0];
+    for (const [begin, end] of commentSpans(text)) {
+      masked += this.guard(text.slice(at, begin)) + this.standIn(text.slice(begin, end));
+      at = end;
+    }
+    return masked + this.guard(text.slice(at));
+  }
+
+  /** Put the comments back. One that was open until the text's end is closed when something follows now. */
+  unmask(masked: string): string {
+    const last = masked.trimEnd().length;
+    return masked.replace(STAND_IN, (whole, number, at) => {
+      const comment = this.comments[number];
+      const closing = comment[0] === "%" ? "%%" : "-->";
+      const isOpen = comment !== OPEN && !comment.slice(2).endsWith(closing);
+      return isOpen && at + whole.length < last ? comment + closing : comment;
+    });
+  }
+
+  /** Split a masked text. Entries with an odd index are comments. */
+  split(masked: string): string[] {
+    const parts = [""];
+    for (const [index, part] of masked.split(STAND_IN).entries()) {
+      const text = index % 2 ? this.comments[Number(part)] : part;
+      if (index % 2 && text !== OPEN) parts.push(text, "");
+      else parts[parts.length - 1] += text;
+    }
+    return parts;
+  }
+}

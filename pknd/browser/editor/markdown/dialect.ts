@@ -1,0 +1,20 @@
+// Markdown as the daemon reads it.
+
+import MarkdownIt, { type Env } from "markdown-it";
+import { blockRules } from "./block-rules.ts";
+import type { Masks } from "./comments.ts";
+import { inlineRules } from "./inline-rules.ts";
+
+/** Two for each level of a list. The parser drops all that follows a deeper place. */
+export const MOST_NESTING = 120;
+
+export const markdown = MarkdownIt("commonmark", { html: true, maxNesting: MOST_NESTING })
+  .enable(["table", "strikethrough"])
+  .use(blockRules)
+  .use(inlineRules);
+
+/** The parts of a whole text that are needed to read a piece of it. */
+export interface Context {
+  masks: Masks;
+  references: NonNullable<Env["references"]>;
+}

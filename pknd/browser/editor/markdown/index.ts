@@ -1,0 +1,105 @@
+// Markdown as the editor's document, and back. Saving changes only the lines that an edit touched.
+
+import { Fragment, type Node } from "prosemirror-model";
+import { type Difference, differenceOf } from "./check.ts";
+import type { Line } from "./origin.ts";
+import { Pairing } from "./pairing.ts";
+import { expanded, type Reading, read } from "./read.ts";
+import { schema } from "./schema.ts";
+import { Writer } from "./write.ts";
+
+export type { Difference } from "./check.ts";
+export { isSafeAddress, schema, toneOf } from "./schema.ts";
+export { sourceOf } from "./write-leaves.ts";
+
+/** Times that blocks are spelled afresh before a difference is reported. Each reads the whole text. */
+const MOST_REPAIRS = 8;
+
+function definitionsIn(doc: Node): string {
+  const texts: string[] = [];
+  doc.descendants((node) => {
+    if (node.attrs.kind === "definition" && node.isTextblock) texts.push(node.textContent);
+    return !node.isTextblock && node.type.name !== "table";
+  });
+  return texts.join("\n\n");
+}
+
+/** An opened text. */
+export class Source {
+  readonly doc: Node;
+  private readonly reading: Reading;
+  private readonly pairing: Pairing;
+
+  constructor(readonly text: string) {
+    this.reading = read(text);
+    this.doc = this.reading.root.node;
+    this.pairing = new Pairing(this.reading.root);
+  }
+
+  /** Write an edited document. Only changed blocks are read back, which is cheap enough for drafts. */
+  write(doc: Node, afresh: ReadonlySet<Node> = new Set()): string {
+    if (doc.eq(this.doc)) return this.text;
+    const { root, masks } = this.reading;
+    const definitions = definitionsIn(doc);
+    const areNew = definitions !== definitionsIn(this.doc);
+    const { references } = areNew ? read(definitions) : this.reading;
+    const writer = new Writer(this.pairing, { masks, references }, areNew, afresh);
+    return this.textOf(writer.content({ node: doc, origin: root, donors: [] }));
+  }
+
+  /** Write an edited document and read the whole text back. With a difference, ask before saving it. */
+  save(doc: Node): { text: string; difference: Difference | null } {
+    const attempt = (afresh: Set<Node>) => {
+      const text = this.write(doc, afresh);
+      return {
+        text,
+        difference: text === this.text && doc.eq(this.doc) ? null : differenceOf(doc, parse(text)),
+      };
+    };
+    const afresh = new Set<Node>();
+    const first = attempt(afresh);
+    let last = first;
+    for (let round = 0; last.difference && round < MOST_REPAIRS; round++) {
+      const index = doc.resolve(last.difference.pos).index(0);
+      const suspects = [index, index + 1, index - 1].map((at) => doc.maybeChild(at));
+      const block = suspects.find((one) => one && !afresh.has(one));
+      if (!block) break;
+      last = attempt(afresh.add(block));
+    }
+    return last.difference ? first : last;
+  }
+
+  /** Join lines with the opened text's ends of lines, tabs and comments. */
+  private textOf(lines: Line[]): string {
+    const { head, masks, ends, lines: old } = this.reading;
+    const usual = ends[0] ?? "\n";
+    const marginOf = (line: string) => /^[ \t>]*/.exec(line)?.[0] ?? "";
+    const tabbed = new Map(
+      old.filter((line) => line.includes("\t")).map((line) => [expanded(marginOf(line)), marginOf(line)]),
+    );
+    const texts = lines.map(({ text, from, literal }, index) => {
+      const isOpenEnd = index === lines.length - 1 && ends.length < old.length;
+      const end = isOpenEnd ? "" : (ends[from ?? -1] ?? usual);
+      const before: string | undefined = old[from ?? -1];
+      if (before !== undefined && expanded(before) === text) return before + end;
+      const margin = marginOf(text);
+      const like =
+        before !== undefined && expanded(marginOf(before)) === margin ? marginOf(before) : tabbed.get(margin);
+      return (literal || like === undefined ? text : like + text.slice(margin.length)) + end;
+    });
+    return head + masks.unmask(texts.join(""));
+  }
+}
+
+export const open = (text: string): Source => new Source(text);
+
+export const parse = (text: string): Node => read(text).root.node;
+
+/** Spell a document, blocks or inline content afresh, without a final newline. */
+export function markdownOf(content: Node | Fragment): string {
+  const { doc } = schema.nodes;
+  let nodes = content instanceof Fragment || content.type !== doc ? Fragment.from(content) : content.content;
+  const wrappers = nodes.firstChild ? doc.contentMatch.findWrapping(nodes.firstChild.type) : null;
+  for (const type of wrappers?.toReversed() ?? []) nodes = Fragment.from(type.create(null, nodes));
+  return open("").save(doc.create(null, nodes)).text.replace(/\n$/, "");
+}
