@@ -1,23 +1,30 @@
-"""Views of circles: the list, and one circle with its people and items."""
+"""Views of circles: the list, a circle's home, and its people. The browser calls a circle a team."""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Awaitable, Callable, Iterable
 from functools import partial
+from typing import Any
 from urllib.parse import urlencode
 
 from aiohttp import web
 
-from pkn_protocol.control.circles import OLDER_MEMBERS_MISS, Circle, CircleRequest
+from pkn_protocol.control.circles import OLDER_MEMBERS_MISS, Circle, CircleMember, CircleRequest
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, RoleRequest
+from pkn_protocol.control.summaries import ListFilter
 from pknd.base.errors import DomainError
 from pknd.faces.web.collections import folder_context
 from pknd.faces.web.face import FACE, Face, Near, field, go_to
+from pknd.faces.web.inbox import is_read
+from pknd.faces.web.recent_changes import recent_lines
 
+_RECENT, _QUESTIONS = 8, 5
+_MOST_NEWS = 200
+"""Changed pages that are read for "Since your last visit"."""
 _ACTS = "new|add|remove|admin|role|unlink|accept|delete|leave|join|continue|default"
 _Said = dict[str, list[str]]
 """The consequences of the last act in each circle, until its view has shown them."""
@@ -28,15 +35,15 @@ def routes() -> list[web.RouteDef]:
     # Names stand in the query: a browser would take a circle ".." out of a path.
     return [
         web.get("/circles", _all),
-        web.get("/circle", partial(_one, said)),
-        web.get("/circle/people", partial(_one, said)),
+        web.get("/circle", partial(_home, said)),
+        web.get("/circle/people", partial(_people, said)),
         web.post(f"/circles/{{act:{_ACTS}}}", partial(_act, said)),
     ]
 
 
 async def _all(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    near, found = await face.near(), await face.services.circles.circles()
+    near, found = await face.speakers(), await face.services.circles.circles()
     return face.render(
         request,
         "circles.html",
@@ -47,39 +54,71 @@ async def _all(request: web.Request) -> web.StreamResponse:
     )
 
 
-async def _one(said: _Said, request: web.Request) -> web.StreamResponse:
+async def _home(said: _Said, request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    near, circle = await face.near(), await face.services.circles.circle(request.query.get("name", ""))
-    folder = await folder_context(face, TreeRequest(circle.name), near) if circle.joined else {}
-    people = circle.members if circle.owner_left else (circle.owner, *circle.members)
-    members = {one.id for one in people}
-    others = [one for one in _candidates(near) if one.id not in members and not circle.team]
-    team = (
-        next((one for one in await face.circles() if one.name == circle.team), None) if circle.team else None
+    near, circle = await face.speakers(), await face.services.circles.circle(request.query.get("name", ""))
+    context = _shared_context(said, circle, near)
+    if not circle.joined:
+        return face.render(request, "circle_outside.html", **context)
+    shelf, wanted = face.services.shelf, TreeRequest(circle.name)
+    since = await shelf.visit(circle.name, is_seen=is_read(request))
+    news = since and await recent_lines(face, wanted, limit=_MOST_NEWS, since=since)
+    asked = await face.services.items.listed(
+        ListFilter(audience=circle.name, unanswered=True, limit=_QUESTIONS)
     )
-    team_people = () if team is None else team.members if team.owner_left else (team.owner, *team.members)
-    invitations = [
-        one
-        for one in (await face.services.invitations.invitations()).invitations
-        if one.circle == circle.name
-    ]
-    is_default = (await face.services.config.setting("default_audience")).value == circle.name
     return face.render(
         request,
         "circle.html",
-        people=sorted(people, key=lambda one: not one.admin),
-        namesakes=Counter(one.name for one in (*people, *circle.returning, *circle.voided)),
-        said=said.pop(circle.name, ()),
-        invitations=invitations,
-        is_default=is_default,
+        pinned=await shelf.pinned(circle.name),
+        since=since,
+        has_news=bool(news and news.lines),
+        recent=news if news and news.lines else await recent_lines(face, wanted, limit=_RECENT),
+        questions=asked.items,
+        **context,
+        **await folder_context(face, wanted, near),
+    )
+
+
+async def _people(said: _Said, request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    near, circle = await face.speakers(), await face.services.circles.circle(request.query.get("name", ""))
+    if not circle.joined:
+        return go_to(_address(circle.name))
+    circles = {one.name: one for one in await face.circles()}
+    members = {one.id for one in _members(circle)}
+    team = circles.get(circle.team or "")
+    invitations = (await face.services.invitations.invitations()).invitations
+    return face.render(
+        request,
+        "circle_people.html",
+        invitations=[one for one in invitations if one.circle == circle.name],
+        is_default=(await face.services.config.setting("default_audience")).value == circle.name,
         older_members_miss=OLDER_MEMBERS_MISS,
         older_members_ignore_roles=OLDER_MEMBERS_IGNORE_ROLES,
-        circle=circle,
-        near=near,
-        others=others,
-        team_others=[one for one in team_people if one.id not in members],
-        **folder,
+        others=[one for one in _candidates(near) if one.id not in members and not circle.team],
+        team_others=[one for one in (_members(team) if team else ()) if one.id not in members],
+        sections=[(circles[name], _members(circles[name])) for name in circle.sections if name in circles],
+        **_shared_context(said, circle, near),
     )
+
+
+def _shared_context(said: _Said, circle: Circle, near: Near) -> dict[str, Any]:
+    people = _members(circle)
+    return {
+        "circle": circle,
+        "near": near,
+        "people": sorted(people, key=lambda one: not one.admin),
+        "namesakes": Counter(one.name for one in (*people, *circle.returning, *circle.voided)),
+        "said": said.pop(circle.name, ()),
+    }
+
+
+def _members(circle: Circle) -> tuple[CircleMember, ...]:
+    return circle.members if circle.owner_left else (circle.owner, *circle.members)
+
+
+def _address(name: str, part: str = "") -> str:
+    return f"/circle{part}?" + urlencode({"name": name})
 
 
 async def _act(said: _Said, request: web.Request) -> web.StreamResponse:
@@ -103,7 +142,7 @@ async def _act(said: _Said, request: web.Request) -> web.StreamResponse:
         else:
             circle = await _carry_out(face, act, name, wanted)
     except DomainError as error:
-        back = "/circles" if act in ("join", "continue") else "/circle?" + urlencode({"name": name})
+        back = "/circles" if act in ("join", "continue") else _address(name, "/people")
         return ask_or_raise(request, error, fields.items(), back=back, offers_choices=act == "continue")
     if act == "join" and not circle.joined:
         raise DomainError(ErrorCode.CONFLICT, f"you are not in {circle.name} yet", "; ".join(circle.warnings))
@@ -111,7 +150,7 @@ async def _act(said: _Said, request: web.Request) -> web.StreamResponse:
         return go_to("/circles")
     # The form has a field in place of the flag.
     said[circle.name] = [one.partition("; --past")[0] for one in circle.warnings]
-    return go_to("/circle?" + urlencode({"name": circle.name}))
+    return go_to(_address(circle.name, "" if act in ("new", "join", "continue") else "/people"))
 
 
 async def _carry_out(face: Face, act: str, name: str, wanted: CircleRequest) -> Circle:

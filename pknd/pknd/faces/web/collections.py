@@ -12,21 +12,20 @@ from urllib.parse import parse_qsl, quote
 from aiohttp import web
 
 from pkn_protocol.control.collections import MoveRequest, MoveSummary, TreeRequest
-from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE, Face, Near, field, go_to
+from pknd.faces.web.face import FACE, Face, Near, field, go_to, number
 from pknd.faces.web.reading import rendered
+from pknd.faces.web.recent_changes import recent_lines
 from pknd.faces.web.trees import TreeView
 from pknd.faces.web.versions import may_edit
 from pknd.faces.web.words import sentence
 from pknd.library.editing.moves import no_folder
 
-_LISTED, _RECENT, _CHANGES, _NAMED = 100, 6, 50, 10
+_LISTED, _CHANGES, _NAMED = 100, 50, 10
 _POSITIONS = 500
 """Neighbours that the form for a move offers."""
 _FETCH_SECONDS = 2.0
-_MOST_DIGITS = 9
 
 
 def routes() -> list[web.RouteDef]:
@@ -48,8 +47,6 @@ async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: i
     context["may_share"] = bool(tree.circle) and any(
         one.admin and one.name == tree.circle for one in await face.circles()
     )
-    if tree.folder.path == TOP:
-        context["recent"] = (await _changes(face, wanted, _RECENT)).items
     if entries and entries[0].is_front:
         front = await face.services.items.show(
             tree.key_of(entries[0]), fetch=True, timeout_s=_FETCH_SECONDS, related=False
@@ -64,29 +61,15 @@ def _wanted(query: Mapping[str, str], near: Near) -> TreeRequest:
     return TreeRequest(circle, author, query.get("path", TOP), limit=TreeView.rows)
 
 
-async def _changes(face: Face, wanted: TreeRequest, limit: int, cursor: str | None = None) -> ItemList:
-    return await face.services.items.listed(
-        # `mine` leaves out the entries of feeds, and gives way to `author`.
-        ListFilter(
-            author=wanted.author,
-            mine=wanted.author is not None,
-            audience=wanted.circle,
-            limit=limit,
-            cursor=cursor,
-            attachments=False,
-        )
-    )
-
-
 async def _mine(request: web.Request) -> web.StreamResponse:
     return go_to(f"/people/{_wanted({}, await request.app[FACE].speakers()).author}")
 
 
 async def _folder(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    near, skip = await face.speakers(), request.query.get("skip", "")[:_MOST_DIGITS]
+    near = await face.speakers()
     wanted = _wanted(request.query, near)
-    context = await folder_context(face, wanted, near, skip=int(skip) if skip.isdecimal() else 0)
+    context = await folder_context(face, wanted, near, skip=number(request.query, "skip"))
     folder = context["tree"].folder
     if folder.path != TOP and not folder.children:
         raise no_folder(folder.path)
@@ -98,8 +81,11 @@ async def _recent(request: web.Request) -> web.StreamResponse:
     near = await face.speakers()
     wanted = _wanted(request.query, near)
     tree = TreeView(await face.services.collections.branch(wanted), near)
-    found = await _changes(face, wanted, _CHANGES, request.query.get("after") or None)
-    return face.render(request, "collection/recent.html", near=near, tree=tree, found=found)
+    skip = number(request.query, "skip")
+    recent = await recent_lines(face, wanted, limit=_CHANGES, skip=skip)
+    return face.render(
+        request, "collection/recent.html", near=near, tree=tree, recent=recent, later=skip + _CHANGES
+    )
 
 
 async def _move_form(request: web.Request, **refused: Any) -> web.StreamResponse:

@@ -43,6 +43,7 @@ from pknd.faces.web.words import (
     speaker,
     speaker_of,
     when,
+    worded,
 )
 from pknd.formats.html.outline import outline
 from pknd.formats.html.renderer import Renderer
@@ -53,6 +54,7 @@ UNREAD = web.RequestKey("unread", int)
 SHOWN = web.RequestKey("shown", tuple[str, Mapping[str, Any]])
 """The template of the answer and its values, for the sidebar."""
 ON_PHONE = web.AppKey("on_phone", bool)
+_MOST_DIGITS = 9
 TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
 
 
@@ -188,7 +190,8 @@ class Face:
             "outline": outline,
             "digest": digest,
             "listed": listed,
-            "sentence": sentence,
+            "sentence": lambda message: sentence(message, services.collections.circle_names()),
+            "worded": lambda message: worded(message, services.collections.circle_names()),
             "kind": lambda kind: KINDS.get(kind, kind),
             "counted": amounts.count,
             "way": way_on,
@@ -243,7 +246,7 @@ class Face:
             for circle in await self.circles():
                 if circle.name == item.audience:
                     others = near.others_in(circle) or "nobody else yet"
-                    return f"The circle {circle.name} can read this: you, with {others}."
+                    return f"The team {circle.name} can read this: you, with {others}."
         return readers(item.audience, near.trusted, own=item.trust is Trust.SELF, author=item.author_name)
 
     def render(
@@ -305,6 +308,12 @@ def field(fields: Mapping[str, Any], name: str) -> str:
     """A text of a form, empty where there is none; browsers send line breaks as CR LF."""
     value = fields.get(name, "")
     return value.replace("\r\n", "\n") if isinstance(value, str) else ""
+
+
+def number(query: Mapping[str, str], name: str) -> int:
+    """Read a count from an address; 0 for anything else."""
+    given = query.get(name, "")[:_MOST_DIGITS]
+    return int(given) if given.isdecimal() else 0
 
 
 def own_address(given: str) -> str | None:

@@ -62,6 +62,7 @@ async def _home(request: web.Request) -> web.StreamResponse:
         questions=[(one, await _own_note_on(face, one)) for one in questions],
         digest=_digest(news, questions),
         circles=await face.circles(),
+        viewed=await services.shelf.viewed(_LATELY),
         mine=mine.items,
         watches=watches.watches,
         notes=sum(one.items for one in near.people),

@@ -10,7 +10,7 @@ from aiohttp.typedefs import Handler
 from pkn_protocol.control.news import MOST_LINES, NewsLine
 from pknd.faces.web.events import send_changes
 from pknd.faces.web.face import COOKIE, FACE, UNREAD, digest
-from pknd.faces.web.words import entry
+from pknd.faces.web.words import entry, worded
 from pknd.storage.store.changes import Topic
 
 _LINES, _NOTICES = 50, 20
@@ -94,6 +94,6 @@ def _notice(line: NewsLine) -> dict[str, str]:
         # A line that grows, as during an import, stays one notification.
         "tag": digest((by.id if line.count == 1 else (who.author, line.reason, line.mention), line.event)),
         "title": f"{name} {told.act} {line.item.title}",
-        "body": line.event_words[1] if line.event else told.quote[:_NOTICE_CHARS],
+        "body": worded(line.event_words[1]) if line.event else told.quote[:_NOTICE_CHARS],
         "address": told.address if line.count == 1 else "/inbox",
     }

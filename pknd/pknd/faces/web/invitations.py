@@ -55,6 +55,8 @@ async def _remove(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
     gone = await face.services.invitations.remove(int(request.match_info["number"]))
+    if gone.circle in face.services.collections.circle_names():
+        return go_to("/circle/people?" + urlencode({"name": gone.circle}))
     return go_to({"device": "/devices", "circle": "/circles"}.get(gone.kind, "/people"))
 
 

@@ -10,6 +10,7 @@ from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.control.status import SettingSource
+from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, field, go_to
 from pknd.faces.web.login import run_service
@@ -84,6 +85,7 @@ async def _show(
         hint=peers.hint,
         trouble=trouble,
         at_login=at_login,
+        login_risk=system.login_risk,
         has_usual_port=face.port == PAGE_PORT,
         no_login=no_login,
         words_unseen=await services.identity.words_unseen(),

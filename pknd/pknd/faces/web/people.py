@@ -10,13 +10,16 @@ from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import InvitationState
 from pkn_protocol.control.people import Person, Trust
+from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pknd.base.errors import DomainError
 from pknd.faces.web.collections import folder_context
 from pknd.faces.web.face import FACE, Face, Near, field, go_to
+from pknd.faces.web.recent_changes import recent_lines
 from pknd.faces.web.words import Speaker, speaker_of
 
 _MOST_STRANGERS = 20
-_KNOWN_TAGS = 5
+_KNOWN_TAGS, _RECENT = 5, 6
+_NEWEST, _FRIENDS = 6, 12
 
 
 def routes() -> list[web.RouteDef]:
@@ -46,8 +49,17 @@ async def _everybody(request: web.Request) -> web.StreamResponse:
     tags = await asyncio.gather(*(_subjects(face, one) for one in shown))
     people = [(one, _placed(near, one), subjects) for one, subjects in zip(shown, tags, strict=True)]
     left = max(len(strangers) - _MOST_STRANGERS, 0)
+    friends = [one for one in known if one.trust is Trust.TRUSTED and one.items]
+    friends = sorted(friends, key=lambda one: -(one.last_seen or 0))[:_FRIENDS]
     return face.render(
-        request, "people.html", people=people, left=left, invitations=invitations, waiting=waiting.joins
+        request,
+        "people.html",
+        near=near,
+        newest=await _newest(face, friends),
+        people=people,
+        left=left,
+        invitations=invitations,
+        waiting=waiting.joins,
     )
 
 
@@ -60,6 +72,7 @@ async def _one(request: web.Request) -> web.StreamResponse:
         folder_context(face, TreeRequest(author=person.id), near),
         face.services.peers.peers(),
     )
+    recent = await recent_lines(face, TreeRequest(author=person.id), limit=_RECENT)
     vouchers = [near.called(one) for known in person.vouched_by if (one := near[known]) is not None]
     return face.render(
         request,
@@ -70,6 +83,7 @@ async def _one(request: web.Request) -> web.StreamResponse:
         subjects=subjects,
         near=near,
         vouchers=vouchers,
+        recent=recent,
         machines=[peer for peer in peers.peers if peer.author == person.id],
         **folder,
     )
@@ -117,6 +131,16 @@ async def _act(request: web.Request) -> web.StreamResponse:
         case act:
             await people.vouch(ref, withdraw=act == "unvouch")
     return go_to(f"/people/{ref}")
+
+
+async def _newest(face: Face, friends: list[Person]) -> list[ItemSummary]:
+    """List the friends' latest notes outside of teams."""
+    teams, found = face.services.collections.circle_names(), list[ItemSummary]()
+    for audience in ("trusted", "public") if teams else (None,):
+        for one in friends:
+            wanted = ListFilter(author=one.id, audience=audience, limit=_NEWEST, attachments=False)
+            found += (await face.services.items.listed(wanted)).items
+    return sorted(found, key=lambda one: -one.time)[:_NEWEST]
 
 
 def _placed(near: Near, person: Person) -> Speaker:

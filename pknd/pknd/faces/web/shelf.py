@@ -19,7 +19,9 @@ def routes() -> list[web.RouteDef]:
 
 async def _viewed(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    return face.render(request, "viewed.html", viewed=await face.services.shelf.viewed())
+    viewed = await face.services.shelf.viewed()
+    places = await face.services.collections.folder_labels({(one.audience, one.folder) for one in viewed})
+    return face.render(request, "viewed.html", viewed=viewed, places=places)
 
 
 async def _mark(request: web.Request) -> web.StreamResponse:

@@ -216,7 +216,7 @@ async def _circles(face: Face) -> list[str]:
 
 async def _audiences(face: Face) -> dict[str, object]:
     return {
-        "audiences": _AUDIENCES | {name: f"The circle {name}" for name in await _circles(face)},
+        "audiences": _AUDIENCES | {name: f"The team {name}" for name in await _circles(face)},
         "usual": (await face.services.config.setting("default_audience")).value,
     }
 

@@ -27,15 +27,14 @@ def routes() -> list[web.RouteDef]:
 
 async def _trash(request: web.Request) -> web.StreamResponse:
     face, name = request.app[FACE], request.query.get("circle", "")
-    wanted = ListFilter(audience=name, cursor=request.query.get("after") or None, trash=True)
-    found, circle = await face.services.items.listed(wanted), await face.services.circles.circle(name)
+    name = name and (await face.services.circles.circle(name)).name
+    wanted = ListFilter(audience=name or None, cursor=request.query.get("after") or None, trash=True)
     return face.render(
         request,
         "trash.html",
         circle=name,
-        is_admin=circle.admin,
-        is_reader=circle.reader,
-        found=found,
+        circles={one.name: one for one in await face.circles()},
+        found=await face.services.items.listed(wanted),
         near=await face.speakers(),
     )
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 
 from pkn_protocol import amounts
@@ -26,19 +27,31 @@ KINDS = {
     "file": "file",
 }
 STRANGER = 3
-"""How far a name stands from the text: 0 you, 1 trusted, 2 through somebody, 3 a stranger."""
+"""How far a person is from the user: 0 you, 1 trusted, 2 through somebody, 3 a stranger."""
 _USUAL = {
     "retract": "delete",
     "retracted": "deleted",
     "retraction": "deletion",
     "take them back": "delete them",
     "cutting": "copy",
+    "retractions": "deletions",
+    "retracts": "deletes",
+    "circle": "team",
+    "circles": "teams",
+    "an item": "a page",
+    "item": "page",
+    "items": "pages",
+    "the daemon": "pkn",
+    "your daemon": "pkn",
+    "this daemon": "this pkn",
+    "daemon": "pkn",
+    "pknd": "pkn",
 }
 """The web's words for those that come from the names of commands."""
-# Titles, names, commands and paths are passed over.
-_COMMAND_WORD = re.compile(
-    rf"""(?<!\w)'[^']*'|"[^"]*"|“[^”]*”|`[^`]*`|(?<!\S)({"|".join(_USUAL)})(?=[,;:]?(?:\s|$))"""
-)
+_USUAL |= {old.capitalize(): new.capitalize().replace("Pkn", "pkn") for old, new in _USUAL.items()}
+_QUOTED = r"""(?<!\w)'[^']*'|"[^"]*"|“[^”]*”|`[^`]*`"""
+"""Titles, names, commands and paths are passed over."""
+_COMMAND_WORD = rf"""(?<![^\s(])(?<!pkn )({"|".join(_USUAL)})(?=(?:['’]s?)?[.,;:?)]*(?:\s|$))"""
 
 
 @value_class
@@ -54,7 +67,9 @@ def entry(line: NewsLine) -> Entry:
     address, said = f"/items/{line.item.item}", line.comment
     quote = "" if line.remark == "rating" else line.plain_quote
     is_in_thread = said is not None and not line.shared and (quote or said.suggestion)
-    return Entry(_act(line), f"{address}#c-{said.id}" if said and is_in_thread else address, quote)
+    return Entry(
+        _act(line), f"{address}?comment={said.id}#c-{said.id}" if said and is_in_thread else address, quote
+    )
 
 
 def _act(line: NewsLine) -> str:
@@ -73,7 +88,7 @@ def _act(line: NewsLine) -> str:
 
 @value_class
 class Speaker:
-    """A person as the margin shows them: `note` stands under the name."""
+    """A person as views name them. `note` says how the user knows them."""
 
     id: str
     name: str
@@ -164,10 +179,20 @@ def day(time_ms: int) -> str:
     return f"{then.day} {_MONTHS[then.month - 1]} {then.year}"
 
 
-def sentence(message: str) -> str:
+def worded(message: str, names: Iterable[str] = ()) -> str:
+    """Put the web's usual words into a message of the daemon. `names` stay, such as "sewing circle"."""
+    kept = (
+        rf"\b{re.escape(name)}\b" for name in names if name not in _USUAL and re.search(_COMMAND_WORD, name)
+    )
+    pattern = "|".join((_QUOTED, *kept, _COMMAND_WORD))
+    return re.sub(pattern, lambda found: _USUAL.get(found[1], found[0]), message)
+
+
+def sentence(message: str, names: Iterable[str] = ()) -> str:
     """Turn a message of the daemon into a sentence with the web's usual words."""
-    text = _COMMAND_WORD.sub(lambda found: _USUAL.get(found[1], found[0]), message)
-    return text[:1].upper() + text[1:] + ("" if text[-1:] in ".?!" else ".")
+    text = worded(message, names)
+    first = text[:1] if text.startswith("pkn ") else text[:1].upper()
+    return first + text[1:] + ("" if text[-1:] in ".?!" else ".")
 
 
 def listed(words: list[str]) -> str:

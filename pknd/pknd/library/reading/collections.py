@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import sqlite3
 from collections import Counter
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, Collection, Sequence
 from contextlib import aclosing
 from dataclasses import replace
+from functools import cache
 
 from pkn_protocol.control.collections import (
     MoveRequest,
@@ -17,7 +18,7 @@ from pkn_protocol.control.collections import (
     TreeRequest,
 )
 from pkn_protocol.control.work import Progress
-from pkn_protocol.records.ids import cid_text, did_key
+from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.paths import TOP, names_in, trail
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.values import value_class
@@ -27,6 +28,7 @@ from pknd.library.editing.filing import place_items, set_folders
 from pknd.library.editing.moves import no_folder, plan_move
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.typed_folders import checked_folder
+from pknd.library.reading.recent_changes import Changes, changes_in
 from pknd.library.reading.whereabouts import note_of
 from pknd.library.references import find_item
 from pknd.social.circles.read_only import only_reads
@@ -168,6 +170,39 @@ class Collections:
             return self._branch(db, TreeRequest(author=did_key(place.owner), folder=folder, limit=limit))
 
         return await self._env.store.read(work)
+
+    async def changes(self, request: TreeRequest, *, since: int | None, skip: int, limit: int) -> Changes:
+        """List the changes of a circle with its sections, or of a person's collection."""
+        view, now = self._publisher.people, self._env.now()
+
+        def work(db: sqlite3.Connection) -> Changes:
+            collection: list[str] | AuthorId
+            if request.circle is None:
+                collection = view.me if request.author is None else find_person(db, view, request.author)
+            else:
+                circle = find_audience(view, request.circle)
+                collection = [circle, *(one.id for one in view.sections_of(circle))]
+            return changes_in(db, view, collection, now=now, since=since, skip=skip, limit=limit)
+
+        return await self._env.store.read(work)
+
+    async def folder_labels(self, places: Collection[tuple[str, str]]) -> dict[tuple[str, str], str]:
+        """Name folders, each given by audience and path, by the titles of their last two levels."""
+        circles = self.circle_names()
+
+        def work(db: sqlite3.Connection) -> dict[tuple[str, str], str]:
+            @cache
+            def label(audience: str, path: str) -> str:
+                if audience not in circles:
+                    return split_path(path)[1]
+                return self._reader(db, TreeRequest(audience)).folder(path).label
+
+            return {
+                (audience, path): " / ".join(label(audience, one) for one in trail(path)[1:][-2:])
+                for audience, path in places
+            }
+
+        return await self._env.store.read(work) if places else {}
 
     async def folder_title(self, request: TreeRequest) -> str:
         """Read the title that was set for a folder, if any."""

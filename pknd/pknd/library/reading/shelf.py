@@ -103,14 +103,15 @@ class Shelf:
         kept.viewed = list(dict.fromkeys((cid, *kept.viewed)))[:MOST_VIEWED]
         self._changed.set()
 
-    async def visit(self, circle: str) -> int | None:
+    async def visit(self, circle: str, *, is_seen: bool) -> int | None:
         """Note a look at a circle's home. Return the end of the visit before this one, if there was one."""
         kept, now = await self._loaded(), self._env.now()
         audience = find_circle(self._publisher.people, circle).id
         before, latest = kept.visits.get(audience, (0, 0))
         before = latest if now - latest > _VISIT_MS else before
-        kept.visits[audience] = [before, now]
-        self._changed.set()
+        if is_seen:
+            kept.visits[audience] = [before, now]
+            self._changed.set()
         return before or None
 
     async def marks(self, item: str) -> Marks:

@@ -53,7 +53,7 @@ if (field) {
 
   document.addEventListener("keydown", (event) => {
     const typing = event.target.matches("input, textarea, select") || event.target.isContentEditable;
-    const links = [...document.querySelectorAll(".found h2 a, .says .what a:first-of-type")].filter((a) => a.offsetParent);
+    const links = [...document.querySelectorAll(".found h2 a, .says a.words")].filter((a) => a.offsetParent);
     const at = links.indexOf(document.activeElement);
     if (event.ctrlKey || event.metaKey || event.altKey || event.isComposing) return;
     if (event.key === "/" && !typing) {

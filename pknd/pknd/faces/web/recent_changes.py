@@ -1,0 +1,49 @@
+"""The changes of a collection as lines of a list. Many like changes by one person make one line."""
+
+from __future__ import annotations
+
+import posixpath
+from typing import NamedTuple
+
+from pkn_protocol.control.collections import TreeRequest
+from pknd.faces.web.face import Face
+from pknd.library.reading.recent_changes import EDITED, Change
+
+_BUNDLED = 4
+"""So many pages that one person added, moved or deleted are likely one act, such as a folder's move."""
+
+
+class Line(NamedTuple):
+    """`place` has the titles of the folder, and `pages` counts the changes that the line stands for."""
+
+    change: Change
+    pages: int
+    place: str
+
+
+class Lines(NamedTuple):
+    lines: list[Line]
+    has_more: bool
+
+
+async def recent_lines(
+    face: Face, wanted: TreeRequest, *, limit: int, skip: int = 0, since: int | None = None
+) -> Lines:
+    collections = face.services.collections
+    changes = await collections.changes(wanted, since=since, skip=skip, limit=limit)
+    groups: dict[object, list[Change]] = {}
+    for one in changes.found:
+        is_alone = since is None or one.act == EDITED
+        groups.setdefault(one.id if is_alone else (one.act, one.people, one.audience), []).append(one)
+    shown: list[tuple[Change, int]] = []
+    for group in groups.values():
+        if len(group) < _BUNDLED:
+            shown += ((one, 1) for one in group)
+        else:
+            folder = posixpath.commonpath([one.folder for one in group])
+            shown.append((group[0]._replace(folder=folder), len(group)))
+    shown.sort(key=lambda pair: -pair[0].time)
+    places = await collections.folder_labels({(one.audience, one.folder) for one, _ in shown})
+    return Lines(
+        [Line(one, pages, places[one.audience, one.folder]) for one, pages in shown], changes.has_more
+    )

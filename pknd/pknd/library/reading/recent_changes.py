@@ -1,0 +1,156 @@
+"""The changes in a collection, one for each item: new, edited, moved, trashed or restored."""
+
+# ruff: noqa: S608
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
+
+from pkn_protocol.control.summaries import Contributor
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.places import KIND as PLACE
+from pkn_protocol.records.places import read_placement
+from pknd.library.editing.erasing_plans import ERASED_TITLE
+from pknd.library.versions.history import named
+from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Filter, decoded, filter_clauses, get
+from pknd.storage.store.records.states import state_of
+
+ADDED, EDITED, MOVED, TRASHED, RESTORED = "added", "edited", "moved", "trashed", "restored"
+_MOST_RECORDS = 20
+"""Only so many of an item's latest records are read for the names of its editors."""
+_NOT_BLOCKED = "author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
+
+
+class Change(NamedTuple):
+    id: str
+    title: str
+    audience: str
+    folder: str
+    act: str
+    people: tuple[Contributor, ...]
+    time: int
+    is_moved: bool
+    excerpt: str
+
+
+class Changes(NamedTuple):
+    found: list[Change]
+    has_more: bool
+
+
+def changes_in(
+    db: sqlite3.Connection,
+    view: PeopleView,
+    collection: Collection[str] | AuthorId,
+    *,
+    now: int,
+    since: int | None,
+    skip: int,
+    limit: int,
+) -> Changes:
+    """List the last change of each item in some circles or of one owner, the newest first.
+
+    With `since`, list all that others' records did which arrived after that time, however old they are.
+    """
+    if isinstance(collection, bytes):
+        inside, values = "owner = ? AND folder NOT NULL", list[object]([collection])
+    else:
+        inside, values = f"circle IN ({', '.join('?' * len(collection))})", list[object](collection)
+    # Nobody's key is empty, so without `since` the user's own changes count too.
+    values += [-1, b""] if since is None else [since, view.me]
+    shown, limits = filter_clauses(Filter(now=now))
+    rows = db.execute(
+        "SELECT item FROM (SELECT record.item, time, record.rowid AS row FROM item_state"
+        " CROSS JOIN record ON record.rowid = item_state.record"
+        f" WHERE live AND NOT attached AND {inside} AND received > ? AND (author <> ? OR state NOT NULL)"
+        f" AND {shown} UNION ALL SELECT record.item, time, record.rowid FROM record"
+        f" CROSS JOIN item_state USING (item) WHERE kind = '{PLACE}' AND understood AND NOT attached"
+        f" AND {inside} AND received > ? AND author <> ? AND {_NOT_BLOCKED})"
+        " GROUP BY item ORDER BY max(time) DESC, max(row) DESC LIMIT ? OFFSET ?",
+        (*values, *limits, *values, limit + 1, skip),
+    ).fetchall()
+    found = (_change(db, view, state_of(db, item), since) for (item,) in rows[:limit])
+    return Changes(sorted(filter(None, found), key=lambda one: -one.time), len(rows) > limit)
+
+
+def _change(db: sqlite3.Connection, view: PeopleView, state: ItemState, since: int | None) -> Change | None:
+    if not state.heads or (state.is_trashed and state.wording.title == ERASED_TITLE):
+        return None
+    if since is not None:
+        new = [one for one in _records(db, state.item, "received > ?", since) if one.author != view.me]
+        return _told(db, view, state, new, _records(db, state.item, "received <= ?", since, limit=1))
+    records = _records(db, state.item, "received > ?", -1)
+    # A new position within the folder is no change, so the record before it may be the last one.
+    told = (_told(db, view, state, [one], records[at + 1 : at + 2]) for at, one in enumerate(records))
+    return next(filter(None, told), None)
+
+
+def _records(
+    db: sqlite3.Connection, item: Cid, condition: str, value: int, limit: int = _MOST_RECORDS
+) -> list[Record]:
+    rows = db.execute(
+        "SELECT block FROM record WHERE rowid IN (SELECT rowid FROM record WHERE item = ?"
+        f" AND +kind IN ({ITEM_KIND_LIST}, '{PLACE}') AND understood AND {_NOT_BLOCKED} AND {condition}"
+        " ORDER BY time DESC, id DESC LIMIT ?) ORDER BY time DESC, id DESC",
+        (item, value, limit),
+    )
+    return [decoded(block) for (block,) in rows]
+
+
+def _told(
+    db: sqlite3.Connection, view: PeopleView, state: ItemState, new: Sequence[Record], old: Sequence[Record]
+) -> Change | None:
+    """Name what some records did. `old` has the one before them."""
+    folder = state.path or TOP
+    was_in = next(filter(None, map(_folder, old)), folder)
+    moves = [one for one in new if was_in != folder and _folder(one) == folder]
+    edits = [one for one in new if _is_edit(db, one)]
+    trashing = [one for one in new if one.id == state.trash.id]
+    if state.is_trashed:
+        act, acts = TRASHED, trashing
+    elif any(one.id == state.item for one in new):
+        act, acts = ADDED, [one for one in new if one.id == state.item]
+    elif edits:
+        # A daemon joins two edits by itself, under its user's name.
+        act, acts = EDITED, [one for one in edits if len(one.replaces) < 2] or edits
+    elif trashing and not state.trash.heads:
+        act, acts = RESTORED, trashing
+    else:
+        act, acts = MOVED, moves
+    if not acts:
+        return None
+    lead = get(db, state.lead) if act == ADDED and state.lead else None
+    people = dict.fromkeys(one.author for one in acts)
+    return Change(
+        cid_text(state.item),
+        state.wording.title,
+        audience_label(view, state.audience or PUBLIC),
+        folder,
+        act,
+        tuple(Contributor(*named(view, one), own=one == view.me) for one in people),
+        acts[0].time,
+        bool(moves),
+        lead.record.body.excerpt if lead and isinstance(lead.record.body, Item) else "",
+    )
+
+
+def _folder(record: Record) -> str | None:
+    return record.body.path or TOP if isinstance(record.body, Item) else read_placement(record).path
+
+
+def _is_edit(db: sqlite3.Connection, record: Record) -> bool:
+    """Tell a version with other words from one by which an older pkn only moved the item."""
+    if not isinstance(new := record.body, Item):
+        return False
+    before = get(db, record.replaces[0]) if record.replaces else None
+    old = before and before.record.body
+    if not isinstance(old, Item) or old.path == new.path:
+        return True
+    return (old.payload, old.title, old.tags) != (new.payload, new.title, new.tags)
