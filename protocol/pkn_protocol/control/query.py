@@ -48,6 +48,10 @@ class QueryRequest:
     circle: str | None = None
     as_typed: bool = False
     words_only: bool = False
+    folder: str | None = None
+    """Only items in or below this folder."""
+    sections: bool = False
+    """The sections of `circle` count as that circle."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -88,6 +88,10 @@ class ListFilter:
     """Only texts that are out of date, or that nobody has changed or confirmed for a year."""
     trash: bool = False
     """The trash of the user's circles instead, the last trashed first. Only `audience` narrows it."""
+    folder: str | None = None
+    """Only items in or below this folder."""
+    sections: bool = False
+    """The sections of the circle in `audience` count as that circle."""
 
 
 @dataclass(frozen=True, slots=True)
