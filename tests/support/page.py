@@ -12,6 +12,7 @@ from unittest.mock import patch
 
 import aiohttp
 import pytest
+from lxml import html
 
 from pkn_protocol.control.items import PublishRequest
 from pknd.daemon import Daemon
@@ -38,6 +39,11 @@ class Browser:
         assert found is not None
         async with self.session.post(self.address + path, data={"token": found[1], **fields}) as answer:
             return answer.status, await answer.text()
+
+
+def part_of(page: str, name: str) -> html.HtmlElement:
+    """Find an element of a view by its id, such as "main" for the view without its sidebar."""
+    return html.fromstring(page).get_element_by_id(name)
 
 
 class _SharedRenderer(Renderer):

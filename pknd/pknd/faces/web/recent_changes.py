@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from pkn_protocol.control.collections import TreeRequest
 from pknd.faces.web.face import Face
-from pknd.library.reading.recent_changes import EDITED, Change
+from pknd.library.reading.recent_changes import EDITED, MOVED, Change
 
 _BUNDLED = 4
 """So many pages that one person added, moved or deleted are likely one act, such as a folder's move."""
@@ -34,7 +34,8 @@ async def recent_lines(
     groups: dict[object, list[Change]] = {}
     for one in changes.found:
         is_alone = since is None or one.act == EDITED
-        groups.setdefault(one.id if is_alone else (one.act, one.people, one.audience), []).append(one)
+        act = one.act, one.people, one.audience, one.act == MOVED and one.folder.split("/")[1]
+        groups.setdefault(one.id if is_alone else act, []).append(one)
     shown: list[tuple[Change, int]] = []
     for group in groups.values():
         if len(group) < _BUNDLED:

@@ -2,26 +2,36 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from urllib.parse import urlencode
 
 from aiohttp import web
 
+from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.meaning import MODEL_BYTES
 from pkn_protocol.control.news import WATCH_NAME_CHARS, WatchRequest
-from pkn_protocol.control.query import QueryRequest, QueryResult, Scope, Suggestion
+from pkn_protocol.control.query import Hit, QueryRequest, QueryResult, Scope, Suggestion
 from pkn_protocol.control.references import ITEM_LINK, without_address
-from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pkn_protocol.records.paths import MOST_LEVELS, TOP, trail, typed_path
 from pkn_protocol.values import value_class
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.library.search.second_try import final_result
+from pknd.storage.store.records.places import name_order
+from pknd.storage.store.records.trees import Folder
 
-_HITS, _MORE_HITS, _LIVE_HITS = 10, 100, 8
+_HITS, _MORE_HITS, _LIVE_HITS = 20, 100, 8
+_PICTURES = 3
+"""Pictures are found by their names alone, and a handbook has dozens called "logo"."""
+_MOST_FOLDERS = 200
+_Search = Callable[[QueryRequest], Awaitable[QueryResult]]
 _ASK_MS, _LIVE_MS = 3_000, 1_000
 _TYPING_MS = 60_000
 """While somebody types, who is near may be as old as that."""
@@ -52,18 +62,28 @@ class _Wanted:
     words: str
     by: str | None
     tag: str | None
-    kind: Kind | None
+    kind: str | None
     since: str | None
     only: bool
     everyone: bool
     unanswered: bool
     limit: int
     as_typed: bool
+    team: str | None
+    """A circle with its sections, or another audience."""
+    folder: str | None
+    explains: bool
+
+    @property
+    def is_narrowed(self) -> bool:
+        return any((self.by, self.tag, self.kind, self.since, self.team, self.folder, self.unanswered))
 
     def address(self, **changes: str | None) -> str:
         """The address of the same search with something changed; None leaves a part out."""
         now = {
             "q": self.words,
+            "team": self.team,
+            "folder": self.folder,
             "by": self.by,
             "tag": self.tag,
             "kind": self.kind,
@@ -72,6 +92,7 @@ class _Wanted:
             "scope": "everyone" if self.everyone else None,
             "unanswered": "1" if self.unanswered else None,
             "as_typed": "1" if self.as_typed else None,
+            "why": "1" if self.explains else None,
         }
         return "/search?" + urlencode({name: value for name, value in {**now, **changes}.items() if value})
 
@@ -81,6 +102,8 @@ class _Wanted:
         return self.address(q=typed.sub(lambda _: meant.instead, self.words))
 
 
+_TEXT, _TEXT_KINDS = "text", (Kind.PAGE, Kind.NOTE)
+"""A reader sees no difference between a team's pages and its notes, so one filter has both."""
 _SINCE = {"week": 7, "month": 31, "year": 366}
 
 
@@ -90,13 +113,16 @@ def _wanted(query: Mapping[str, str]) -> _Wanted:
         query.get("q", "").strip(),
         query.get("by") or None,
         query.get("tag") or None,
-        Kind(kind) if kind in set(Kind) else None,
+        kind if kind in {*Kind, _TEXT} else None,
         since if since in _SINCE else None,
         query.get("only") == "here",
         query.get("scope") == "everyone",
         bool(query.get("unanswered")),
         _MORE_HITS if query.get("more") else _HITS,
         bool(query.get("as_typed")),
+        query.get("team") or None,
+        query.get("folder") or None,
+        bool(query.get("why")),
     )
 
 
@@ -110,39 +136,54 @@ async def _search(request: web.Request) -> web.StreamResponse:
     now = face.now()
     since = None if wanted.since is None else now - _SINCE[wanted.since] * _DAY_MS
     near = await face.speakers(within_ms=_TYPING_MS if is_live else 0)
-    result, listed = None, None
+    result, listed, has_more = None, None, False
+    kind = None if wanted.kind in (None, _TEXT) else Kind(wanted.kind)
     if wanted.words:
         scope = Scope.LOCAL if wanted.only or is_live else Scope.HORIZON
         ask = QueryRequest(
             wanted.words,
             tags=() if wanted.tag is None else (wanted.tag,),
             author=wanted.by,
-            kind=wanted.kind,
+            kind=kind,
             since=since,
             limit=_LIVE_HITS if is_live else wanted.limit,
             scope=Scope.EVERYONE if wanted.everyone and not is_live else scope,
-            explain=not is_live,
+            explain=wanted.explains,
             words_only=is_live,
             timeout_ms=_LIVE_MS if is_live else _ASK_MS,
             as_typed=wanted.as_typed,
+            circle=wanted.team,
+            folder=wanted.folder,
+            sections=True,
         )
-        result = await _results(face, ask, typed=request.query["q"], is_live=is_live)
+        search = partial(_results, face, typed=request.query["q"], is_live=is_live)
+        result = await (_texts(search, ask) if wanted.kind == _TEXT else search(ask))
+        if wanted.kind is None and wanted.limit == _HITS:
+            result, has_more = await _with_few_pictures(search, ask, result)
+        has_more = has_more or len(result.hits) == wanted.limit
     else:
         tags = () if wanted.tag is None else (wanted.tag,)
         listed = await face.services.items.listed(
             ListFilter(
                 tags=tags,
                 author=wanted.by,
-                kind=wanted.kind,
+                kind=kind,
                 since=since,
                 limit=_LISTED,
                 cursor=request.query.get("after") or None,
                 unanswered=wanted.unanswered,
-                attachments=wanted.kind is Kind.FILE,
+                attachments=kind is Kind.FILE,
+                audience=wanted.team,
+                folder=wanted.folder,
+                sections=True,
             )
         )
-    found = result.hits if result is not None else () if listed is None else listed.items
+    found: Sequence[ItemSummary] = (
+        result.hits if result is not None else () if listed is None else listed.items
+    )
+    found = [one for one in found if wanted.kind != _TEXT or one.kind in _TEXT_KINDS]
     asked = [near.called(one) for one in near.people if one.online and one.distance]
+    places = {(one.audience, one.folder) for one in result.hits} if result else set()
     return face.render(
         request,
         "found.html" if is_live else "search.html",
@@ -151,12 +192,15 @@ async def _search(request: web.Request) -> web.StreamResponse:
         model_bytes=MODEL_BYTES,
         is_live=is_live,
         found=found,
+        has_more=has_more,
+        places=await face.services.collections.folder_labels(places),
+        folders=[] if is_live else await _folders(face, wanted),
         near=near,
         asked=asked,
         cursor=None if listed is None else listed.cursor,
         by_whom=_shares(one.author for one in found),
         about=_shares(tag for one in found for tag in one.tags),
-        by=None if wanted.by is None else near[wanted.by],
+        by=near.me if wanted.by == "me" else near[wanted.by or ""],
     )
 
 
@@ -188,6 +232,49 @@ async def _results(face: Face, ask: QueryRequest, *, typed: str, is_live: bool) 
         if completed.hits and not completed.corrected:
             return completed
     return result
+
+
+async def _texts(search: _Search, ask: QueryRequest) -> QueryResult:
+    results = await asyncio.gather(*(search(replace(ask, kind=kind)) for kind in _TEXT_KINDS))
+    best = max(results, key=lambda one: (bool(one.hits), not one.corrected))
+    hits = [hit for one in results if one.corrected == best.corrected for hit in one.hits]
+    return replace(best, hits=tuple(sorted(hits, key=lambda hit: -hit.score)[: ask.limit]))
+
+
+async def _with_few_pictures(
+    search: _Search, ask: QueryRequest, result: QueryResult
+) -> tuple[QueryResult, bool]:
+    """Keep pictures from crowding out the pages. Also tell whether any result was left out."""
+    if sum(map(_is_picture, result.hits)) <= _PICTURES:
+        return result, False
+    hits = result.hits
+    if len(hits) == ask.limit:
+        wider = replace(ask, limit=_MORE_HITS, scope=Scope.LOCAL)
+        more = (await search(wider)).hits
+        hits = tuple({one.item: one for one in (*hits, *more)}.values())
+    texts = [one for one in hits if not _is_picture(one)]
+    pictures = [one for one in hits if _is_picture(one)][: max(_PICTURES, ask.limit - len(texts))]
+    shown = (*texts[: ask.limit - len(pictures)], *pictures)
+    return replace(result, hits=shown), len(shown) < len(hits)
+
+
+def _is_picture(hit: Hit) -> bool:
+    return (hit.media_type or "").startswith("image/")
+
+
+async def _folders(face: Face, wanted: _Wanted) -> list[tuple[str, str]]:
+    """List the folders to choose from: those at the top, and those in and above the chosen one."""
+    collections, found = face.services.collections, dict[str, str]()
+    teams = [one for one in collections.circle_names() if wanted.team in (None, one)]
+    paths = trail(typed_path(wanted.folder or TOP))[:MOST_LEVELS]
+    asked = [
+        TreeRequest(team, folder=path, limit=_MOST_FOLDERS) for team in teams or [None] for path in paths
+    ]
+    for level in filter(None, await collections.levels(asked)):
+        found |= {one.path: one.label for one in level.children if isinstance(one, Folder)}
+    found = {path: path.rpartition("/")[2] for path in paths[1:]} | found
+    named = {path: " / ".join(found[one] for one in trail(path)[1:][-2:]) for path in found}
+    return sorted(named.items(), key=lambda pair: [name_order(found[one]) for one in trail(pair[0])[1:]])
 
 
 async def _answer(face: Face, ask: QueryRequest) -> QueryResult:

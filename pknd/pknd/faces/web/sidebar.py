@@ -139,7 +139,6 @@ async def _sidebar(request: web.Request) -> str:
         favourites=favourites,
         online=_online(face),
         root_of=Root,
-        searches_first=template == "home.html" and context["notes"],
     )
 
 

@@ -2,7 +2,8 @@
 // Without this file every view reads, searches, writes and publishes all the same.
 "use strict";
 
-const field = document.querySelector("[data-live]");
+const fields = [...document.querySelectorAll("[data-live]")];
+let field = fields.at(-1);
 const main = document.querySelector("main");
 const textAt = (address) => fetch(address).then((answer) => (answer.ok ? answer.text() : "")).catch(() => null);
 
@@ -18,13 +19,12 @@ if (field) {
   list.className = "list results after";
   results.append(status, list);
   main.after(results);
-  const began = field.value;
   let asking = false;
   let wantsFirst = false;
 
   const showFor = async (words) => {
     // A space at the end is sent too: it says that the last word is whole.
-    const show = words.trim().length > 1 && words.trim() !== began.trim();
+    const show = words.trim().length > 1;
     let rows = "";
     if (show) {
       // This machine answers alone: words half typed never leave it.
@@ -43,13 +43,17 @@ if (field) {
   };
   // Each letter asks at once. Letters typed meanwhile make one next question, so questions never pile up.
   const look = (event) => {
+    field = event.target;
     wantsFirst = false;
     if (asking || event.isComposing) return; // half a Japanese word is no word yet
     asking = true;
     showFor(field.value.trimStart()).finally(() => (asking = false));
   };
-  field.addEventListener("input", look);
-  field.addEventListener("compositionend", look);
+  for (const one of fields) {
+    one.addEventListener("focus", () => (field = one));
+    one.addEventListener("input", look);
+    one.addEventListener("compositionend", look);
+  }
 
   document.addEventListener("keydown", (event) => {
     const typing = event.target.matches("input, textarea, select") || event.target.isContentEditable;
@@ -61,7 +65,7 @@ if (field) {
       field.select();
     } else if (event.key === "?" && (!typing || (event.target === field && !field.value))) document.querySelector("#keys").showModal();
     else if (event.key === "Escape" && !results.hidden) {
-      field.value = began;
+      field.value = "";
       field.focus();
       field.dispatchEvent(new Event("input"));
     } else if (event.key === "ArrowDown" && event.target === field && asking) wantsFirst = true; // the list is for earlier words

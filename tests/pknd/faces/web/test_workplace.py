@@ -1,0 +1,136 @@
+"""The sidebar, favourites, a team's home and the filters of a search."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.items import PublishRequest
+from tests.support.folders import imported, write
+from tests.support.page import Browser, anna, browser, browser_of, part_of
+from tests.support.settling import settle
+from tests.support.wiki import change, page, wiki
+
+__all__ = ["anna", "browser"]
+
+HOME = "/circle?name=aero"
+
+
+async def words(browser: Browser, address: str, part: str) -> str:
+    return " ".join(part_of((await browser.get(address))[1], part).text_content().split())
+
+
+async def test_a_team_shares_its_pins_and_each_member_has_their_own_favourites(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ann.daemon) as anns:
+        rota, keys, resin = [await page(ann, f"# {title}\n\nText.\n") for title in ("Rota", "Keys", "Resin")]
+        async with browser_of(ben.daemon) as bens:
+            for item in (rota, keys, resin):
+                await bens.send(f"/items/{item}/favourite", wanted="yes")
+                await anns.send(f"/items/{item}/pin", wanted="yes")
+            await settle()
+            await bens.send(f"/items/{resin}/pin", wanted="no")
+            await bens.get(f"/items/{rota}")
+            await bens.get(f"/items/{keys}", **{"Sec-Purpose": "prefetch"})
+            await settle()
+        assert re.findall("Rota|Keys|Resin", await words(anns, HOME, "pinned")) == ["Rota", "Keys"]
+        assert ".pinned" not in (await anns.get(HOME))[1] and "Favourites" not in (await anns.get(HOME))[1]
+
+        await ben.stop()
+        await ben.start()
+        async with browser_of(ben.daemon) as bens:
+            assert await words(bens, "/inbox", "favourites") == "RotaKeysResin"
+            assert re.findall("Rota|Keys|Resin", await words(bens, "/viewed", "main")) == [
+                "Rota",
+                "Resin",
+                "Keys",
+            ]
+            await anns.send(f"/items/{rota}/retract", sure="yes", trash="yes")
+            await anns.send(f"/items/{keys}/erase", sure="yes")
+            await settle()
+            assert await words(bens, "/inbox", "favourites") == "Resin"
+            assert 'id="pinned"' not in (await bens.get(HOME))[1]
+            await anns.send(f"/items/{rota}/restore")
+            await settle()
+            assert await words(bens, "/inbox", "favourites") == "RotaResin"
+
+            await anns.send("/circles/role", name="aero", person="Ben", role="reader")
+            await settle()
+            assert "you are a reader" in (await bens.send(f"/items/{resin}/pin", wanted="yes"))[1].lower()
+            await bens.send("/circles/leave", name="aero", sure="yes")
+            assert "Resin" not in (await bens.get("/viewed"))[1]
+
+
+async def test_a_home_names_what_colleagues_did_since_the_last_visit(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setattr("pknd.library.reading.shelf._VISIT_MS", 1000)
+    files = {f"hr/{n}.md": f"# Rule {n}" for n in range(5)}
+    async with (
+        wiki(tmp_path, "Ann", "Ben") as (ann, ben),
+        browser_of(ann.daemon) as anns,
+        browser_of(ben.daemon) as bens,
+    ):
+        assert "Welcome to" in await words(anns, HOME, "main")
+        await imported(ann, write(tmp_path / "book", files), audience="aero")
+        titles = ("Rota", "Keys", "Resin", "Oven", "Still")
+        rota, keys, resin, oven, still = [await page(ann, f"# {one}\n\nMonday.\n") for one in titles]
+        await anns.send(f"/items/{oven}/retract", sure="yes", trash="yes")
+        await settle()
+        assert "Recent changes" in await words(bens, HOME, "changes")
+        await settle(seconds=2)
+        assert "Nothing new since your last visit" in await words(bens, HOME, "changes")
+
+        await change(ann, rota, "Monday", "Friday")
+        await anns.send(f"/move?item={rota}", folder="plans")
+        await anns.send(f"/move?item={keys}", folder="plans")
+        await anns.send(f"/move?item={still}", position="first")
+        await anns.send("/move?circle=aero&path=/hr", folder="staff", title="Time off")
+        await anns.send(f"/items/{resin}/retract", sure="yes", trash="yes")
+        await anns.send(f"/items/{oven}/restore")
+        await page(ann, "# Weekly\n\nWe met.\n")
+        await change(ben, rota, "Friday", "Sunday")
+        await page(ben, "# Mine\n")
+        said = await words(bens, HOME, "changes")
+        for line in (
+            "Since your last visit",
+            "Rota Ann edited it, and it moved to plans",
+            "Keys Ann moved it to plans. The text is the same.",
+            "and 4 more Ann moved them to Time off.",
+            "Resin Ann moved it to the trash",
+            "Oven Ann restored it",
+            "Weekly New Ann wrote: “We met.”",
+        ):
+            assert line in said
+        assert "Still" not in said and "Mine" not in said
+        assert "Still New Ann wrote" in await words(bens, "/recent?circle=aero", "main")
+        assert not re.search("Remove|Invit|Delete the", await words(anns, HOME, "main"))
+
+
+async def test_the_sidebar_has_the_open_folders_and_results_are_filtered(anna, browser, tmp_path) -> None:
+    files = {"hr/index.md": "# People", "hr/us/tax.md": "# Tax\n\nLogo", "hrx/vpn.md": "# VPN\n\nLogo"}
+    files |= {f"art/logo-{n}.svg": f'<svg xmlns="http://www.w3.org/2000/svg" id="{n}"/>' for n in range(22)}
+    await browser.send("/circles/new", name="aero")
+    await anna.daemon.social.circles.new("board", CircleRequest(team="aero"))
+    await imported(anna, write(tmp_path / "book", files), audience="aero")
+    for title, audience in (("Budget", "board"), ("Diary", "private")):
+        await anna.daemon.library.items.publish(PublishRequest(text=f"# {title}\n\nLogo", audience=audience))
+    await settle()
+
+    tree = await words(browser, "/inbox", "places")
+    assert "People" in tree and "board" in tree and "VPN" not in tree
+    assert "VPN" in (await browser.get("/tree?circle=aero&path=/hrx"))[1]
+    await browser.get("/folder?circle=aero&path=/hr/us")
+    assert re.findall("Tax|VPN", await words(browser, "/inbox", "places")) == ["Tax", "VPN"]
+    await browser.get("/tree?circle=aero&path=/hrx&closed=1")
+    assert "VPN" not in await words(browser, "/inbox", "places")
+    for odd in ("circle=none", "circle=aero&path=/..", "author=x"):
+        assert (await browser.get(f"/tree?{odd}"))[0] == 404
+
+    async def found(query: str) -> list[str]:
+        return part_of((await browser.get(f"/search?{query}"))[1], "main").xpath(".//article//h2/a/text()")
+
+    assert set((await found("q=logo"))[:4]) == {"Tax", "VPN", "Budget", "Diary"}
+    assert set(await found("q=logo&team=aero&kind=text")) == {"Tax", "VPN", "Budget"}
+    assert await found("q=logo&team=aero&folder=/hr") == ["Tax"]
+    assert await found("q=logo&by=me&team=private") == ["Diary"]
+    assert set(await found("team=aero&folder=/hr")) == {"People", "Tax"}
+    assert "People / us" in await words(browser, "/search?q=tax", "main")
