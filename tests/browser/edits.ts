@@ -35,7 +35,10 @@ function places(doc: Node, name: string): { node: Node; pos: number }[] {
 function onWord(change: (edit: Transform, from: number, to: number) => Transform): Edit {
   return (doc, random) => {
     const words = places(doc, "text").flatMap(({ node, pos }) =>
-      [...node.textContent.matchAll(/(?<!\S)\p{L}{2,}(?= )/gu)].map((word) => [pos + word.index, word[0].length]),
+      [...node.textContent.matchAll(/(?<!\S)\p{L}{2,}(?= )/gu)].map((word) => [
+        pos + word.index,
+        word[0].length,
+      ]),
     );
     const [from, length] = pick(words, random) ?? [];
     return from === undefined ? undefined : change(new Transform(doc), from, from + length).doc;
@@ -53,7 +56,9 @@ const paragraph = (text: string) => schema.node("paragraph", null, schema.text(t
 
 /** Edits of one word, list entry or cell. */
 export const SMALL_EDITS: Record<string, Edit> = {
-  "insert a word": onWord((edit, from, to) => edit.insert(to, schema.text(" zebra", edit.doc.resolve(from + 1).marks()))),
+  "insert a word": onWord((edit, from, to) =>
+    edit.insert(to, schema.text(" zebra", edit.doc.resolve(from + 1).marks())),
+  ),
   "delete a word": onWord((edit, from, to) => edit.delete(from, to)),
   "embolden a word": onWord((edit, from, to) => edit.addMark(from, to, schema.mark("strong"))),
   "add a list entry": onNode("list_item", (edit, node, pos) =>
@@ -83,9 +88,39 @@ export function isLocal(name: string, before: string, after: string): boolean {
 }
 
 export const TYPED = [
-  ..."* ** _ __ ` ``` ~~ == $ $$ # > - + 1. 2) [ ] ( ) ! | \\ < & : ^ { } % %% <!-- --> --- === ::: !!!".split(" "),
-  ...["[[a]]", "[a](b)", "[x] ", "[!note]", "[^1]", "<b>", "<div>", "&amp;", "{#a}", "^id", "[ref]", "<<<<<<<"],
-  ...[" ", " ", "  ", "word", "a_b", "5", "é", "日本", "😀", ".", "\u2e00", "https://example.org/a_b", "@ada", "#tag"],
+  ..."* ** _ __ ` ``` ~~ == $ $$ # > - + 1. 2) [ ] ( ) ! | \\ < & : ^ { } % %% <!-- --> --- === ::: !!!".split(
+    " ",
+  ),
+  ...[
+    "[[a]]",
+    "[a](b)",
+    "[x] ",
+    "[!note]",
+    "[^1]",
+    "<b>",
+    "<div>",
+    "&amp;",
+    "{#a}",
+    "^id",
+    "[ref]",
+    "<<<<<<<",
+  ],
+  ...[
+    " ",
+    " ",
+    "  ",
+    "word",
+    "a_b",
+    "5",
+    "é",
+    "日本",
+    "😀",
+    ".",
+    "\u2e00",
+    "https://example.org/a_b",
+    "@ada",
+    "#tag",
+  ],
 ];
 
 const type: (text: string) => Command = (text) => (state, dispatch) => {
@@ -105,8 +140,16 @@ const COMMANDS: Command[] = [
   ...[splitBlock, joinBackward, lift, addRowAfter, addColumnAfter, deleteRow, deleteColumn],
   ...[splitListItem, sinkListItem, liftListItem].map((command) => command(nodes.list_item)),
   ...[wrapInList(nodes.bullet_list), wrapInList(nodes.ordered_list), wrapIn(nodes.blockquote)],
-  ...[setBlockType(nodes.heading, { level: 2 }), setBlockType(nodes.paragraph), setBlockType(nodes.code_block)],
-  ...[nodes.hard_break.create(), nodes.horizontal_rule.create(), nodes.wiki_link.create({ target: "A b" })].map(insert),
+  ...[
+    setBlockType(nodes.heading, { level: 2 }),
+    setBlockType(nodes.paragraph),
+    setBlockType(nodes.code_block),
+  ],
+  ...[
+    nodes.hard_break.create(),
+    nodes.horizontal_rule.create(),
+    nodes.wiki_link.create({ target: "A b" }),
+  ].map(insert),
   type(""),
 ];
 

@@ -4,6 +4,7 @@
 import type { Node } from "prosemirror-model";
 import { wordsOf } from "./comments.ts";
 import { read } from "./read.ts";
+import { writtenMarks } from "./schema.ts";
 
 export interface Difference {
   /** The position in the document of the first block that differs. */
@@ -35,8 +36,7 @@ export function inlineForm(...paragraphs: Node[]): string {
   };
   for (const paragraph of paragraphs) {
     for (const node of paragraph.children) {
-      const shown = node.marks.filter(({ type }) => node.isText || !type.spec.code);
-      const names = shown.map(({ type, attrs }) => type.name + Object.values(attrs).join("\0"));
+      const names = writtenMarks(node).map(({ type, attrs }) => type.name + Object.values(attrs).join("\0"));
       const itsMarks = names.sort().join();
       if (node.type.name === "hard_break") addBreak();
       else if (node.isText)

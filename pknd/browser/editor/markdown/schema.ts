@@ -1,7 +1,14 @@
 // The editor's document. Attributes say what a text means and never how it is spelled, so a document is whole
 // as JSON. All of them are validated, and no element that is made here loads or runs anything.
 
-import { type AttributeSpec, type MarkSpec, type NodeSpec, Schema } from "prosemirror-model";
+import {
+  type AttributeSpec,
+  type Mark,
+  type MarkSpec,
+  type Node,
+  type NodeSpec,
+  Schema,
+} from "prosemirror-model";
 
 export const RAW_KINDS = ["front_matter", "html", "definition", "footnote", "conflict", "other"] as const;
 export const TAGS = ["u", "sub", "sup", "kbd", "small", "ins"];
@@ -104,7 +111,7 @@ const nodes: Record<string, NodeSpec> = {
     defining: true,
     attrs: { level: oneOf(1, 2, 3, 4, 5, 6) },
     parseDOM: [1, 2, 3, 4, 5, 6].map((level) => ({ tag: `h${level}`, attrs: { level } })),
-    toDOM: (node) => [`h${node.attrs.level}`, 0],
+    toDOM: (node) => [`h${Number(node.attrs.level)}`, 0],
   },
   blockquote: {
     group: "block",
@@ -279,5 +286,11 @@ const marks: Record<string, MarkSpec> = {
   },
   code: { ...element("code", "tt", "samp"), code: true },
 };
+
+/** Return the marks of a node that Markdown can write. Only text is code, and no link lies within a link. */
+export function writtenMarks(node: Node): readonly Mark[] {
+  const isLink = node.type.name === "wiki_link";
+  return node.marks.filter(({ type }) => (type.spec.code ? node.isText : !(isLink && type.name === "link")));
+}
 
 export const schema: Schema = new Schema({ nodes, marks });

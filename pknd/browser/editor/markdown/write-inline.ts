@@ -7,6 +7,7 @@ import { matches } from "./diff.ts";
 import { ALPHANUMERIC, needsEscape, signsOf, spellAtom } from "./escapes.ts";
 import { trimmedAddress } from "./inline-rules.ts";
 import { type Piece, readPieces, type Span } from "./read-inline.ts";
+import { writtenMarks } from "./schema.ts";
 
 /** A character, a piece of code, or a node that is no text. */
 interface Unit {
@@ -46,7 +47,7 @@ const isWrap = (unit: Unit) => isSpace(unit) && unit.spelling?.includes("\n") ==
 const isBlank = (unit: Unit) => isSpace(unit) || isBreak(unit) || isComment(unit);
 
 function unitsOf({ node, spelling, spans }: Partial<Piece> & { node: Node }): Unit[] {
-  const marks = node.marks.filter(({ type }) => !type.spec.code);
+  const marks = writtenMarks(node).filter(({ type }) => !type.spec.code);
   if (node.text === undefined || (marks.length < node.marks.length && node.text.trim())) {
     const key = `\0${node.type.name}${node.text ?? JSON.stringify(node.attrs)}`;
     return [{ key, node, isCharacter: false, marks, spelling, spans }];

@@ -1,0 +1,61 @@
+// Pasted text as blocks: cells of a spreadsheet, Markdown, or plain lines.
+
+import type { Node } from "prosemirror-model";
+import { parse, schema } from "../markdown/index.ts";
+import { type Cell, tableOf } from "./tables.ts";
+
+/** Spreadsheets put quotes around a cell with a line break or a tab. */
+const CELL = /(?:"((?=(?:[^"]|"")*?[\n\t])(?:[^"]|"")*)"|([^\t\n]*))(\t|\n|$)/gy;
+
+function paragraphOf(text: string): Node {
+  const lines = text.split("\n").map((line) => (line ? [schema.text(line)] : []));
+  return schema.node(
+    "paragraph",
+    null,
+    lines.flatMap((line, at) => (at ? [schema.node("hard_break"), ...line] : line)),
+  );
+}
+
+/** Read lines with equally many tabs as a table. Indented code and lists with a tab behind the sign are none. */
+export function tableOfText(text: string): Node[] | null {
+  if (!text.includes("\t") || !text.includes("\n")) return null;
+  const rows: string[][] = [[]];
+  for (const [, quoted, plain, end] of text.replace(/\r\n?/g, "\n").replace(/\n+$/, "").matchAll(CELL)) {
+    rows[rows.length - 1].push(quoted?.replaceAll('""', '"') ?? plain);
+    if (!end) break;
+    if (end === "\n") rows.push([]);
+  }
+  const isRegular = rows.every((row) => row.length === rows[0].length && row.length > 1);
+  if (!isRegular || rows.every(([first]) => /^\s*(?:[-*+•·]|\d+[.)])?$/.test(first))) return null;
+  const cell = (value: string): Cell => ({ blocks: value.trim() ? [paragraphOf(value.trim())] : [] });
+  return tableOf(rows.map((row) => row.map(cell)));
+}
+
+export const isPlain = (blocks: readonly Node[]) =>
+  blocks.every(
+    (block) =>
+      block.type === schema.nodes.paragraph &&
+      block.children.every(
+        (one) => (one.isText || one.type === schema.nodes.hard_break) && !one.marks.length,
+      ),
+  );
+
+export function blocksOfText(pasted: string): readonly Node[] {
+  const text = pasted.replace(/\r\n?/g, "\n");
+  const blocks = tableOfText(text) ?? parse(text).children;
+  const [first] = blocks;
+  const isPhrase = !text.trim().includes("\n");
+  // A text without Markdown keeps its lines, as an address needs. Words keep the spaces around them.
+  if (isPlain(blocks) || (isPhrase && first.type.name === "code_block"))
+    return text
+      .replace(/^\n+|\n+$/g, "")
+      .split(/\n\s*\n/)
+      .map(paragraphOf);
+  if (isPhrase && first.type === schema.nodes.paragraph) {
+    const space = (pattern: RegExp) => (pattern.test(text) ? [schema.text(" ")] : []);
+    return [schema.node("paragraph", null, [...space(/^ /), ...first.children, ...space(/ $/)])];
+  }
+  // Front matter is none below the first line of a page.
+  const isFront = first.attrs.kind === "front_matter" && first.type === schema.nodes.raw_block;
+  return isFront ? blocks.with(0, schema.node("code_block", { language: "yaml" }, first.content)) : blocks;
+}
