@@ -9,6 +9,7 @@ from pathlib import Path
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.lines import FENCES
+from pknd.formats.capture.omissions import OmissionKind
 
 # Text beyond this is stored whole but not read for the sketch: a sketch holds 1,024 stems at most, and a
 # text of 4 MiB has long since shown them.
@@ -59,6 +60,8 @@ class Captured:
     """Explanation for the user of why a document gave no text, or only a part."""
     hidden_links: tuple[str, ...] = ()
     """Hrefs that occur only in hidden comments. `text` and `data` still contain those comments."""
+    omissions: tuple[tuple[OmissionKind, str], ...] = ()
+    """For an import's account: each kind with the name of its case, or "" for that of the file."""
 
 
 def first_line(text: str, *, strip: str = "") -> str:

@@ -1,4 +1,5 @@
-"""Callouts as GitHub, Obsidian, MkDocs, Docusaurus, VitePress, MyST and GitBook write them."""
+"""Callouts as GitHub, Obsidian, MkDocs, Docusaurus, VitePress, MyST, GitBook, Wiki.js and HedgeDoc
+write them."""
 
 from __future__ import annotations
 
@@ -11,7 +12,8 @@ from markdown_it.token import Token
 from mdit_py_plugins.admon import admon_plugin
 
 _KINDS = {
-    "note": "note info todo abstract summary tldr example quote cite question help faq seealso details",
+    "note": "note info todo abstract summary tldr example quote cite question help faq seealso"
+    " details spoiler",
     "tip": "tip hint success check done",
     "warning": "warning important caution attention danger error bug failure fail missing",
 }
@@ -20,6 +22,8 @@ _QUOTED = re.compile(r"\[!([\w-]+)(?:\|[^\]\n]*)?\]([+-]?)(.*)\n?")
 _COLONS = re.compile(r":{3,} *\{?(?:\.callout-)?(\w+)\}?(?:\[(.*)\](?:\{.*\})?| +(.*))?")
 _HINT = re.compile(r"""\{% *hint(?: +style=["'](\w+)["'])?[^%]*%\}(.*)""")
 _HINT_END = re.compile(r"\{% *endhint *%\}$")
+_CLASS = re.compile(r"(?:^|\s)\{:? ?\.(?:is-(info|success|warning|danger)|(note|tip|warning|important)) ?\}$")
+_DIAGRAM = re.compile(r":{3,} *mermaid")
 _FENCE = re.compile(r"`{3,}(?!.*`)|~{3,}")
 _FOLDS = {"???": "-", "???+": "+"}
 
@@ -27,7 +31,21 @@ _FOLDS = {"???": "-", "???+": "+"}
 def callouts_plugin(markdown: MarkdownIt) -> None:
     markdown.use(admon_plugin)
     markdown.block.ruler.before("fence", "callout", _fenced, {"alt": ["paragraph", "blockquote", "list"]})
+    markdown.block.ruler.before("fence", "diagram", _diagram, {"alt": ["paragraph", "blockquote", "list"]})
     markdown.core.ruler.before("inline", "callouts", _callouts)
+
+
+def _diagram(state: StateBlock, line: int, end: int, silent: bool) -> bool:
+    """Read a diagram between `::: mermaid` and `:::`, as Azure DevOps writes it."""
+    if state.is_code_block(line) or not _DIAGRAM.fullmatch(_line(state, line)):
+        return False
+    if (last := _last_line(state, line, end, is_hint=False)) is None:
+        return False
+    if not silent:
+        fence = state.push("fence", "code", 0)
+        fence.info, fence.content = "mermaid", state.getLines(line + 1, last, state.sCount[line], True)
+        fence.map, state.line = [line, last + 1], last + 1
+    return True
 
 
 def _fenced(state: StateBlock, line: int, end: int, silent: bool) -> bool:
@@ -44,7 +62,8 @@ def _fenced(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     if silent:
         return True
     opening = state.push("admonition_open", "", 1)
-    opening.meta, opening.content, opening.markup = {"tag": kind}, title, "???" if kind == "details" else ""
+    opening.meta, opening.content = {"tag": kind}, title
+    opening.markup = "???" if kind in ("details", "spoiler") else ""
     if hint:
         _beside_tag(state, hint[2])
     line_max, state.lineMax = state.lineMax, last
@@ -104,7 +123,14 @@ def _callouts(state: StateCore) -> None:
                 rest = tokens[at + 1].content = tokens[at + 1].content[found.end() :]
                 tokens[at : at + (0 if rest else 3)] = _open(token, found[1], found[3].strip(), found[2])
         elif token.type in ("admonition_close", "blockquote_close"):
-            token.tag = opened.pop().tag
+            first = opened.pop()
+            token.tag = first.tag
+            last = tokens[at - 3]
+            # Wiki.js and Jekyll end a quotation with its class.
+            if not first.attrs and last.type == "inline" and (found := _CLASS.search(last.content[-40:])):
+                last.content = last.content.removesuffix(found[0])
+                first.meta["title"] = _open(first, found[1] or found[2], "", "")
+    state.tokens = [one for token in tokens for one in (token, *token.meta.pop("title", ()))]
 
 
 def _open(token: Token, kind: str, title: str, fold: str) -> list[Token]:

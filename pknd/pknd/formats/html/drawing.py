@@ -16,10 +16,18 @@ from pknd.base.worker import Pipes
 
 _MEMORY_BYTES = 512 * 1024 * 1024
 _DARK_THEME = re.compile(r"""(\btheme["']?\s*:\s*["']?)[\w-]*dark[\w-]*""")
+_CLICKABLE = re.compile(r"^[ \t]*(?:graph|flowchart|classDiagram|stateDiagram)\b", re.MULTILINE)
+_CLICK = re.compile(
+    r"""(?:^|(?<=;))[ \t]*(?:click|link|callback) +[\w.`"-]+ +(?=["\w])(?>"[^"\n]*"|[^;\n])*+;?""",
+    re.MULTILINE,
+)
 
 
 def draw(source: str) -> bytes:
     """Draw a diagram for white paper, at its natural size. Dark themes invert it, which keeps contrasts."""
+    if _CLICKABLE.search(source):
+        # A picture has no links, and mmdr draws the words of a linked box in the corner.
+        source = _CLICK.sub("", source)
     drawn = mmdr.render(_DARK_THEME.sub(r"\1default", source)).svg()
     svg = etree.fromstring(drawn.encode(), etree.XMLParser(resolve_entities=False))
     if box := svg.get("viewBox", "").replace(",", " ").split():

@@ -47,6 +47,7 @@ _TAB = re.compile(r'===[!+]{0,2} +"(.*)"')
 _ELEMENT = re.compile(r"""<[a-z]+(?=[^<>]*\smarkdown(?:[\s>]|=["']?(?:1|block|span)))[^<>]*>""")
 _MOST_CODE_CHARS = 100_000
 _MOST_FORMULA_CHARS = 2_000
+_NEAR_END = 300
 _MOST_NESTING = 120
 """Two for each level of a list. The parser drops all that follows a deeper place."""
 _HEADING_ID = re.compile(r"\{:? ?#([\w.:-]+)[^{}]*\}$")
@@ -61,6 +62,15 @@ _SHORT_NAMES = re.compile(r"(?<![A-Za-z0-9:])(?::[a-z0-9_+-]{1,60}:)+(?![A-Za-z0
 """Of emoji. In `1:100:2` and `std::link::a` there are none."""
 _ICON = re.compile(r":(?:material|octicons|fontawesome|simple)-[a-z0-9-]{1,80}:(?:\{[^{}\n]{0,200}\})? ?")
 _SUFFIX = re.compile(r"\S\.[A-Za-z]\w{1,3}$")
+_LINES = re.compile(
+    r"\\(begin|end)\{(?:aligned|gather(?:ed)?|eqnarray|multline|flalign|(?:alignat|alignedat))\*?\}(?:(?<=at\})\{\d\}|(?<=at\*\})\{\d\})?"
+)
+"""Environments of several lines, of which latex2mathml makes no table."""
+_VARIABLES = re.compile(
+    r"\$(?:\{\w+\}|[A-Z_][A-Z0-9_]+|[a-z_]{3,}(?=[/:]))(?:[^\s$]{0,200}?[/:\\.,;=_-]|(?<=\}))?\$(?=\{\w+\}|[A-Za-z_]\w)"
+)
+"""`$HOME/$USER`, up to the second dollar sign."""
+_LAST_ATTRIBUTES = re.compile(r"(?:(?:^|\n)[ \t]*|(?P<space> +))\{:? ?(?:\.[\w-]|(?<=: )#)[^{}\n]{0,200}\}$")
 _SCROLLING = f'<div class="{WIDE}" tabindex="0">'
 
 
@@ -172,6 +182,16 @@ def _marked(state: StateInline, silent: bool) -> bool:
     return True
 
 
+def _variables(state: StateInline, silent: bool) -> bool:
+    """Read the dollar signs of shell variables as text."""
+    found = _VARIABLES.match(state.src, state.pos, state.posMax) if state.src[state.pos] == "$" else None
+    if found is not None:
+        if not silent:
+            state.pending += "$"
+        state.pos += 1
+    return found is not None
+
+
 def _emoji(state: StateCore) -> None:
     """Replace GitHub's short names such as `:tada:`, but not in addresses. Icons of MkDocs are left out."""
     for token in (one for text in state.tokens for one in text.children or ()):
@@ -204,6 +224,10 @@ def _stated_anchors(state: StateCore) -> None:
                 text.content += f'<span id="{found[1]}"></span>'
             else:
                 start.attrs["id"] = found[1]
+        elif text.type == "inline" and (found := _LAST_ATTRIBUTES.search(text.content[-_NEAR_END:])):
+            # Classes of a site's theme, on a line of their own or behind a heading.
+            is_dropped = not found["space"] or start.type == "heading_open"
+            text.content = text.content.removesuffix(found[0] if is_dropped else "")
 
 
 def _heading_anchors(state: StateCore) -> None:
@@ -269,7 +293,12 @@ def _formula(content: str, options: dict[str, Any]) -> str:
     """A formula as MathML, which browsers draw by themselves; as it was written where it cannot be read."""
     if len(content) <= _MOST_FORMULA_CHARS:
         try:
-            return str(convert(content, display="block" if options["display_mode"] else "inline"))
+            display = "block" if options["display_mode"] else "inline"
+            lines = _LINES.sub(lambda end: rf"\{end[1]}{{align*}}", content)
+            for formula in (lines, rf"\begin{{align*}}{lines}\end{{align*}}"):
+                # Browsers ignore a line break outside a table.
+                if 'linebreak="newline"' not in (drawn := str(convert(formula, display=display))):
+                    return drawn
         except Exception:  # noqa: S110 - the parser raises whatever it stumbles over
             pass
     return f"<code>{html.escape(content)}</code>"
@@ -313,6 +342,7 @@ def _markdown() -> MarkdownIt:
         dollarmath_plugin, renderer=_formula, double_inline=True, allow_space=False, allow_digits=False
     )
     markdown.block.ruler.before("html_block", "container", container, {"alt": ["paragraph"]})
+    markdown.inline.ruler.before("math_inline", "variables", _variables)
     markdown.inline.ruler.before("link", "wiki_link", _wiki_link)
     markdown.inline.ruler.before("emphasis", "marked", _marked)
     markdown.core.ruler.before("text_join", "emoji", _emoji)

@@ -63,6 +63,8 @@ def carried(
             return captured
     called = _plain(alone.title) != latest.title
     titles_itself = captured.media_type in _TITLED and captured.title != old.title
+    # A wiki's page may have its title from its name.
+    titles_itself = titles_itself and bool(captured.stated_title or captured.title != alone.title)
     kind = ItemKind(newest.kind)
     dropped = set(item.tags) - set(latest.tags)
     said = tuple(tag for tag in latest.tags if tag not in alone.tags)

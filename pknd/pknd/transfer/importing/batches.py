@@ -194,7 +194,9 @@ class BatchWriter:
                 draft = replace(draft, targets=targets, handle=handle, traces=self._traces)
             if self._plans[number].as_page and draft.captured.kind is ItemKind.NOTE:
                 draft = replace(draft, captured=replace(draft.captured, kind=ItemKind.PAGE))
-            if draft.item is None and survey.files[number].readers.most:
+            if draft.item is None and (
+                survey.files[number].readers.most or survey.sites.is_contents(survey.path(number))
+            ):
                 draft = replace(draft, is_attached=True)
             try:
                 one = self._publisher.make(draft, analysed, epochs.get(draft.audience))

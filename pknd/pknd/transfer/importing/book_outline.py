@@ -1,4 +1,4 @@
-"""The table of contents of a GitBook or mdBook, and the order and titles that it gives a tree."""
+"""A table of contents, such as that of a GitBook or mdBook, and the order and titles that it gives a tree."""
 
 from __future__ import annotations
 
@@ -49,11 +49,11 @@ def read_chapters(text: str) -> Iterator[Chapter]:
         if heading := _HEADING.match(words):
             # The first heading is the title of the contents themselves.
             if not (is_first and heading[1] == "#"):
-                yield Chapter(len(heading[1]) - _HEADING_LEVELS - 1, _plain(heading[2]))
+                yield Chapter(len(heading[1]) - _HEADING_LEVELS - 1, plain_label(heading[2]))
         elif link := _LINK.match(words):
-            yield Chapter(depth, _plain(link[1]), link[2] or link[3] or "")
+            yield Chapter(depth, plain_label(link[1]), link[2] or link[3] or "")
         elif bullet:
-            yield Chapter(depth, _plain(words))
+            yield Chapter(depth, plain_label(words))
         else:
             continue
         is_first = False
@@ -88,6 +88,6 @@ def titles(chapters: Sequence[Chapter], spots: Mapping[Cid, Spot]) -> dict[str, 
     return {path: label for path, label in found.items() if path != TOP and label}
 
 
-def _plain(label: str) -> str:
+def plain_label(label: str) -> str:
     words = " ".join(html.unescape(_MARKUP.sub(r"\1", label)).split())
     return words.encode(errors="replace")[:TITLE_BYTES].decode(errors="ignore")

@@ -223,6 +223,8 @@ class Importer:
                 await self._env.store.write(lambda db: put_sources(db, found_again))
             async for progress in self._move(planned.placing):
                 yield progress
+            if survey.sites.addresses.has_changed:
+                await self._env.store.write(survey.sites.addresses.keep)
             await self._note_same(planned)
             async with aclosing(writer.write(named)) as steps:
                 async for progress in steps:
@@ -238,7 +240,7 @@ class Importer:
             async for progress in leave_notices(self._env.store, self._publisher, pairs):
                 yield progress
             books = [] if done.is_volume_full else [*named, *(ZIPPED_FOLDERS if unfolded.exports else ())]
-            async with aclosing(order_tree(self._env, self._publisher, books, since)) as ordering:
+            async with aclosing(order_tree(self._env, self._publisher, survey, books, since)) as ordering:
                 async for said in ordering:
                     if isinstance(said, Progress):
                         yield said

@@ -1,12 +1,13 @@
-"""The ranks and folder titles that an import takes from `SUMMARY.md`.
+"""The ranks and folder titles that an import takes from a wiki's navigation, such as `SUMMARY.md`.
 
 This machine notes the contents that it last applied. It reads the old and the new ones against the present
-tree, and writes only their difference. A colleague's import of the file counts as applied too.
+tree, and writes only their difference. A colleague's import of a `SUMMARY.md` counts as applied too.
 So the order and titles that people have set since then stay.
 """
 
 from __future__ import annotations
 
+import asyncio
 import json
 import os
 import sqlite3
@@ -24,6 +25,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.targets import name_key
+from pknd.formats.capture.sites.navigation import Entry
 from pknd.library.editing.filing import Filing, obstacle, place_items, set_folders
 from pknd.library.editing.ranks import Key, new_ranks
 from pknd.library.links.tables import targets_in
@@ -32,22 +34,25 @@ from pknd.library.versions.item_text import held_versions, text_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.records import trees
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
 from pknd.storage.store.records.item_names import NAMED
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.trees import Entry, TreeReader, whole_tree
+from pknd.storage.store.records.trees import TreeReader, whole_tree
 from pknd.storage.store.settings import get_setting, put_setting
 from pknd.storage.store.sources.source_files import path_of, source_at
-from pknd.transfer.importing.book_outline import Chapter, Spot, orders, read_chapters, titles
+from pknd.transfer.importing.book_outline import Chapter, Spot, orders, plain_label, read_chapters, titles
+from pknd.transfer.importing.survey import Survey
 
 _CONTENTS = "SUMMARY.md"
+_NAVIGATION = "the navigation"
 
 
 async def order_tree(
-    env: Environment, publisher: Publisher, roots: Sequence[Path], since: int
+    env: Environment, publisher: Publisher, survey: Survey, roots: Sequence[Path], since: int
 ) -> AsyncGenerator[Progress | FileNote, None]:
-    """Apply the tables of contents below `roots`, after an import that began at `since`."""
+    """Apply the navigations that an import has met below `roots`, after an import that began at `since`."""
     store, people = env.store, publisher.people
 
     def is_new(db: sqlite3.Connection, item: Cid | None) -> bool:
@@ -62,32 +67,49 @@ async def order_tree(
             listed = _chapters(db, store.files, file, theirs)
             noted = _packed([one._replace(item=None) if is_new(db, one.item) else one for one in listed])
         old = None if noted is None else _unpacked(noted)
-        return _Planner(db, people, env.now()).plan(held, old, new), packed
+        return _Planner(db, people, env.now()).plan(held.record.audience, old, new), packed
 
+    def plan_site(db: sqlite3.Connection, entries: Sequence[Entry], key: str) -> tuple[Filing, bytes] | None:
+        new, noted = [_chapter(db, survey, one) for one in entries], get_setting(db, key)
+        if not new or (packed := _packed(new)) == noted:
+            return None
+        old = None if noted is None else _unpacked(noted)
+        return _Planner(db, people, env.now(), hides_labels=True).plan(None, old, new), packed
+
+    plans = {}
+    for place, entries in await asyncio.to_thread(_navigations, survey) if roots else ():
+        key = f"navigation:{_hash(str(place))}"
+        plans[key] = partial(plan_site, entries=entries, key=key)
     for file, held in await store.read(partial(_contents_in, roots=roots)):
         key = f"contents:{held.record.item_id.hex()}"
-        if (planned := await store.read(partial(plan, file=file, held=held, key=key))) is None:
+        plans[key] = partial(plan, file=file, held=held, key=key)
+    for key, work in plans.items():
+        if (planned := await store.read(work)) is None:
             continue
         filing, applied = planned
         for said in await set_folders(store, publisher, filing.folders):
-            yield FileNote(_CONTENTS, said)
+            yield FileNote(_NAVIGATION, said)
         async with aclosing(place_items(store, publisher, filing.items)) as steps:
             async for step in steps:
                 if isinstance(step, Progress):
                     yield step
                 else:
-                    yield FileNote(_CONTENTS, f'"{step.title}" keeps its position: {step.reason}')
+                    yield FileNote(_NAVIGATION, f'"{step.title}" keeps its position: {step.reason}')
         await store.write(partial(put_setting, key=key, value=applied))
 
 
 class _Planner:
-    def __init__(self, db: sqlite3.Connection, view: PeopleView, now: int) -> None:
+    def __init__(
+        self, db: sqlite3.Connection, view: PeopleView, now: int, *, hides_labels: bool = False
+    ) -> None:
+        """With `hides_labels`, the label of a page titles no folder in a tree that lacks the page."""
+        self._hides_labels = hides_labels
         self._db, self._view, self._now = db, view, now
         self._filing = Filing()
         self._front = cache(self._front_of)
 
-    def plan(self, contents: Held, old: Sequence[Chapter] | None, new: Sequence[Chapter]) -> Filing:
-        """Plan the settings. Without `old` contents, fill in only the missing ones."""
+    def plan(self, audience: str | None, old: Sequence[Chapter] | None, new: Sequence[Chapter]) -> Filing:
+        """Plan the settings from contents for `audience`. Without `old` ones, only fill in gaps."""
         # A page whose file has moved has lost its rank, and counts as new.
         links = {(_hash(one.href), one.item) for one in new}
         kept = [one if (one.href, one.item) in links else one._replace(item=None) for one in old or ()]
@@ -96,13 +118,21 @@ class _Planner:
             for parent, order in orders(new, spots).items():
                 self._rank(tree, parent, None if old is None else before.get(parent, []), order)
             # The labels are words of the contents, and get no more readers than those have.
-            if tree != OWN_TREE and contents.record.audience not in (None, tree):
+            if tree != OWN_TREE and audience not in (None, tree):
                 continue
             hashes = titles(kept, spots)
-            for path, title in titles(new, spots).items():
+            told = [
+                one._replace(label="") if self._hides_labels and one.href and one.item not in spots else one
+                for one in new
+            ]
+            for path, title in titles(told, spots).items():
                 is_changed = path in hashes and hashes[path] != _hash(title)
                 setting = setting_of(self._db, tree, path)
-                if is_changed or (path not in hashes and not setting.title):
+                if is_changed or (
+                    path not in hashes
+                    and not setting.title
+                    and not (self._hides_labels and setting.titled >= 0)
+                ):
                     self._filing.set_folder(tree, path, title=title)
         return self._filing
 
@@ -122,7 +152,7 @@ class _Planner:
         if old == new:
             return
         children = self._reader(tree).children(parent)
-        ranks = {one.key: one.rank for one in children if not (isinstance(one, Entry) and one.is_front)}
+        ranks = {one.key: one.rank for one in children if not (isinstance(one, trees.Entry) and one.is_front)}
         if old is None:
             same = {key for key in new if ranks.get(key)}
         else:
@@ -151,6 +181,31 @@ class _Planner:
 
     def _reader(self, tree: str) -> TreeReader:
         return whole_tree(self._db, tree, self._view.me, self._now)
+
+
+def _navigations(survey: Survey) -> list[tuple[Path, list[Entry]]]:
+    """List the navigations of sites and exports, each after the path by which it is known; blocking."""
+    found = list(survey.sites.navigations())
+    for export in survey.unfolded.exports:
+        folder = export.out.folder
+        entries = [
+            Entry(depth, title, folder / path if path else None) for depth, title, path in export.out.outline
+        ]
+        if first := next((one.page for one in entries if one.page), None):
+            found.append((survey.unfolded.place(first), entries))
+    return found
+
+
+def _chapter(db: sqlite3.Connection, survey: Survey, entry: Entry) -> Chapter:
+    label = plain_label(entry.label)
+    if entry.page is None:
+        return Chapter(entry.depth, label)
+    place = survey.unfolded.place(entry.page)
+    source = source_at(db, place)
+    # An export knows an entry by its key, so its folder tells that it has moved.
+    folder = "" if source is None or place == entry.page else entry.page.parent.name
+    is_top = entry.page.parent in survey.unfolded.folders
+    return Chapter(entry.depth, label, f"{place}{'' if is_top else folder}", source.item if source else None)
 
 
 def _contents_in(db: sqlite3.Connection, roots: Sequence[Path]) -> list[tuple[Path, Held]]:

@@ -8,6 +8,7 @@ as a bounded part of memory holds them; the others are read again.
 from __future__ import annotations
 
 import sqlite3
+from collections import deque
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -51,9 +52,11 @@ from pknd.storage.store.sources.source_files import (
     was_retracted,
 )
 from pknd.storage.store.sources.standalone import is_standalone
+from pknd.transfer.importing.former_addresses import FormerAddresses
 from pknd.transfer.importing.kept_contents import KeptContents
 from pknd.transfer.importing.known_entries import KnownBookmarks
 from pknd.transfer.importing.outside_notes import links_of_left_out, shown_before
+from pknd.transfer.importing.sites import SCAFFOLDING, Sites
 from pknd.transfer.importing.unfolded import Unfolded
 from pknd.transfer.importing.vault_folders import VaultFolders
 
@@ -103,6 +106,7 @@ class Survey:
     """The people and circles that files may name as their audience."""
     typed: frozenset[Path] = frozenset()
     """The files and folders that the user named."""
+    sites: Sites = field(default_factory=Sites)
     keeps: bool = False
     widen: bool | None = None
     saved: SavedFiles | None = None
@@ -127,7 +131,12 @@ class Survey:
     def read(self, db: sqlite3.Connection, paths: Iterable[Path]) -> None:
         """Read some files; blocking."""
         known = has_sources(db)
-        for path in paths:
+        waiting = deque(paths)
+        while waiting:
+            path = waiting.popleft()
+            if self.sites.holds_back(path) and source_at(db, self.unfolded.place(path)) is None:
+                self.sites.held.add(path)
+                continue
             number = self.names.add(str(path))
             try:
                 captured = self._capture(path)
@@ -168,6 +177,9 @@ class Survey:
             self.files[number] = one
             if hrefs := hrefs_of(captured):
                 self._hrefs[number] = hrefs
+                waiting += self.sites.brought_by(path, hrefs)
+            for kind, name in captured.omissions:
+                self.unfolded.omissions.add(kind, name or path.name)
             if captured.hidden_links:
                 self._hidden_hrefs[number] = captured.hidden_links
             if source is not None:
@@ -263,6 +275,8 @@ class Survey:
 
     def resolve(self) -> None:
         """Find out what links mean, and from that who may read pictures and attachments; blocking."""
+        for held in sorted(self.sites.held):
+            self.unfolded.omissions.add(SCAFFOLDING, held.name)
         for number, hrefs in self._hrefs.items():
             path = self.names.paths[number]
             targets = [named_item(href) or self.names.find(href, path) for href in hrefs]
@@ -340,7 +354,7 @@ class Survey:
         return captured
 
     def _capture(self, path: Path) -> Captured:
-        captured = self.unfolded.capture(path)
+        captured = self.sites.translated(path, self.unfolded.capture(path))
         return captured if self.people is None else with_circle(captured, self.people, self.asked)
 
 
@@ -367,6 +381,14 @@ def begin_survey(
         default,
         Names(map(str, dict.fromkeys(roots))),
         widest(roots),
+        sites=Sites(
+            paths,
+            unfolded,
+            FormerAddresses(db, request.former_addresses, request.audience),
+            as_pages=request.pages,
+            wanted=map(Path, request.also),
+            everything=request.everything,
+        ),
         returned=ReturnedItems(db, people.me),
         people=people,
         typed=frozenset(paths),

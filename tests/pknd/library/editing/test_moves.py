@@ -205,8 +205,7 @@ async def test_a_successors_import_keeps_the_teams_order_and_adds_its_own_change
         files = {"SUMMARY.md": changed, "hr/pay.md": "# Pay"}
         await imported(member, write(tmp_path / "his", BOOK | files), audience="team", continues=True)
         expected = (
-            "Welcome, hr[Leave, Pay, Travel, us=America[States, Tax]], It, it=Access[VPN, Values], About,"
-            " Old, Table of contents"
+            "Welcome, hr[Leave, Pay, Travel, us=America[States, Tax]], It, it=Access[VPN, Values], About, Old"
         )
         assert await outline(ben, "team") == expected
 

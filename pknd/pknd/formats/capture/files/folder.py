@@ -229,7 +229,7 @@ class _Walk:
                     yield FoundFile(path, self.root, problem)
             elif entry.path not in self.seen:
                 self.seen.add(entry.path)
-                reason = self._why_file(entry, rules, chosen=chosen)
+                reason = self.why_file(entry, rules, chosen=chosen)
                 if reason is None:
                     yield FoundFile(path, self.root)
                 else:
@@ -281,7 +281,7 @@ class _Walk:
             clutter = HIDDEN
         return None if clutter is None else _Reason(clutter)
 
-    def _why_file(self, entry: os.DirEntry[str], rules: IgnoreRules, *, chosen: bool) -> _Reason | None:
+    def why_file(self, entry: os.DirEntry[str], rules: IgnoreRules, *, chosen: bool) -> _Reason | None:
         """Return why a file is skipped, or None. Blocking."""
         if self._is_taken(entry.path):
             return None
@@ -304,6 +304,63 @@ class _Walk:
         if clutter is None and (entry.name.startswith(".") or mark == "hidden"):
             clutter = HIDDEN
         return None if clutter is None else _Reason(clutter)
+
+
+class HiddenFiles:
+    """Finder of the files below a root that a walk skips only because they or their folders are hidden."""
+
+    def __init__(self, root: Path) -> None:
+        self._walk = _Walk(root, set(), frozenset(), False, frozenset(), None)
+        self._folders: dict[Path, _Listing | None] = {}
+
+    def has(self, path: Path) -> bool:
+        root = self._walk.root
+        if not path.is_relative_to(root) or not any(one[0] == "." for one in path.relative_to(root).parts):
+            return False
+        listing = self._listing(path.parent)
+        if listing is None or (entry := listing.entries.get(path.name)) is None:
+            return False
+        is_file = entry.is_file(follow_symlinks=False)
+        return is_file and _is_mild(self._walk.why_file(entry, listing.rules, chosen=False))
+
+    def _listing(self, folder: Path) -> _Listing | None:
+        if folder not in self._folders:
+            rules = self._rules(folder)
+            try:
+                self._folders[folder] = None if rules is None else _listed(folder, rules)
+            except OSError:
+                self._folders[folder] = None
+        return self._folders[folder]
+
+    def _rules(self, folder: Path) -> IgnoreRules | None:
+        """Find the rules above a folder; None if it is skipped for more than being hidden."""
+        if folder == self._walk.root:
+            rules = rules_above(str(folder))
+            return IgnoreRules() if rules.ignoring(str(folder), is_folder=True) else rules
+        above = self._listing(folder.parent) if len(folder.parts) <= 2 * MOST_LEVELS else None
+        if above is None or (entry := above.entries.get(folder.name)) is None:
+            return None
+        reason = self._walk.why_folder(entry.path, entry.name, above.entries.keys(), above.rules)
+        return above.rules if system.mark_of(entry) != "link" and _is_mild(reason) else None
+
+
+@value_class
+class _Listing:
+    entries: dict[str, os.DirEntry[str]]
+    rules: IgnoreRules
+
+
+def _listed(folder: Path, rules: IgnoreRules) -> _Listing | None:
+    with os.scandir(folder) as listed:
+        entries = {entry.name: entry for entry in listed}
+    if _by_entries(entries.keys(), judged=True) is not None:
+        return None
+    taken = {name: entry for name, entry in entries.items() if name not in NEVER_TAKEN}
+    return _Listing(taken, rules.inside(str(folder), entries))
+
+
+def _is_mild(reason: _Reason | None) -> bool:
+    return reason is None or reason.words == HIDDEN
 
 
 def _by_entries(names: AbstractSet[str], *, judged: bool) -> _Reason | None:

@@ -11,7 +11,7 @@ from pknd.formats.capture.notes.stated_fields import stated
 from pknd.formats.capture.notes.typed_fields import unsaved_fields
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.hashtags import hashtags
-from pknd.formats.capture.syntax.headings import heading_of
+from pknd.formats.capture.syntax.headings import heading_of, lower_title
 from pknd.formats.capture.syntax.links import links_of
 
 __all__ = ["capture_markdown", "heading_of"]
@@ -38,7 +38,10 @@ def capture_markdown(
     data = body.encode("utf-8")
     return Captured(
         kind=said.kind,
-        title=said.title or heading or fallback_title,
+        title=said.title
+        or heading
+        or ("" if is_typed or front.begin else lower_title(seen, fallback_title))
+        or fallback_title,
         media_type="text/markdown",
         text=body,
         excerpt=body[front.begin :] if front.begin else None,

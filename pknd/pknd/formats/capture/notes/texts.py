@@ -24,13 +24,37 @@ from pknd.formats.capture.syntax.links import links_of
 # A first line that is longer is the beginning of a text, not its title.
 _TITLE_CHARS = 120
 _SCRIPT = "#!"
+_SETTINGS = frozenset(
+    {
+        "CODEOWNERS",
+        "OWNERS",
+        "CNAME",
+        "Makefile",
+        "Dockerfile",
+        "Gemfile",
+        "Pipfile",
+        "Procfile",
+        "Vagrantfile",
+    }
+    | {
+        "Brewfile",
+        "Rakefile",
+        "Justfile",
+        "Jenkinsfile",
+        "_redirects",
+        "_headers",
+        "requirements.txt",
+        "robots.txt",
+    }
+)
+"""Files whose names look like those of prose."""
 
 
 def capture_plain(text: str, *, name: str, stem: str) -> Captured:
     """Parse a text that is not Markdown or HTML into a note."""
     syntax = text_format(name).reader
     # The first line of code or data is no title, and # begins a comment there.
-    if text.startswith(_SCRIPT) or syntax == "data":
+    if text.startswith(_SCRIPT) or syntax == "data" or name in _SETTINGS:
         return replace(capture_data(text, "text/plain", name=name), kind=ItemKind.NOTE)
     front, heading = read_markup(syntax, read_front_matter(text))
     body = front.body[front.begin :]

@@ -19,6 +19,11 @@ _CODE = (
     ("{%", re.compile(r"\{%-?\s*(?:highlight|raw)\b"), re.compile(r"\{%-?\s*end(?:highlight|raw)\b")),
     ("{{", re.compile(r"\{\{[<%]\s*highlight\b"), re.compile(r"\{\{[<%]\s*/\s*highlight\b")),
 )
+_HTML = re.compile(
+    r"\ufeff?(?:---\r?\n.{0,4000}?\n---)?\s*+(?><!--.*?-->\s*+)*+"
+    r"<(?:(?P<document>!doctype|\?xml|(?:html|head|body|meta|title)[\s>])|[a-z][a-z0-9]*[\s>])",
+    re.IGNORECASE | re.DOTALL,
+)
 _ITEM = re.compile(r"[ \t]*(?:[-*+]|\d{1,9}[.)]|\[\^[^\]]*\]:|:|!!!|\?\?\?\+?|===[!+]*(?= +\S))(?:[ \t]|$)")
 
 
@@ -29,12 +34,19 @@ def without_code(body: str, span: str = "") -> str:
         body = _without_fenced(body)
     if "`" in body:
         body = _without_spans(body, span)  # `span` replaces the code, to keep the words around it apart.
-    if "\n    " in body or "\n\t" in body:
+    # HTML is indented for its writer's eyes.
+    if ("\n    " in body or "\n\t" in body) and not _is_html(body):
         body = _without_indented(body)
     for sign, begin, end in _CODE:
         if sign in body:
             body = _without(body, begin, end)
     return body
+
+
+def _is_html(body: str) -> bool:
+    """Tell an HTML document, or a part of one, from Markdown that begins with a tag."""
+    found = _HTML.match(body)
+    return found is not None and (bool(found["document"]) or body.rstrip().endswith(">"))
 
 
 def _without(body: str, begin: re.Pattern[str], end: re.Pattern[str]) -> str:

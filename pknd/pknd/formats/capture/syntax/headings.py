@@ -1,19 +1,21 @@
-"""Extraction of a Markdown text's title from the top-level heading that it begins with."""
+"""Extraction of a Markdown text's title from the heading that it begins with."""
 
 from __future__ import annotations
 
 import re
 
+from pknd.formats.capture.syntax.code import without_code
 from pknd.formats.capture.syntax.marks import plain_inline
 
-# A line that is no prose may stand before a title: tags, pictures, links that lead upwards, comments, rules.
+# A line that is no prose may stand before a title: tags, pictures, links that lead upwards, comments, rules,
+# labels of MyST.
 # Behind properties of Logseq a heading is a section: its pages are called by their file.
 _LINE_BEFORE = re.compile(
     r"""(?>
       <!--.*?-->|%%.*?%%
     | \[!\[[^\]\n]*\]\([^)\n]*\)\]\([^)\n]*\)
     | !?\[\[[^\]\n]*\]\]|!?\[[^\]\n]*\]\([^)\n]*\)
-    | \#[^\s\#]\S*
+    | \#[^\s\#]\S*|\([^()\n]*\)=|&nbsp;
     | </?(?:p|div|a|img|br|center|picture|source|span|sub|sup)\b[^>\n]*>
     | [ \t\r|<>«»/→·•,*-]
     )*+(?:\n|\Z)""",
@@ -21,8 +23,8 @@ _LINE_BEFORE = re.compile(
 )
 _HEADING = re.compile(
     r"""[ ]{0,3}(?:
-      \#[ \t]+(?P<atx>[^\n]*)
-    | <h1\b[^>]*>(?P<html>.*?)</h1>
+      (?P<marks>\#{1,6})[ \t]+(?P<atx>[^\n]*)
+    | <h(?P<level>[1-6])\b[^>]*>(?P<html>.*?)</h[1-6]>
     | (?P<setext>(?![ \t]*(?:[-*+>|]|\d+[.)])[ \t])[^\s\#<`~][^\n]*)\r?\n[ ]{0,3}=+[ \t]*(?:\r?\n|\Z)
     )""",
     re.VERBOSE | re.DOTALL | re.IGNORECASE,
@@ -31,21 +33,48 @@ _HEADING = re.compile(
 _LOOKED_AT_CHARS = 4096
 _CONFLICT = re.compile(r"^<{7}\r?$", re.MULTILINE)
 _CLOSING = re.compile(r"(?:^|[ \t]+)#+[ \t]*$")
+_WORD = re.compile(r"[^\W\d_]+")
+_DATE = re.compile(r"\d{4}[-_.]?\d\d")
+_OUTLINES = ("contents", "table of contents", "toc")
 _PLACEHOLDER = re.compile(r"\{\{(.*?)\}\}|<%.*?%>|\$\{.*?\}|\{%.*?%\}")
 
 
 def heading_of(body: str) -> str:
     """Return the top-level heading that a text begins with, as plain text, or else ""."""
+    level, heading = leading_heading(body)
+    return heading if level == 1 else ""
+
+
+def lower_title(body: str, stem: str) -> str:
+    """Return the lower heading that a text begins with, if it titles the text better than its file's name.
+
+    `Monday.md` that begins with "## Tasks" has a section there, and `bike-shed.md` its title.
+    """
+    level, heading = leading_heading(body)
+    named, words = set(_WORD.findall(stem.casefold())), set(_WORD.findall(heading.casefold()))
+    if not heading or not named or _DATE.search(stem):
+        return ""
+    if named <= words:
+        return heading
+    is_sole = len(re.findall(rf"^#{{1,{level}}}[ \t]", without_code(body), re.MULTILINE)) <= 1
+    is_slug = " " not in stem and (stem.islower() or stem == "README" or "-" in stem or "_" in stem)
+    return heading if is_slug and (is_sole or any(len(word) > 3 for word in named & words)) else ""
+
+
+def leading_heading(body: str) -> tuple[int, str]:
+    """Return the level and the plain text of the heading that a text begins with, or else 0 and ""."""
     begin = body[:_LOOKED_AT_CHARS]
     # The middle mark of a conflict is no underline.
     begin, at = _CONFLICT.split(begin, 1)[0], 0
     while at < len(begin):
         if (match := _HEADING.match(begin, at)) is not None:
-            return plain_title(match["atx"] or match["html"] or match["setext"] or "")
+            level = int(match["level"] or len(match["marks"] or "#"))
+            words = plain_title(match["atx"] or match["html"] or match["setext"] or "")
+            return (0, "") if level > 1 and words.casefold().rstrip(":") in _OUTLINES else (level, words)
         if (line := _LINE_BEFORE.match(begin, at)) is None:
             break
         at = line.end()
-    return ""
+    return 0, ""
 
 
 def plain_title(text: str) -> str:

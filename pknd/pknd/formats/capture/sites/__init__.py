@@ -1,0 +1,1 @@
+"""Folders of Markdown wikis and site generators: their navigation, links and syntax."""

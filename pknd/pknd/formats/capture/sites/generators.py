@@ -1,0 +1,150 @@
+"""Recognition of the program that a folder was written for, and of its settings."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from collections.abc import Set as AbstractSet
+from dataclasses import field
+from enum import Enum, auto
+from pathlib import Path
+
+from pkn_protocol.values import value_class
+from pknd.formats.capture.fields.parsing import Value
+from pknd.formats.capture.sites.sources import (
+    as_list,
+    as_mapping,
+    as_text,
+    first_of,
+    joined_path,
+    names_in,
+    settings_at,
+    text_at,
+)
+
+SCRIPT_SUFFIXES = (".js", ".ts", ".mjs", ".cjs", ".json")
+WIKI_PARTS = frozenset({"_sidebar.md", "_footer.md", "_header.md"})
+_DOCUSAURUS = tuple(f"docusaurus.config{suffix}" for suffix in SCRIPT_SUFFIXES)
+_SIDEBARS = tuple(f"sidebars{suffix}" for suffix in SCRIPT_SUFFIXES)
+_SPHINX_SETTING = re.compile(r"^(?:extensions|project|html_theme|master_doc|root_doc)\s*=", re.MULTILINE)
+_WIKI_REMOTE = re.compile(r"github\.com[:/]([\w.-]+/[\w.-]+)\.wiki(?:\.git)?\s")
+_DOCS_PATH = re.compile(r"""\bdocs["']?\s*:\s*\{[^{}]{0,2000}?\bpath["']?\s*:\s*["']([^"'\n]+)""")
+
+
+class Generator(Enum):
+    NONE = auto()
+    GITBOOK = auto()
+    WIKI = auto()  # GitHub's, GitLab's, Gollum's or that of Azure DevOps.
+    MKDOCS = auto()
+    DOCUSAURUS = auto()
+    SPHINX = auto()  # Also Jupyter Book and mystmd.
+
+
+@value_class
+class Layout:
+    """A site's folders and settings. `docs` has the pages, and `navigation` their order."""
+
+    generator: Generator
+    top: Path
+    docs: Path
+    navigation: Path | None = None
+    address: str = ""  # The site's web address, if its files state it.
+    redirects: Mapping[str, Value] = field(default_factory=dict)
+
+
+def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -> Layout | None:
+    """Recognise a site by the names in its top folder. With `guesses`, the names of pages may suffice."""
+    if ".pkn-export.json" in names:
+        return None
+    if config := _named(folder, names, "mkdocs.yml", "mkdocs.yaml"):
+        return _mkdocs(config)
+    if config := _named(folder, names, *_DOCUSAURUS) or (
+        "docs" in names and _named(folder, names, *_SIDEBARS)
+    ):
+        return _docusaurus(config)
+    if "website" in names and (config := first_of(folder / "website", _DOCUSAURUS)):
+        return found if (found := _docusaurus(config)).top == folder else None
+    if sphinx := _sphinx(folder, folder, names):
+        return sphinx
+    if ".gitbook.yaml" in names:
+        settings = settings_at(folder / ".gitbook.yaml")
+        docs = _inner(folder, as_text(settings.get("root")))
+        return Layout(Generator.GITBOOK, folder, docs, redirects=as_mapping(settings.get("redirects")))
+    if "SUMMARY.md" in names and (".gitbook" in names or text_at(folder / "SUMMARY.md").count("](") > 1):
+        return Layout(Generator.GITBOOK, folder, folder)
+    inner = (
+        folder / name for name in ("docs", "docs/source", "doc", "source") if name.split("/")[0] in names
+    )
+    sites = (_sphinx(folder, docs, names_in(docs)) for docs in inner)
+    return _wiki(folder, names, guesses=guesses) or next(filter(None, sites), None)
+
+
+def _sphinx(top: Path, docs: Path, names: AbstractSet[str]) -> Layout | None:
+    if toc := _named(docs, names, "_toc.yml", "myst.yml"):
+        return Layout(Generator.SPHINX, top, docs, toc)
+    if "conf.py" not in names or not _SPHINX_SETTING.search(source := text_at(docs / "conf.py")):
+        return None
+    start = _setting(source, "(?:root|master)_doc") or "index"
+    root = first_of(docs, (f"{name}{end}" for name in (start, "contents") for end in (".md", ".rst")))
+    return Layout(Generator.SPHINX, top, docs, root, _setting(source, "html_baseurl"))
+
+
+def _mkdocs(config: Path) -> Layout:
+    settings = settings_at(config)
+    plugins = settings.get("plugins")
+    redirects: dict[str, Value] = {}
+    for plugin in as_list(plugins) or [plugins]:
+        redirects |= as_mapping(as_mapping(as_mapping(plugin).get("redirects")).get("redirect_maps"))
+    docs = _inner(config.parent, as_text(settings.get("docs_dir")) or "docs")
+    return Layout(Generator.MKDOCS, config.parent, docs, config, as_text(settings.get("site_url")), redirects)
+
+
+def _docusaurus(config: Path) -> Layout:
+    home, source = config.parent, text_at(config) if config.name in _DOCUSAURUS else ""
+    stated = _DOCS_PATH.search(source)
+    docs = _inner(home.parent, f"{home.name}/{stated[1] if stated else 'docs'}")
+    url = _setting(source, "url")
+    named = re.search(r"""sidebarPath\W[^\n]{0,80}?["'](?:\./)?([\w.-]+)["']""", source)
+    return Layout(
+        Generator.DOCUSAURUS,
+        home if docs.is_relative_to(home) else home.parent,
+        docs,
+        first_of(home, (*(named.groups() if named else ()), *_SIDEBARS)) or config,
+        url and url.rstrip("/") + _setting(source, "baseUrl"),
+    )
+
+
+def _wiki(folder: Path, names: AbstractSet[str], *, guesses: bool) -> Layout | None:
+    if ".obsidian" in names or "logseq" in names:
+        return None
+    parts = {name.lower(): name for name in names if name.lower() in WIKI_PARTS}
+    remote = _WIKI_REMOTE.search(text_at(folder / ".git" / "config")) if ".git" in names else None
+    # A wiki without a sidebar has only its front page, and hyphens for the spaces in its names.
+    pages = [name for name in names if name.endswith(".md")] if guesses and "Home.md" in names else []
+    is_alike = any(re.match(r"[A-Z]\w*-[^\W\d]", name) for name in pages) and " " not in "".join(pages)
+    if not (
+        parts
+        or remote
+        or is_alike
+        or folder.suffix == ".wiki"
+        or (".attachments" in names and ".order" in names)
+    ):
+        return None
+    sidebar = folder / parts["_sidebar.md"] if "_sidebar.md" in parts else None
+    return Layout(
+        Generator.WIKI, folder, folder, sidebar, f"https://github.com/{remote[1]}/wiki" if remote else ""
+    )
+
+
+def _named(folder: Path, names: AbstractSet[str], *wanted: str) -> Path | None:
+    return next((folder / name for name in wanted if name in names), None)
+
+
+def _inner(top: Path, relative: str) -> Path:
+    """Resolve a folder that a setting names. It cannot lie outside `top`."""
+    return found if (found := joined_path(top, relative)).is_relative_to(top) else top
+
+
+def _setting(source: str, name: str) -> str:
+    found = re.search(rf"""(?:^|[{{,])[ \t]*["']?{name}["']?\s*[:=]\s*["']([^"'\n]*)""", source, re.MULTILINE)
+    return found[1] if found else ""

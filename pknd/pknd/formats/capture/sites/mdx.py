@@ -1,0 +1,162 @@
+"""Translation of MDX: its imports, exports and components."""
+
+from __future__ import annotations
+
+import html
+import re
+from collections import Counter
+from collections.abc import Mapping
+from textwrap import dedent, indent
+from typing import NamedTuple
+
+from pknd.formats.capture.sites.site import MARKDOWN
+from pknd.formats.capture.sites.source_page import (
+    COMPONENT,
+    TEMPLATE,
+    SourcePage,
+    bold,
+    callout,
+    destination,
+    fenced,
+    literal,
+    replace_between,
+)
+
+_IMPORT = re.compile(
+    r"""^import\s+(?:([\w$]*+)[\w$\s{},*]{0,999}?from\s*)?["']([^"'\n]+)["'];?[ \t]*(?:\n|\Z)""", re.MULTILINE
+)
+_EXPORT = re.compile(r"^export (?:const|let|var|function|default|\{)", re.MULTILINE)
+_AFTER_EXPORT = re.compile(r"\n\n(?=[^\s})\]])|\Z")
+_WRAPPER = re.compile(r"^(`{3,})mdx-code-block\n", re.MULTILINE), re.compile(r"^`{3,}[ \t]*$", re.MULTILINE)
+_BRACES = r"\{(?>[^{}]++|\{(?>[^{}]++|\{[^{}]*+\})*+\})*+\}"
+_ATTRIBUTE = re.compile(rf"""([\w:-]+)(?:\s*=\s*("[^"]*"|'[^']*'|{_BRACES}))?""")
+_TAG = re.compile(
+    rf"""<(/?)([A-Za-z][\w.]*)((?:\s(?>[^<>"'{{}}]++|"[^"]*+"|'[^']*+'|{_BRACES}){{0,99}}+)?/?)>"""
+)
+_STRING = re.compile(r"""["'`]([^\n]*?)["'`]\s*(?:\)|\}$)""")
+_TAB = re.compile(r"""\{[^{}]*\}""")
+_EXPRESSION = re.compile(r"\{(?:props|frontMatter|siteConfig)\.[\w.]+\}")
+_GROUPS = ("Tabs", "BrowserOnly", "Fragment", "Steps", "CardGroup", "CardGrid", "DocCardList", "TOCInline")
+_CALLOUTS = ("Admonition", "Callout", "Aside", "Note", "Tip", "Info", "Warning")
+_MOST_LEVELS = 40
+
+
+class _Open(NamedTuple):
+    name: str
+    attributes: Mapping[str, str]
+    at: int  # The number of its tag among the parts of the text.
+
+
+def has_mdx(text: str) -> bool:
+    return "from '@theme/" in text or 'from "@theme/' in text or "@site/" in text
+
+
+def unwrapped(text: str) -> str:
+    """Remove the fences that hide MDX from formatters."""
+    return replace_between(text, *_WRAPPER, lambda _, inner: inner)
+
+
+def without_mdx(text: str, page: SourcePage) -> str:
+    """Translate a masked text."""
+    imported = dict(_IMPORT.findall(text))
+    text = replace_between(_IMPORT.sub("", text), _EXPORT, _AFTER_EXPORT, lambda *_: "")
+    parts: list[str] = []
+    opened: list[_Open] = []
+    waiting, at = Counter[str](), 0
+    for tag in _TAG.finditer(text):
+        parts.append(text[at : tag.start()])
+        at, name = tag.end(), tag[2]
+        attributes = {
+            key: _value(page.unmasked(value), imported) for key, value in _ATTRIBUTE.findall(tag[3])
+        }
+        if name[0].islower():
+            parts.append(_element(name, attributes) if "={" in tag[3] else tag[0])
+        elif tag[3].endswith("/"):
+            parts.append(_placed(_component(name, attributes, "", imported, page), parts))
+        elif tag[1] and waiting[name]:
+            while (one := opened.pop()).name != name:
+                waiting[one.name] -= 1
+            waiting[name] -= 1
+            first, newline, rest = "".join(parts[one.at + 1 :]).partition("\n")
+            del parts[one.at :]
+            if name == "TabItem" and opened and "label" not in one.attributes:
+                one = one._replace(attributes=_tab(one.attributes, opened[-1].attributes))
+            body = first + newline + dedent(rest)
+            parts.append(_placed(_component(name, one.attributes, body, imported, page), parts))
+        else:
+            # Without an end it stays as written, like <Name> in prose.
+            if not tag[1] and len(opened) < _MOST_LEVELS:
+                opened.append(_Open(name, attributes, len(parts)))
+                waiting[name] += 1
+            parts.append(tag[0])
+    text = "".join([*parts, text[at:]]).replace("{' '}", " ").replace('{" "}', " ")
+    page.omissions += [(TEMPLATE, found) for found in _EXPRESSION.findall(text)]
+    return text
+
+
+def _value(written: str, imported: Mapping[str, str]) -> str:
+    """Read an attribute. Of an expression only a string counts, as in `{require('./a.png').default}`."""
+    if not written.startswith("{"):
+        return html.unescape(written[1:-1])
+    inner = written[1:-1].strip()
+    if inner.startswith(("[", "{")) or inner.isdigit():
+        return inner
+    return found[1] if (found := _STRING.search(written)) else imported.get(inner, "")
+
+
+def _element(name: str, attributes: Mapping[str, str]) -> str:
+    plain = (f' {key}="{html.escape(value)}"' for key, value in attributes.items() if key != "style")
+    return f"<{name}{''.join(plain)}>"
+
+
+def _tab(own: Mapping[str, str], tabs: Mapping[str, str]) -> Mapping[str, str]:
+    """Find a tab's label in the `values` of the tabs around it."""
+    for entry in _TAB.findall(tabs.get("values", "")):
+        said = dict(re.findall(r"""(\w+)\s*:\s*["']([^"']*)""", entry))
+        if said.get("value") == own.get("value"):
+            return said
+    return own
+
+
+def _placed(markdown: str, before: list[str]) -> str:
+    """Indent the lines of a component as deep as its tag."""
+    margin = before[-1].rpartition("\n")[2]
+    first, newline, rest = markdown.partition("\n")
+    return first + newline + (rest if margin.strip() else indent(rest, margin))
+
+
+def _component(
+    name: str, attributes: Mapping[str, str], body: str, imported: Mapping[str, str], page: SourcePage
+) -> str:
+    title = literal(attributes.get("label") or attributes.get("title") or attributes.get("summary") or "")
+    target = attributes.get("to") or attributes.get("href") or attributes.get("url")
+    source = imported.get(name, "")
+    if source.endswith(MARKDOWN) and (text := page.include(source)) is not None:
+        return f"\n{text}\n"
+    if name in ("TabItem", "Tab"):
+        return bold(title or literal(attributes.get("value", ""))) + f"{body.strip()}\n"
+    if name in _GROUPS:
+        return f"\n{body}\n"
+    if name in _CALLOUTS:
+        return callout(attributes.get("type") or (name if name in _CALLOUTS[3:] else "note"), title, body)
+    if name in ("Details", "DetailedExplanation", "Accordion", "Collapsible"):
+        return callout("note", title or "Details", body, is_folded=True)
+    if name == "CodeBlock" and not (code := page.unmasked(body).strip()).isidentifier():
+        code = code.removeprefix("{`").removesuffix("`}")
+        return bold(title) + "\n" + page.mask(fenced(code, attributes.get("language", "")))
+    if "YouTube" in name and (video := attributes.get("id") or attributes.get("videoId")):
+        return f"[{title or 'Video'}](https://www.youtube.com/watch?v={destination(video)})"
+    if picture := attributes.get("img") or attributes.get("src") or _light(attributes.get("sources", "")):
+        return f"![{literal(attributes.get('alt', ''))}]({destination(picture)}){body}"
+    if target and not (title and body.strip()):
+        return f"[{' '.join(body.split()) or title or target}]({destination(target)})"
+    page.omissions.append((COMPONENT, f"<{name}>"))
+    if target or title:
+        return bold(f"[{title}]({destination(target)})" if target else title) + body
+    return f"\n{body}\n" if "\n" in body else body
+
+
+def _light(sources: str) -> str:
+    """Choose the picture of a ThemedImage for a light page."""
+    found = re.search(r"""light\s*:[^"',]*["']([^"']+)""", sources)
+    return found[1] if found else ""

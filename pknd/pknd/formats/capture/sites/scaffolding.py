@@ -1,0 +1,61 @@
+"""Recognition of the files that build a site and are none of its pages."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+from pknd.formats.capture.sites.generators import WIKI_PARTS, Generator, Layout
+from pknd.formats.capture.sites.navigation import FOLDER_ORDERS
+from pknd.formats.capture.sites.site import MARKDOWN
+
+_NAMES = frozenset(
+    {
+        *FOLDER_ORDERS,
+        *("CODEOWNERS", "CNAME", "Makefile", "make.bat", "Dockerfile", "Gemfile", "Pipfile", "robots.txt"),
+        *("book.json", "book.toml", "package.json", "package-lock.json", "yarn.lock", "Gemfile.lock"),
+        *(
+            "_redirects",
+            "_headers",
+            "_config.yml",
+            "netlify.toml",
+            "vercel.json",
+            "favicon.ico",
+            "_navbar.md",
+        ),
+    }
+)
+_BUILT = (Generator.MKDOCS, Generator.DOCUSAURUS, Generator.SPHINX)
+_CODE = frozenset(
+    {
+        *(".js", ".jsx", ".mjs", ".cjs", ".ts", ".tsx", ".css", ".scss", ".less", ".map", ".py", ".lock"),
+        *(".woff", ".woff2", ".ttf", ".eot", ".ico"),
+    }
+)
+_SETTINGS = (".yml", ".yaml", ".json", ".toml", ".cfg", ".ini")
+_THEMES = frozenset({"_static", "_templates", "_includes", "_layouts", "overrides", "static", "src", "theme"})
+
+
+def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool) -> bool:
+    """Tell whether an import leaves a file out unless a page links to it.
+
+    An import of notes or files takes more of them than one of a wiki's pages.
+    """
+    name, suffix = path.name, path.suffix.lower()
+    if layout.generator is Generator.WIKI and name.lower() in WIKI_PARTS:
+        return True
+    if not as_pages or layout.generator is Generator.NONE:
+        return as_pages and name in FOLDER_ORDERS
+    if name in _NAMES or (name.startswith("requirements") and suffix in (".txt", ".in")):
+        return True
+    if layout.generator not in _BUILT:
+        return False
+    folders = path.relative_to(layout.top).parts[:-1]
+    if suffix in MARKDOWN:
+        # Docusaurus makes no page of a partial. Drafts come along, and stay private.
+        is_partial = any(
+            one.startswith("_") for one in (*folders, name) if one not in ("_drafts", "_private")
+        )
+        return layout.generator is Generator.DOCUSAURUS and is_partial
+    is_outside = not path.is_relative_to(layout.docs)
+    is_theme = any(one in _THEMES and (is_outside or one[0] == "_" or one == "overrides") for one in folders)
+    return suffix in _CODE or is_theme or (suffix in _SETTINGS and (is_outside or path.parent == layout.docs))

@@ -1,0 +1,228 @@
+"""The files of one site, found by the paths, addresses and labels by which its pages name them."""
+
+from __future__ import annotations
+
+import os
+import posixpath
+import re
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+from pathlib import Path
+from typing import NamedTuple
+from urllib.parse import quote, unquote
+
+from pkn_protocol.file_formats import note_suffixes
+from pknd.formats.capture.files.folder import HiddenFiles, walk
+from pknd.formats.capture.sites.generators import Generator, Layout
+from pknd.formats.capture.sites.sources import Page, as_text, joined_path, text_at
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.headings import plain_title
+
+MARKDOWN = note_suffixes("markdown")
+PAGES = (*MARKDOWN, ".rst")
+NUMBER_PREFIX = re.compile(r"(?<![^/])(\d+)\s*[-_.]+\s*(?=[^\d/])")
+"""Docusaurus orders by it, and leaves it out of ids and addresses."""
+_SUFFIX = re.compile(r"\.(?:mdx?|markdown|rst|ipynb|html?)$")
+_FRONT = re.compile(r"(?:^|/)(?:index|readme)$")
+_LABEL = re.compile(
+    r"^[ \t]*(?:\(([^()\n]{1,200})\)=|:(?:name|label): +(\S+)|\.\. _([^:\n]{1,200}):)[ \t]*$"
+    r"(?=(?:\s{1,9}\([^()\n]*\)=){0,9}\s{1,9}#+ ([^\n]*))?",
+    re.MULTILINE,
+)
+_GITHUB = re.compile(r"github\.com/([^/]+/[^/]+)/wiki")
+_WEB = re.compile(r"(?:https?:)?//(?:www\.)?", re.IGNORECASE)
+_MOST_NAMESAKES = 50
+"""Among more pages of one name, an address must match exactly."""
+
+
+class Label(NamedTuple):
+    page: Path
+    heading: str
+
+
+class Site:
+    """A site within the imported folder `root`. `addresses` are those at which it was on the web."""
+
+    def __init__(self, layout: Layout, root: Path, addresses: Sequence[str] = ()) -> None:
+        self.layout, self.root = layout, root
+        self.generator, self.docs = layout.generator, layout.docs
+        self.hidden = HiddenFiles(root)
+        stated = [bare_address(one).lower().rstrip("/") for one in (*addresses, layout.address) if one]
+        raw = [f"raw.githubusercontent.com/wiki/{wiki[1]}" for one in stated if (wiki := _GITHUB.match(one))]
+        self.addresses = sorted({*stated, *raw}, key=len, reverse=True)
+
+    @cached_property
+    def files(self) -> frozenset[Path]:
+        """The files that an import of the site takes."""
+        top = self.layout.top
+        if not top.is_relative_to(self.root):
+            top = self.docs if self.root.is_relative_to(self.docs) else self.root
+        return frozenset(one.path for one in walk([top]) if one.problem is None and one.ignored is None)
+
+    @cached_property
+    def pages(self) -> dict[Path, Page]:
+        return {path: Page(path) for path in sorted(self.files) if path.suffix.lower() in PAGES}
+
+    @cached_property
+    def labels(self) -> dict[str, Label]:
+        """The targets of MyST's references."""
+        found: dict[str, Label] = {}
+        for path in self.pages:
+            for one in _LABEL.finditer(without_comments(text_at(path))):
+                found.setdefault((one[1] or one[2] or one[3]).lower(), Label(path, plain_title(one[4] or "")))
+        return found
+
+    def title(self, path: Path) -> str:
+        """Choose the words of a link to a file. A private page's title is not quoted."""
+        page = self.pages.get(path) if self.may_quote(path) else None
+        if page is not None and page.title and self.generator is not Generator.WIKI:
+            return page.title
+        return spaced_name(path) if path in self.pages else path.name
+
+    def may_quote(self, path: Path) -> bool:
+        return path.is_relative_to(self.root) and path in self.pages and self.pages[path].title is not None
+
+    def included(self, target: str, page: Path) -> tuple[Path, str] | None:
+        """Read a text that a page includes, unless the import or the text itself keeps it from readers."""
+        for base in (page.parent, self.docs, self.layout.top, self.layout.top / "_includes"):
+            path = joined_path(base, target.removeprefix("@site"))
+            is_part = ".gitbook" in path.parts and self.hidden.has(path)
+            if is_part or (path in self.files and path.is_relative_to(self.root)):
+                found = Page(path).shared()
+                return (
+                    None if found is None or found.data is None or found.text is None else (path, found.text)
+                )
+        return None
+
+    def find(self, target: str, page: Path) -> Path | None:
+        """Find the file that a page names by a path, without its fragment."""
+        target = target.removeprefix("pathname://")
+        if target.startswith("@site/"):
+            return self._at(joined_path(self._home, target.removeprefix("@site")))
+        if target.startswith("/"):
+            return self.at_route(target)
+        # The address of `a/b.md` is `a/b/`, and some links count from there.
+        for base in (page.parent, page.with_suffix(""), self.docs):
+            path = joined_path(base, target)
+            if found := self._at(path) or self._routes.get(self._route(path)):
+                return found
+        if self.generator is Generator.WIKI:
+            return self._namesake(target) or self._namesake(target.replace("/", "-"))
+        if self.generator is Generator.DOCUSAURUS and page in self.pages:
+            own = posixpath.dirname(self._docusaurus_route(page))
+            return self._routes.get(_key(posixpath.normpath(f"/{own}/{target}")))
+        return None
+
+    def at_route(self, route: str) -> Path | None:
+        """Find the file that the site served at a path. That may begin with a base, such as `/en/latest`."""
+        parts = [part for part in route.split("/") if part]
+        if not parts and self.generator is Generator.WIKI:
+            parts = ["Home"]
+        for skipped in range(min(len(parts), 4) or 1):
+            rest = "/".join(parts[skipped:])
+            places = (joined_path(base, rest) for base in (self.docs, self._home / "static", self.layout.top))
+            if found := self._routes.get(_key(rest)) or next(filter(None, map(self._at, places)), None):
+                return found
+        if parts in (["docs"], ["en", "latest"], ["en", "stable"]):
+            return self._routes.get("")
+        # GitBook's addresses follow its contents, and a wiki's have no folders.
+        return self._namesake(route) if self.generator in (Generator.GITBOOK, Generator.WIKI) else None
+
+    def route_in(self, url: str) -> str | None:
+        """Return the path of a link to the site's former address, without query and fragment."""
+        bare = re.split(r"[?#]", bare_address(url))[0]
+        for address in self.addresses:
+            if f"{bare.lower()}/".startswith(f"{address}/"):
+                return unquote(bare[len(address) :])
+        return None
+
+    def document(self, name: str, folder: Path) -> Path | None:
+        """Find a page that a navigation names by its id, or by its path with or without a suffix."""
+        path = joined_path(self.docs if name.startswith("/") else folder, name)
+        found = self._ids.get(name) or self._at(path)
+        return found if found in self.pages or (found and found.suffix == ".ipynb") else None
+
+    @property
+    def _home(self) -> Path:
+        """The folder of the configuration."""
+        return self.layout.navigation.parent if self.layout.navigation else self.layout.top
+
+    def _at(self, path: Path) -> Path | None:
+        return path if path in self.files else self._by_key.get(_key(path.as_posix()))
+
+    def _route(self, path: Path) -> str:
+        return _key(path.relative_to(self.docs).as_posix()) if path.is_relative_to(self.docs) else "/"
+
+    @cached_property
+    def _by_key(self) -> dict[str, Path]:
+        # Of `a.md` and `a.html` the page wins.
+        return {_key(path.as_posix()): path for path in (*sorted(self.files), *reversed(self.pages))}
+
+    @cached_property
+    def _ids(self) -> dict[str, Path]:
+        is_named = self.generator is Generator.DOCUSAURUS
+        return {self._id(path): path for path in self._documents() if is_named}
+
+    @cached_property
+    def _routes(self) -> dict[str, Path]:
+        found = {self._route(path): path for path in self._documents()}
+        if self.generator is Generator.DOCUSAURUS:
+            found |= {_key(self._docusaurus_route(path)): path for path in self._documents()}
+        for old, new in self.layout.redirects.items():
+            if moved := self._at(joined_path(self.docs, as_text(new).partition("#")[0])):
+                found.setdefault(_key(old), moved)
+        return found
+
+    def _documents(self) -> Iterator[Path]:
+        return (path for path in self.pages if path.is_relative_to(self.docs))
+
+    def _id(self, path: Path) -> str:
+        inner = path.relative_to(self.docs) if path.is_relative_to(self.docs) else Path(path.name)
+        folder, name = posixpath.split(NUMBER_PREFIX.sub("", inner.with_suffix("").as_posix()))
+        return posixpath.join(folder, self.pages[path].fields.get("id") or name)
+
+    def _docusaurus_route(self, path: Path) -> str:
+        name = self._id(path)
+        slug = self.pages[path].fields.get("slug")
+        return posixpath.join(posixpath.dirname(name), slug).lstrip("/") if slug else name
+
+    @cached_property
+    def _by_name(self) -> dict[str, list[Path]]:
+        found = defaultdict[str, list[Path]](list)
+        for path in self.pages:
+            found[posixpath.basename(_key(path.as_posix()))].append(path)
+        return found
+
+    def _namesake(self, route: str) -> Path | None:
+        """Find the one page with the last name of a path that shares most of its other names."""
+        parts = _key(route).split("/")
+        pages = self._by_name.get(parts[-1], [])
+        if len(pages) > _MOST_NAMESAKES:
+            return None
+        shared = {path: len(set(parts) & set(self._route(path).split("/"))) for path in pages}
+        best = [path for path in pages if shared[path] == max(shared.values())]
+        return best[0] if len(best) == 1 else None
+
+
+def bare_address(url: str) -> str:
+    """Remove the scheme and `www.` from a web address."""
+    return url[found.end() :] if (found := _WEB.match(url)) else url
+
+
+def href_to(target: Path, page: Path) -> str:
+    """Write the relative link from a page to a file."""
+    return quote(os.fsencode(os.path.relpath(target, page.parent).replace(os.sep, "/")))
+
+
+def spaced_name(path: Path) -> str:
+    """Make a title of a file name that has hyphens for its spaces."""
+    # GitHub writes a real hyphen as U+2010, and Azure DevOps as %2D.
+    name = os.fsencode(path.stem).decode(errors="replace")
+    return " ".join(unquote(name.replace("-", " ")).replace("\u2010", "-").split()) or name
+
+
+def _key(path: str) -> str:
+    """Reduce the spellings of a page's path to one."""
+    path = _SUFFIX.sub("", path.lower().strip("/")).replace(" ", "-").replace("\u2010", "-")
+    return "" if path == "." else _FRONT.sub("", path)

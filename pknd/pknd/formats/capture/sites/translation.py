@@ -1,0 +1,149 @@
+"""Translation of a site's page into the Markdown that pkn shows and edits. The file stays as it is."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from pathlib import Path
+
+from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.sites import links, mdx, myst, tags
+from pknd.formats.capture.sites.generators import Generator
+from pknd.formats.capture.sites.site import Site, href_to, spaced_name
+from pknd.formats.capture.sites.source_page import SourcePage
+from pknd.formats.capture.sites.sources import joined_path
+from pknd.formats.capture.syntax.code import without_code
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.hashtags import hashtags
+from pknd.formats.capture.syntax.headings import leading_heading
+from pknd.formats.capture.syntax.links import LinkForm, found_links, links_of
+
+_SIGNS = ("{", ")=", "@site/", "@theme/", "8<")
+"""A note outside a site is translated only if it has one of these."""
+_BLANK_LINES = re.compile(r"\n(?:[ \t]*\n){2,}")
+_MOST_INCLUDES = 100
+"""Of one page, with those of its parts."""
+_MOST_INCLUDED_CHARS = 1024 * 1024
+
+
+def translated(captured: Captured, path: Path, site: Site, label: str = "") -> Captured:
+    """Translate a Markdown file. `label` is its name in the site's navigation. Blocking."""
+    old = captured.text
+    if old is None or captured.data is None or captured.media_type != "text/markdown":
+        return captured
+    is_plain = site.generator is Generator.NONE
+    if is_plain and not (site.addresses or path.suffix == ".mdx" or any(sign in old for sign in _SIGNS)):
+        return captured
+    translation = _Translation(site, path)
+    text = translation.text(old, path)
+    captured = replace(captured, omissions=(*captured.omissions, *translation.page.omissions))
+    if text != old:
+        captured = _with_text(captured, old, text, translation.page.comments)
+    return captured if is_plain or captured.stated_title else _titled(captured, text, path, site, label)
+
+
+class _Translation:
+    def __init__(self, site: Site, path: Path) -> None:
+        self.page = SourcePage(site, path, self._include)
+        self._files: list[Path] = []
+        self._includes = self._included_chars = 0
+
+    def text(self, written: str, path: Path) -> str:
+        """Translate the page's own text, or that of a file that it includes."""
+        page, generator = self.page, self.page.site.generator
+        self._files.append(path)
+        text = source = written.replace("\r\n", "\n")
+        is_myst = generator is Generator.SPHINX and page.path.is_relative_to(page.site.docs)
+        is_myst = is_myst or myst.has_myst(_outside_code(text))
+        is_mdx = path.suffix == ".mdx" or generator is Generator.DOCUSAURUS or mdx.has_mdx(without_code(text))
+        if is_myst:
+            text = myst.without_directives(text, page)
+        text = page.without_code(mdx.unwrapped(text) if is_mdx else text, has_indented=not is_mdx)
+        text = tags.without_template_comments(text, page)
+        if is_myst:
+            text = myst.without_roles(text, page)
+        if is_mdx:
+            text = mdx.without_mdx(text, page)
+        if generator is Generator.MKDOCS:
+            text = tags.without_extensions(text, page)
+        if generator is not Generator.WIKI:  # A wiki has no templates, so its braces are words.
+            tags.count_placeholders(text, page)
+        text = tags.with_snippets(tags.without_tags(text, page), page)
+        if generator is not Generator.NONE:
+            text = tags.without_outline(text)
+        if generator is Generator.WIKI:
+            text = links.without_wiki_links(text, page)
+        text = links.with_plain_links(text, page, is_myst=is_myst)
+        self._files.pop()
+        if page.unmasked(text) == source:
+            return written
+        return page.unmasked(_BLANK_LINES.sub("\n\n", text)).strip("\n") + "\n"
+
+    def _include(self, target: str) -> str | None:
+        self._includes += 1
+        found = self.page.site.included(target, self._files[-1]) if self._includes <= _MOST_INCLUDES else None
+        if found is None or found[0] in self._files or len(self._files) > 8:
+            return None
+        path, text = found
+        self._included_chars += len(text)
+        if self._included_chars > _MOST_INCLUDED_CHARS:
+            return None
+        return self.page.mask(self.text(self._rebased(without_comments(text), path), path).strip("\n"))
+
+    def _rebased(self, text: str, path: Path) -> str:
+        """Make the links of an included text count from the page."""
+        parts, at = [], 0
+        for link in found_links(text):
+            name, mark, fragment = link.target.partition("#")
+            file = joined_path(path.parent, name.replace("%20", " "))
+            is_near = file in self.page.site.files or (".gitbook" in file.parts and ":" not in name)
+            if link.form in (LinkForm.INLINE, LinkForm.ELEMENT) and name and is_near:
+                parts += [text[at : link.begin], href_to(file, self.page.path), mark, fragment]
+                at = link.end
+        return "".join([*parts, text[at:]])
+
+
+def _outside_code(text: str) -> str:
+    """Keep the first line of each fence, where a directive has its name, and drop the code."""
+    return re.sub(r"^([ \t]*(`{3,}+|~{3,}+)[^\n]*\n).*?(?:^[ \t]*\2|\Z)", r"\1", text, flags=re.M | re.S)
+
+
+def _with_text(captured: Captured, old: str, text: str, comments: list[str]) -> Captured:
+    """Replace the text and what follows from it. The front matter's fields and the readers stay."""
+    # The blank fields keep the text's first lines from being read as front matter.
+    new = capture_markdown(f"---\nkind: note\n---\n{text}", fallback_title="", is_typed=False)
+    in_text, lost = set(links_of(old)), set(hashtags(old)) - set(hashtags(text))
+    seen = tuple(dict.fromkeys((*(href for href in captured.links if href not in in_text), *new.links)))
+    hidden = {
+        *captured.hidden_links,
+        *new.hidden_links,
+        *(href for one in comments for href in links_of(one)),
+    }
+    data = text.encode()
+    is_from_heading = not captured.stated_title and captured.heading
+    return replace(
+        captured,
+        title=captured.stated_title
+        or new.heading
+        or (Path(captured.name or "").stem if is_from_heading else captured.title),
+        heading=new.heading,
+        text=text,
+        excerpt=None,
+        data=data,
+        size=len(data),
+        tags=tuple(tag for tag in captured.tags if tag not in lost),
+        links=seen,
+        hidden_links=tuple(sorted(hidden - set(seen))),
+    )
+
+
+def _titled(captured: Captured, text: str, path: Path, site: Site, label: str) -> Captured:
+    level, heading = leading_heading(seen := without_comments(text))
+    if site.generator is Generator.WIKI:
+        # The name is the title there, and most pages begin with a section.
+        is_sole = level == 1 and len(re.findall(r"^# |^=+\r?$", without_code(seen), re.MULTILINE)) <= 1
+        title = heading if is_sole else ""
+    else:
+        title = heading if level == 1 else label or heading
+    return replace(captured, title=title or spaced_name(path))

@@ -1,0 +1,67 @@
+"""The web addresses at which an imported wiki was, remembered for later imports of it."""
+
+from __future__ import annotations
+
+import json
+import os
+import sqlite3
+from collections.abc import Sequence
+from hashlib import blake2b
+from pathlib import Path
+from typing import NamedTuple
+
+from pknd.formats.capture.sites.sources import names_in
+from pknd.storage.store.settings import get_setting, put_setting
+
+_KEY = "former-addresses"
+_MOST_WIKIS = 100
+_MOST_NAMES = 100
+_LEAST_SHARED_NAMES = 3
+
+
+class _Wiki(NamedTuple):
+    """The path and the names are hashes, since a retraction leaves none of them behind."""
+
+    path: str
+    audience: str | None
+    names: list[str]
+    addresses: list[str]
+
+
+class FormerAddresses:
+    """The addresses that the user has `given` now, or else gave before. Blocking."""
+
+    def __init__(
+        self, db: sqlite3.Connection | None = None, given: Sequence[str] = (), audience: str | None = None
+    ) -> None:
+        self._given, self._audience = given, audience
+        self._known = [_Wiki(*row) for row in json.loads((db and get_setting(db, _KEY)) or b"[]")]
+        self.has_changed = False
+
+    def of(self, root: Path, place: Path) -> list[str]:
+        """List the addresses of an imported folder. `place` is the path by which it is known."""
+        if not self._given and not self._known:
+            return []
+        names = [_hash(name) for name in sorted(names_in(root))[:_MOST_NAMES]]
+        if self._given:
+            wiki = _Wiki(_hash(place), self._audience, names, [one for one in self._given if one])
+            self._known = [wiki, *(one for one in self._known if one.path != wiki.path)][:_MOST_WIKIS]
+            self.has_changed = True
+            return wiki.addresses
+        paths = {_hash(one) for one in (place, *place.parents)}
+        same = (one for one in self._known if one.path in paths)
+        # A newer copy may lie in another folder.
+        alike = (
+            one
+            for one in self._known
+            if one.audience == self._audience
+            and len({*names} & {*one.names}) >= max(_LEAST_SHARED_NAMES, len({*names, *one.names}) * 0.6)
+        )
+        return found.addresses if (found := next(same, None) or next(alike, None)) else []
+
+    def keep(self, db: sqlite3.Connection) -> None:
+        put_setting(db, _KEY, json.dumps(self._known).encode())
+
+
+def _hash(name: str | Path) -> str:
+    return blake2b(os.fsencode(name), digest_size=8).hexdigest()

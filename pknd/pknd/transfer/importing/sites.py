@@ -1,0 +1,184 @@
+"""The sites among the folders of one import: their pages, their scaffolding and their hidden pictures."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+from urllib.parse import unquote
+
+from pkn_protocol.file_formats import suffix_of
+from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.fields.front_matter import read_front_matter
+from pknd.formats.capture.omissions import OmissionKind
+from pknd.formats.capture.sites.generators import Generator, Layout, layout_at
+from pknd.formats.capture.sites.links import PICTURES
+from pknd.formats.capture.sites.navigation import FOLDER_ORDERS, POSITIONS, Entry, navigation_of
+from pknd.formats.capture.sites.scaffolding import is_scaffolding
+from pknd.formats.capture.sites.site import MARKDOWN, Site
+from pknd.formats.capture.sites.source_page import TEMPLATE
+from pknd.formats.capture.sites.sources import joined_path, names_in, text_at
+from pknd.formats.capture.sites.translation import translated
+from pknd.library.sources.places import ZIPPED_FOLDERS
+from pknd.transfer.importing.former_addresses import FormerAddresses
+from pknd.transfer.importing.unfolded import Unfolded
+
+SCAFFOLDING = OmissionKind(
+    "file of the site's scaffolding",
+    "files of the site's scaffolding",
+    "left out, since they are no pages",
+    "take one with --also PATH",
+)
+_MEDIA = (*PICTURES, ".mp4", ".webm", ".mov", ".mp3")
+_UPLOADS = re.compile(r"/\.(?:gitbook/assets|attachments|assets)/")
+"""Hidden folders in which a wiki keeps all that people attach."""
+_LEVELS_ABOVE = 3
+"""The user may name `docs`, or a folder in it, while the configuration lies above."""
+_HEAD_BYTES = 4096
+
+
+class Sites:
+    """`named` are the files and folders that the user named, and `wanted` those that they insist on.
+
+    All methods block.
+    """
+
+    def __init__(
+        self,
+        named: Sequence[Path] = (),
+        unfolded: Unfolded | None = None,
+        addresses: FormerAddresses | None = None,
+        *,
+        as_pages: bool = False,
+        wanted: Iterable[Path] = (),
+        everything: bool = False,
+    ) -> None:
+        unfolded = unfolded or Unfolded()
+        self.addresses = addresses or FormerAddresses()
+        self.as_pages = as_pages
+        self.held: set[Path] = set()
+        """Scaffolding that no page has linked to so far."""
+        self._unfolded = unfolded
+        # Other exports are finished Markdown.
+        finished = {one.out.folder for one in unfolded.exports if one.place not in ZIPPED_FOLDERS}
+        self._roots = {path for path in named if path.is_dir()} - finished
+        self._files = {path for path in named if not path.is_dir()}
+        self._everything = everything
+        self._wanted = {*wanted, *self._files}
+        self._sites: dict[Path, Site | None] = {}
+        self._ordered: dict[Site, None] = {}
+        self._linked: set[Path] = set()
+        self._of_single = cache(self._outermost)
+        self._navigation = cache(navigation_of)
+        self._labels = cache(lambda site: {one.page: one.label for one in self._navigation(site)})
+
+    def holds_back(self, path: Path) -> bool:
+        """Tell whether a file is scaffolding that stays out, unless a page links to it."""
+        site = self._site_of(path)
+        if site is None or self._everything or not is_scaffolding(path, site.layout, as_pages=self.as_pages):
+            return False
+        return path not in self._linked and self._wanted.isdisjoint((path, *path.parents))
+
+    def is_contents(self, path: Path) -> bool:
+        """Tell whether a file is a book's table of contents, which the tree replaces."""
+        site = self._site_of(path) if self.as_pages and path.name == "SUMMARY.md" else None
+        return site is not None and site.generator is not Generator.NONE and path.parent == site.docs
+
+    def translated(self, path: Path, captured: Captured) -> Captured:
+        site = self._site_of(path) if suffix_of(path.name) in MARKDOWN else None
+        if site is None:
+            return captured
+        if self.as_pages and site not in self._ordered:
+            head = text_at(path, _HEAD_BYTES)
+            if "{toctree}" in (captured.text or "") or any(f"\n{name}:" in head for name in POSITIONS):
+                self._ordered[site] = None
+        label = self._labels(site).get(path, "") if site.generator is Generator.MKDOCS else ""
+        found = translated(captured, path, site, label)
+        if site.generator is Generator.NONE and not self.as_pages:
+            # The templates among a person's notes are meant to stay unfilled.
+            found = replace(found, omissions=tuple(one for one in found.omissions if one[0] != TEMPLATE))
+        # A text that pkn has exported returns as it left.
+        return captured if found == captured or read_front_matter(text_at(path)).is_exported else found
+
+    def brought_by(self, path: Path, hrefs: Iterable[str]) -> Iterator[Path]:
+        """Yield the scaffolding that a page links to, and the pictures that it shows from hidden folders."""
+        if (site := self._site_of(path)) is None or path in self._files or self._everything:
+            return
+        is_plain = site.generator is Generator.NONE
+        for href in hrefs:
+            name = unquote(re.split("[?#|]", href.strip("[]") if href.startswith("[[") else href)[0])
+            suffix = suffix_of(name)
+            if "\0" in name or suffix in MARKDOWN or (is_plain and "/." not in f"/{name}"):
+                continue
+            # GitBook leaves the dots of a link as they were when it moves a page.
+            below = re.sub(r"^(?:\.\./)+", "", name)
+            for file in (
+                joined_path(path.parent, name),
+                *(joined_path(top, below) for top in (site.docs, site.root)),
+            ):
+                is_shown = suffix in _MEDIA or _UPLOADS.search(file.as_posix())
+                if file in self._linked:
+                    break
+                if file in self.held or (
+                    is_shown and site.hidden.has(file) and self._wanted.isdisjoint((file, *file.parents))
+                ):
+                    self._linked.add(file)
+                    self.held.discard(file)
+                    yield file
+                    break
+                if not is_plain and file in site.files:
+                    self._linked.add(file)
+                    break
+
+    def navigations(self) -> Iterator[tuple[Path, list[Entry]]]:
+        """Yield each site's navigation, after the path by which the site is known."""
+        for site in self._ordered:
+            # A SUMMARY.md is imported, and the tree is ordered by its item.
+            if "SUMMARY.md" not in names_in(site.docs) or site.layout.navigation:
+                entries, place = self._navigation(site), site.docs
+                if site.root in self._unfolded.folders:
+                    place = self._unfolded.place(next((one.page for one in entries if one.page), place))
+                yield place, entries
+
+    def _site_of(self, path: Path) -> Site | None:
+        site = self._site_at(path.parent)
+        return self._of_single(path.parent) if site is None and path in self._files else site
+
+    def _site_at(self, folder: Path) -> Site | None:
+        if folder not in self._sites:
+            outer = None if folder == folder.parent else self._site_at(folder.parent)
+            if outer is None and folder in self._roots:
+                outer = self._outermost(folder)
+            self._sites[folder] = site = outer and self._inner(folder, outer)
+            if site is not None and site.generator is not Generator.NONE:
+                self._ordered[site] = None
+        return self._sites[folder]
+
+    def _outermost(self, root: Path) -> Site:
+        """Find the site that a named folder is, or is a part of."""
+        above = () if root in self._unfolded.folders else root.parents[:_LEVELS_ABOVE]
+        layouts = (layout_at(folder, names_in(folder)) for folder in above)
+        layout = (
+            layout_at(root, names_in(root), guesses=True)
+            or next((one for one in layouts if one and _has_pages_in(one, root)), None)
+            or Layout(Generator.NONE, root, root)
+        )
+        place = next((one.file for one in self._unfolded.exports if one.out.folder == root), root)
+        return Site(layout, root, self.addresses.of(root, place))
+
+    def _inner(self, folder: Path, outer: Site) -> Site:
+        names = names_in(folder)
+        if not FOLDER_ORDERS.isdisjoint(names):
+            self._ordered[outer] = None
+        is_wrapped = folder.parent == outer.root and len(names_in(outer.root)) == 1
+        layout = None if folder == outer.root else layout_at(folder, names, guesses=is_wrapped)
+        if layout is None or layout.docs == outer.docs:
+            return outer
+        is_part = outer.generator is not Generator.NONE and layout.generator is Generator.WIKI
+        return outer if is_part else Site(layout, outer.root, outer.addresses)
+
+
+def _has_pages_in(layout: Layout, folder: Path) -> bool:
+    return folder.is_relative_to(layout.docs) and folder.is_relative_to(layout.top)
