@@ -1,6 +1,7 @@
 """Links and pictures of imported folders, in a friend's browser and in the exported site.
 
     python -m bench.links FOLDER...
+    python -m bench.links --wiki FOLDER_OR_EXPORT... [--former-address URL]   # see bench/wiki_links.py
 
 Each note of a copy gets a word of its own, and other files are known by the bytes that the author's
 daemon gives for them. The right targets come from the files alone, without pkn's code.
@@ -13,6 +14,7 @@ import re
 import shutil
 import sys
 import tempfile
+from argparse import ArgumentParser
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
@@ -31,10 +33,10 @@ from mdit_py_plugins.admon import admon_plugin
 from mdit_py_plugins.footnote import footnote_plugin
 from mdit_py_plugins.front_matter import front_matter_plugin
 
+from bench.wiki_links import AIM, measure
 from pkn_protocol.records.ids import cid_text
 from tests.support.harness import Node, running, trust_each_other, wait_for
 
-AIM = 0.99
 _WORD = re.compile(r"crawled(\d+)note")
 _WIKI = re.compile(r"!?\[\[([^\[\]|\n]+)(?:\|[^\[\]\n]*)?\]\]")
 _ELSEWHERE = re.compile(r"[a-zA-Z][\w+.-]*:|//")
@@ -200,9 +202,17 @@ def crawl(author: Node, friend: Node, top: Path, notes: list[Path], *, in_site: 
     return _count(pages, get, notes, wanted, content)
 
 
-def main(folders: list[str]) -> int:
+def main(words: list[str]) -> int:
+    parser = ArgumentParser(usage=__doc__)
+    parser.add_argument("folders", nargs="+")
+    parser.add_argument("--wiki", action="store_true")
+    parser.add_argument("--former-address", action="append", default=[])
+    given = parser.parse_args(words)
+    if given.wiki or not all(Path(one).is_dir() for one in given.folders):
+        met = [measure(Path(one).resolve(), given.former_address) for one in given.folders]
+        return 0 if all(met) else 1
     is_met = True
-    for folder, in_site in product(folders, (False, True)):
+    for folder, in_site in product(given.folders, (False, True)):
         with tempfile.TemporaryDirectory(prefix="pkn-bench-") as temporary:
             top = Path(temporary).resolve() / "notes"
             notes = marked_copy(Path(folder), top)
@@ -221,4 +231,4 @@ def main(folders: list[str]) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]) if sys.argv[1:] else __doc__)
+    sys.exit(main(sys.argv[1:]))

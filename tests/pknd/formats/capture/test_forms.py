@@ -137,7 +137,7 @@ TITLES = [
     Form("c.md", "# Closed #\n", "Closed"),
     Form("c.md", "Swifts\n======\n\nText.\n", "Swifts"),
     Form("c.md", "Swifts\n------\n\nText.\n", "c"),
-    Form("c.md", "## Only a section\n", "c"),
+    Form("c.md", "## A section\n## Another\n", "c"),
     Form("c.md", "# **Bold** and `code` in [a link](b.md) {#anchor}\n", "Bold and code in a link"),
     Form("c.md", "# [[garden/Garlic|Garlic]] & [[Leek]]\n", "Garlic & Leek"),
     Form("c.md", "# snake_case_name and 2 * 3 * 4\n", "snake_case_name and 2 * 3 * 4"),

@@ -15,7 +15,9 @@ from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.fields.parsing import Value
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.files.regular_files import open_regular
+from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.encodings import decode_other
+from pknd.formats.capture.syntax.headings import leading_heading
 
 
 def text_at(path: Path, most_bytes: int = REFERENCE_ABOVE_BYTES) -> str:
@@ -85,7 +87,14 @@ class Page:
     def title(self) -> str | None:
         """The title that the text states, or "". None if other pages must not quote this one."""
         found = self.shared()
-        return None if found is None else found.stated_title or found.heading or ""
+        if found is None:
+            return None
+        return (
+            found.stated_title
+            or leading_heading(without_comments(found.text or ""))[1]
+            or found.heading
+            or ""
+        )
 
     def shared(self) -> Captured | None:
         """Read the page, unless it limits its own readers."""
