@@ -18,7 +18,6 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import cache
 from itertools import pairwise
 from pathlib import Path
-from typing import Any
 from urllib.error import URLError
 from urllib.parse import unquote, urljoin
 from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
@@ -28,6 +27,7 @@ from markdown_it import MarkdownIt
 from mdit_py_plugins.admon import admon_plugin
 from mdit_py_plugins.front_matter import front_matter_plugin
 
+from pkn_protocol.control.collections import TREE, Tree, TreeRequest
 from pkn_protocol.records.ids import cid_text
 from tests.support.harness import Node, running, trust_each_other, wait_for
 
@@ -35,7 +35,7 @@ AIM = 0.99
 _ITEM = re.compile(r"/items/([a-z2-7]+)")
 _GOLLUM = re.compile(r"\[\[([^\[\]|\n]+)(?:\|([^\[\]\n]*))?\]\]")
 _LISTED = re.compile(
-    r"""\]\(<?((?:[^()\s>]|\([^()]*\))+)|\|? *([^\[\]|]+)\]\]|([^\s'"]+\.md)\b|'([\w/-]+)'"""
+    r"""\]\(<?((?:[^()\s>]|\([^()]*\))+)|\|? *([^\[\]|]+)\]\]|([^][()\s'"]+\.md)\b|'([\w/-]+)'"""
 )
 _NAVIGATIONS = ("SUMMARY.md", "_Sidebar.md", "mkdocs.yml", "sidebars.js", "website/sidebars.js")
 _ARRIVAL_SECONDS = 600
@@ -99,18 +99,18 @@ def _listed_titles(export: Path) -> list[str]:
     return [" ".join(link.text_content().split()) for link in links]
 
 
-def _misplaced(wanted: Sequence[str], tree: dict[str, Any]) -> tuple[int, list[str]]:
+def _misplaced(wanted: Sequence[str], tree: Tree) -> tuple[int, list[str]]:
     """Compare each folder's children, pages and subfolders alike, with the order of their first mention."""
-    entries = {one["id"]: one for one in tree["entries"]}
-    folders = {one["path"]: one for one in tree["folders"]}
+    entries = {one.id: one for one in tree.entries}
+    folders = {one.path: one for one in tree.folders}
     children = defaultdict[str, dict[str, int]](dict)
     for entry in (entries[item] for item in wanted if item in entries):
-        path = entry["folder"]
-        if not entry["front"]:
-            children[path].setdefault(entry["title"], entry["order"])
+        path = entry.folder
+        if not entry.front:
+            children[path].setdefault(entry.title, entry.order)
         while path != "/" and path in folders:
             parent = path.rpartition("/")[0] or "/"
-            children[parent].setdefault(path, folders[path]["order"])
+            children[parent].setdefault(path, folders[path].order)
             path = parent
     pairs = [pair for listed in children.values() for pair in pairwise(listed.items())]
     return len(pairs), [f"{first} after {second}" for (first, at), (second, then) in pairs if at > then]
@@ -155,19 +155,18 @@ def measure(wiki: Path, addresses: Sequence[str]) -> bool:
             )
             rows = author.asked_of_disk("SELECT path, item FROM source")
             items = {Path(os.fsdecode(path)): cid_text(item) for path, item in rows}
-            return _report(
-                wiki, addresses, items, colleague.pkn("tree", "team", "--all"), _browser(colleague)
-            )
+            tree = colleague.control.call(TREE, TreeRequest("team", limit=1_000_000))
+            return _report(wiki, addresses, items, tree, _browser(colleague))
 
 
 def _report(
     wiki: Path,
     addresses: Sequence[str],
     items: dict[Path, str],
-    tree: dict[str, Any],
+    tree: Tree,
     get: Callable[[str], bytes],
 ) -> bool:
-    pages = {one["id"]: one["title"] for one in tree["entries"] if one["kind"] == "page"}
+    pages = {one.id: one.title for one in tree.entries if one.kind == "page"}
     notes = {item: path for path, item in items.items() if path.is_relative_to(wiki) and item in pages}
     files = _Files(wiki, addresses) if notes else None
     is_served = cache(lambda address: not address.endswith("/content") or bool(get(address)))
