@@ -139,7 +139,8 @@ def test_a_hostile_archive_is_refused_whole(ann: InsideNode, tmp_path: Path) -> 
 @pytest.mark.parametrize("name", ["d/" * 1500 + "a.md", "fine.md/a.md"], ids=["deep", "file as folder"])
 def test_an_archive_that_no_disk_takes_is_refused(ann: InsideNode, tmp_path: Path, name: str) -> None:
     made.write_zip(tmp_path / "a.zip", {"fine.md": "Fine", name: "Odd"})
-    assert "unpack it" in ann.run("import", str(tmp_path / "a.zip"), "--yes").stderr
+    said = ann.run("import", str(tmp_path / "a.zip"), "--yes").stderr
+    assert "cannot be unpacked" in said or "levels deep" in said
 
 
 def test_archives_and_exports_in_a_folder_stay_private(ann: InsideNode, tmp_path: Path) -> None:

@@ -47,11 +47,13 @@ _PLAN_COLUMNS = 100
 @command(
     "import",
     prints="how many files were imported, for whom, and how many are unchanged, failed or missing; then "
-    "a table of failed files. On stderr, the plan and notes about single files.",
+    "a table of failed files. On stderr, the plan, notes about single files, and an account of links, "
+    "pictures and what was left out.",
     examples=[
         "pkn import ~/notes --to trusted",
         "pkn import ~/notes --dry-run",
         "pkn import bookmarks.html",
+        "pkn import confluence.zip --to garden --kind page",
         "pkn import ~/handbook --to garden --kind page --continue",
     ],
 )
@@ -107,10 +109,11 @@ def import_paths(
     A file continues the item that a circle already has of it, if you may edit that item. Colleagues' edits
     are merged. If the item is from another present member, pkn asks first; a script needs --continue.
 
-    A file can be an export of another program: browsers' bookmarks, linkding, Pinboard, Pocket, Shaarli,
-    Instapaper, Raindrop, Readwise, Evernote, Joplin, Notion, Google Keep, Simplenote, Bear, or a zip of an
-    Obsidian vault or of other notes. Other archives stay private. The feeds of an OPML file are
-    followed. A bundle (pkn export bundle) adds the items that its people share with you.
+    A file can be an export of another program: Confluence (HTML or XML, also unpacked), MediaWiki, Notion,
+    Evernote, Joplin, Google Keep, Simplenote, Bear, browsers' bookmarks, linkding, Pinboard, Pocket, Shaarli,
+    Instapaper, Raindrop, Readwise, or a zip of an Obsidian vault or of other notes. Restricted pages and
+    drafts stay private, and so do other archives and exports. The feeds of an OPML file are followed. A
+    bundle (pkn export bundle) adds the items that its people share with you.
 
     Keys, passwords, caches, trash, hidden files, and files that .gitignore or .pknignore names are left out.
     --all asks about them. Other people get pictures and films without the place, owner and device that the
@@ -139,7 +142,7 @@ def import_paths(
         planned = read(ImportSummary, reply)
         if dry_run:
             show_plan(app, planned, absolute, pages=request.pages)
-            finish(app, reply, "to import", named=True)
+            finish(app, reply, "to import", named=True, pages=request.pages)
             return
         if planned.unasked:
             request = replace(request, folder_names=ask_about_names(", ".join(planned.unasked)))
@@ -153,10 +156,11 @@ def import_paths(
             )
         is_placed = planned.moved or planned.continued or request.folder_names is not None
         if not (planned.imported or planned.feeds or planned.bundles or is_placed):
-            finish(app, reply, "imported", asking=True)
+            finish(app, reply, "imported", asking=True, pages=request.pages)
             return
         if planned.imported or planned.feeds or planned.moved or planned.continued:
             show_plan(app, planned, absolute, pages=request.pages)
+            _say_account(app, planned, pages=request.pages)
             ask(planned)
             yes = any(one.widened for one in planned.left)
     finish(
@@ -165,6 +169,7 @@ def import_paths(
         "imported",
         named=asking,
         asking=asking,
+        pages=request.pages,
     )
 
 
@@ -301,7 +306,13 @@ def _is_too_wide(left: LeftItem) -> bool:
 
 
 def finish(
-    app: App, reply: dict[str, object], done: str, *, named: bool = False, asking: bool = False
+    app: App,
+    reply: dict[str, object],
+    done: str,
+    *,
+    named: bool = False,
+    asking: bool = False,
+    pages: bool = False,
 ) -> None:
     """Print the summary. `named`: the plan named what is left out. `asking`: the user can answer."""
     summary = read(ImportSummary, reply)
@@ -331,6 +342,7 @@ def finish(
             _say_place(app, summary)
             _few(app, [*folder_lines(summary), *continued_lines(summary)])
         say_more(app, summary, asking=asking)
+        _say_account(app, summary, pages=pages)
         if asking:
             _offer_retraction(app, summary.left)
     if damaged := [one for one in summary.bundles if one.damage is not None]:
@@ -370,6 +382,13 @@ def _say_moves(app: App, summary: ImportSummary) -> None:
             f"links to {count(number, 'earlier item')} lead to the new ones; "
             "old versions and comments stay behind, with their readers",
         )
+
+
+def _say_account(app: App, summary: ImportSummary, *, pages: bool) -> None:
+    from pkn_cli.output.import_account import account_lines
+
+    for line in () if app.json else account_lines(summary.account, pages=pages):
+        _note(app, line)
 
 
 def _say_place(app: App, summary: ImportSummary) -> None:

@@ -16,7 +16,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.files.reading import shown
-from pknd.library.sources.places import EXPORTS, ZIPPED_FOLDERS, canonical
+from pknd.library.sources.places import EXPORTS, ZIPPED_FOLDERS, are_other_entries, canonical
 from pknd.library.versions.suggestions import keeps_edits
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.records.audience_changes import first_held, new_item_of
@@ -80,6 +80,8 @@ def _replaced_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | No
 def _has_left(source: Source, path: Path, taken: Collection[Path]) -> bool:
     """Tell whether a published file may have moved to `path`."""
     if source.path in taken or source.path.is_relative_to(EXPORTS) != path.is_relative_to(EXPORTS):
+        return False
+    if are_other_entries(source.path, path):
         return False
     return not os.path.lexists(source.path) or canonical(source.path) == path
 

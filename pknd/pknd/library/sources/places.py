@@ -10,6 +10,20 @@ from pkn_system import system
 EXPORTS = Path("/dev/null/pkn")
 """Fake folder for the source paths of items imported from other programs' exports. No file can be there."""
 ZIPPED_FOLDERS = (EXPORTS / "obsidian", EXPORTS / "notes")
+_WIKIS = (EXPORTS / "confluence", EXPORTS / "mediawiki")
+
+
+def are_other_entries(one: Path, other: Path) -> bool:
+    """Tell whether the keys of two entries of exports prove that they differ, whatever their content.
+
+    A wiki's entries have ids. The key of a zip's entry is "family-archive-entry", or only the last part.
+    """
+    if one.parent != other.parent or one.parent.parent != EXPORTS or one.stem == other.stem:
+        return False
+    first, second = one.stem.split("-"), other.stem.split("-")
+    if len(first) != len(second):
+        return first[-1] == second[-1]
+    return one.parent in _WIKIS or (len(first) == 3 and first[0] == second[0] and first[1] != second[1])
 
 
 def canonical(path: Path) -> Path:

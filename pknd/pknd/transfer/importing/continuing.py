@@ -15,10 +15,12 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import file_name, shown
 from pknd.library.sources.circle_items import continued_source, match_files
 from pknd.library.sources.files import file_of
+from pknd.library.sources.places import are_other_entries
 from pknd.library.sources.planning import Plan
 from pknd.library.versions.editors import may_edit
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.sources.source_files import paths_of
 from pknd.transfer.importing.placing import Placing
 from pknd.transfer.importing.survey import Survey
 
@@ -46,7 +48,8 @@ def continue_items(
     """Give unknown files the sources of the items that they continue; blocking. They need new plans."""
     found, fed = Continuing(), set(survey.items.values())
     for number, item in _matches(db, survey, plans, placing):
-        if item in fed:
+        place = survey.files[number].file.path
+        if item in fed or any(are_other_entries(one, place) for one in paths_of(db, {item})[item]):
             continue
         one, state = survey.files[number], state_of(db, item)
         try:

@@ -11,9 +11,11 @@ from pknd.base.threads import over
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.formats import recognise
 from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.exports.unpacked import Unpacked, has_others, unpacked_at
 from pknd.formats.capture.files.reading import shown
 from pknd.storage.environment import Environment
 from pknd.transfer.importing.known_entries import settle_keys
+from pknd.transfer.importing.same_archives import settle_archives
 from pknd.transfer.importing.unfolded import Export, Unfolded
 
 _STEP_SECONDS = 0.2
@@ -32,14 +34,18 @@ class Exports:
         self._check_room = check_room
         self._kept: Unfolded | None = None
 
-    async def write_out(self, paths: Sequence[Path], unfolded: Unfolded) -> AsyncGenerator[Progress, None]:
-        """Write out those of some files that are exports; other files stay as they are.
+    async def write_out(
+        self, paths: Sequence[Path], unfolded: Unfolded, former_addresses: Sequence[str] = ()
+    ) -> AsyncGenerator[Progress, None]:
+        """Write out those of some files and folders that are exports; others stay as they are.
 
         Raises:
             DomainError: an export is damaged or hostile, or the volume has no room for it.
         """
-        unfolded.state = await asyncio.to_thread(_state_of, paths)
+        unfolded.state = (*await asyncio.to_thread(_state_of, paths), *former_addresses)
+        is_settled = False
         if self._kept is not None and self._kept.state == unfolded.state:
+            is_settled = True
             unfolded.exports += self._kept.exports
             self._kept = None
             paths = ()
@@ -49,8 +55,8 @@ class Exports:
                 continue
             name = f"import-{self._env.random_bytes(8).hex()}"
             folder = await asyncio.to_thread(self._env.store.files.new_folder, name)
-            out = Unfolding(folder, shown(path), self._check_room)
-            unfolded.exports.append(Export(path, found, out))
+            out = Unfolding(folder, shown(path), self._check_room, former_addresses=former_addresses)
+            unfolded.exports.append(Export(path, found, out, *await asyncio.to_thread(_lying_in, path)))
             entries = found.unfold(path, out)
             work: asyncio.Future[bool] | None = None
             try:
@@ -61,7 +67,7 @@ class Exports:
                     yield Progress(out.notes, None, shown(path))
             except OSError as error:
                 problem = f"{shown(path)} cannot be unpacked: {error.strerror or error}"
-                raise CaptureError("unreadable", problem, "unpack it and import the folder") from error
+                raise CaptureError("unreadable", problem, "check the file and the free disk space") from error
             finally:
                 if work is not None:
                     # The thread writes into the folder until then.
@@ -69,13 +75,16 @@ class Exports:
                 await over(asyncio.ensure_future(asyncio.to_thread(entries.close)))
         if unfolded.exports:
             await self._env.store.read(lambda db: settle_keys(db, unfolded.exports))
+            if not is_settled:
+                await self._env.store.read(lambda db: settle_archives(db, unfolded.exports))
 
     async def close(self, unfolded: Unfolded, *, is_kept: bool) -> None:
         """Delete what was written out, or keep it for the next import of the same files."""
         if not unfolded.exports:
             return
         old = unfolded
-        if is_kept:
+        # A change within a folder would not be seen.
+        if is_kept and not any(one.unpacked for one in unfolded.exports):
             old, self._kept = self._kept or Unfolded(), unfolded
             asyncio.get_running_loop().call_later(KEPT_SECONDS, self._forget, unfolded)
         # Whoever asked for the import may be gone by now.
@@ -87,6 +96,12 @@ class Exports:
             asyncio.get_running_loop().run_in_executor(None, unfolded.remove)
 
 
+def _lying_in(path: Path) -> tuple[Unpacked | None, bool]:
+    """Find the export in a folder, and tell whether the folder has other files too."""
+    found = unpacked_at(path) if path.is_dir() else None
+    return found, found is not None and has_others(found)
+
+
 def _state_of(paths: Sequence[Path]) -> tuple[tuple[str, int, int], ...]:
     """Describe files so that a change is seen."""
     found = []
@@ -94,6 +109,8 @@ def _state_of(paths: Sequence[Path]) -> tuple[tuple[str, int, int], ...]:
         if path.is_file():
             about = path.stat()
             found.append((str(path), about.st_size, about.st_mtime_ns))
+        else:
+            found.append((str(path), 0, 0))
     return tuple(found)
 
 

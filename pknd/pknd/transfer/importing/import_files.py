@@ -46,6 +46,7 @@ from pknd.storage.store.sources.source_files import (
     source_at,
 )
 from pknd.storage.store.sources.standalone import note_standalone
+from pknd.transfer.importing.account import account_of
 from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.batches import BatchWriter
 from pknd.transfer.importing.continuing import continue_items, leave_in_place
@@ -148,7 +149,9 @@ class Importer:
         request = await asyncio.to_thread(_respelled, request)
         unfolded, pool, summary = Unfolded(), AnalysisPool(), None
         try:
-            writing = self._exports.write_out([Path(path) for path in request.paths], unfolded)
+            # A followed folder is never an export: its files change one by one.
+            named = [Path(path) for path in request.paths if chosen is None]
+            writing = self._exports.write_out(named, unfolded, request.former_addresses)
             async with aclosing(writing), aclosing(self._import(request, unfolded, pool, chosen)) as steps:
                 async for progress in writing:
                     yield progress
@@ -173,7 +176,10 @@ class Importer:
         await renew_sources(self._env, keep_metadata=self._publisher.keep_metadata)
         named = [Path(path) for path in request.paths]
         request = unfolded.request(request)
-        found = await asyncio.to_thread(lambda: list(walk_of(request) if chosen is None else chosen.found))
+        walked = walk_of(request) if chosen is None else chosen.found
+        found = await asyncio.to_thread(
+            lambda: [one for one in walked if not unfolded.is_written_out(one.path)]
+        )
         if len(found) > MOST_FILES:
             raise DomainError(ErrorCode.TOO_LARGE, f"{len(found)} files; at most {MOST_FILES} at once")
         files = [one.path for one in found if one.problem is None and one.ignored is None]
@@ -288,6 +294,7 @@ class Importer:
             continued=tuple(planned.continued.values()),
             unconfirmed=tuple(planned.unconfirmed),
             cautions=planned.cautions,
+            account=await asyncio.to_thread(account_of, survey, planned.same | new, people),
         )
 
     def _plan(self, survey: Survey, request: ImportRequest) -> _Planned:

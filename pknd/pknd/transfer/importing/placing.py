@@ -187,7 +187,9 @@ class Placer:
         known, shares = self._known(key), self._request.folder_names
         if known is not None and (key not in self._given or self._survey.keeps):
             return known.into
-        if shares is None and known is None and self._is_from_before(root, groups):
+        # A wiki's folders are named after pages, and a newer export may have moved all of those.
+        is_wiki = export is not None and export.format.is_wiki
+        if shares is None and known is None and not is_wiki and self._is_from_before(root, groups):
             if any(folder != root for folder, _ in groups):
                 self._placing.unasked.append(shown(key))
                 return None

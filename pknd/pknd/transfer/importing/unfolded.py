@@ -29,8 +29,14 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.exports.formats import Format
 from pknd.formats.capture.exports.unfolding import Unfolding
-from pknd.formats.capture.exports.unread import kept_private, with_archive_private
-from pknd.formats.capture.fields.audience import readers_of
+from pknd.formats.capture.exports.unpacked import ExportFolders, Unpacked
+from pknd.formats.capture.exports.unread import (
+    kept_private,
+    part_of_export,
+    unpacked_omission,
+    with_archive_private,
+)
+from pknd.formats.capture.fields.audience import PRIVATE, readers_of
 from pknd.formats.capture.files.reading import capture_file, shown
 from pknd.formats.capture.notes.stated_fields import narrowed
 from pknd.formats.capture.omissions import Omissions
@@ -49,6 +55,8 @@ class Export:
     file: Path
     format: Format
     out: Unfolding
+    unpacked: Unpacked | None = None  # Set if `file` is a folder.
+    has_others: bool = False  # That folder has ordinary files too.
 
     @property
     def place(self) -> Path:
@@ -61,9 +69,12 @@ class Unfolded:
     and the time of each file that was named."""
 
     exports: list[Export] = field(default_factory=list)
-    state: tuple[tuple[str, int, int], ...] = ()
+    state: tuple[object, ...] = ()
     omissions: Omissions = field(default_factory=Omissions)
     """For the account of the whole import, also of one without exports."""
+    _export_folders: ExportFolders = field(default_factory=ExportFolders)
+    _parts: dict[Unpacked, dict[Path, None]] = field(default_factory=dict)
+    """The files of unpacked exports that stay private."""
     _paths: dict[Path, str] = field(default_factory=dict)
 
     @property
@@ -77,7 +88,26 @@ class Unfolded:
     def request(self, request: ImportRequest) -> ImportRequest:
         """Ask for the folders in place of the exports."""
         folders = {shown(one.file): str(one.out.folder) for one in self.exports}
-        return replace(request, paths=tuple(folders.get(path, path) for path in request.paths))
+        shared = (str(one.file) for one in self.exports if one.has_others)
+        return replace(request, paths=(*(folders.get(path, path) for path in request.paths), *shared))
+
+    def is_written_out(self, path: Path) -> bool:
+        """Tell whether a file belongs to an unpacked export that is imported from its copy."""
+        return any(
+            path.is_relative_to(found.folder)
+            and not found.members.isdisjoint(path.relative_to(found.folder).parts[:1])
+            for one in self.exports
+            if one.has_others and (found := one.unpacked)
+        )
+
+    def all_omissions(self) -> Omissions:
+        found = Omissions()
+        for one in self.exports:
+            found.update(one.out.omissions)
+        for export, files in self._parts.items():
+            found.add(unpacked_omission(export.layout), self._named(shown(export.folder)), len(files))
+        found.update(self.omissions)
+        return found
 
     def others(self, paths: Sequence[Path]) -> list[Path]:
         """Select paths that are no exports."""
@@ -96,13 +126,20 @@ class Unfolded:
     def capture(self, path: Path) -> Captured:
         """Read a file. Notes of an export get their folders as a nested tag. Archives stay private."""
         captured, found = with_archive_private(capture_file(path), path), self._within(path)
+        is_converted = found is not None and found[0].format.is_wiki
+        if not is_converted and (export := self._export_folders.around(str(path))) is not None:
+            parts = self._parts.setdefault(export, {})
+            parts[path] = None
+            captured = part_of_export(captured, export.layout, is_told=next(iter(parts)) != path)
         if found is None:
             return captured
+        if reason := found[0].out.private.get(found[1]):
+            captured = replace(captured, audience=PRIVATE, audience_reason=reason, circle=None)
         if found[1] in found[0].out.unread and captured.audience is None:
             captured = kept_private(captured, "a data file in an archive of notes")
         if captured.path is not None:
             captured = replace(captured, is_copied=True)
-        if captured.media_type != _NOTE:
+        if captured.media_type != _NOTE or is_converted:
             return captured
         if captured.kind is ItemKind.BOOKMARK and captured.url is not None:
             return _bookmark(captured, captured.url)

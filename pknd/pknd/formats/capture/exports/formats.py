@@ -5,15 +5,21 @@ To add a program, write a function that unpacks its export into files, and list 
 
 from __future__ import annotations
 
+import os
 import re
 import tarfile
-from collections.abc import Callable, Generator
+from collections import defaultdict
+from collections.abc import Callable, Collection, Generator, Iterator
 from dataclasses import replace
 from pathlib import Path
+from zipfile import ZipFile
 
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.exports import layouts
 from pknd.formats.capture.exports.bookmark_tables import table_layout, unfold_table
+from pknd.formats.capture.exports.confluence.html_export import unfold_html
+from pknd.formats.capture.exports.confluence.xml_export import unfold_xml
 from pknd.formats.capture.exports.evernote import unfold_evernote
 from pknd.formats.capture.exports.joplin import unfold_joplin
 from pknd.formats.capture.exports.keep import (
@@ -23,17 +29,20 @@ from pknd.formats.capture.exports.keep import (
     unfold_keep,
     unfold_keep_tgz,
 )
+from pknd.formats.capture.exports.mediawiki import unfold_mediawiki
 from pknd.formats.capture.exports.netscape import unfold_html_bookmarks
 from pknd.formats.capture.exports.notion import is_notion, unfold_notion
 from pknd.formats.capture.exports.pinboard import unfold_pinboard
 from pknd.formats.capture.exports.simplenote import simplenote_entry, unfold_simplenote
 from pknd.formats.capture.exports.textbundles import is_textbundles, unfold_textbundles
 from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.exports.unpacked import read_head, unpacked_at
 from pknd.formats.capture.exports.vault import is_notes, is_vault, unfold_vault
 from pknd.formats.capture.exports.zips import (
     HEAD_BYTES,
     ZIP_MARK,
     head_of,
+    head_text,
     is_document,
     is_encrypted,
     open_zip,
@@ -42,10 +51,16 @@ from pknd.formats.capture.exports.zips import (
 from pknd.formats.capture.files.regular_files import open_regular
 
 _TEXT_BYTES = 16 * 1024 * 1024
-_XML = (
-    r"\s*(?:<\?xml[^>]{0,200}>\s*)?(?:<!--.{0,500}?-->\s*)?"
-    r"(?:<!DOCTYPE[^>\[]{0,300}(?:\[.{0,2000}?\]\s*)?>\s*)?"
+XML_PROLOG = r"\s*+(?>(?><\?[^>]*+>|<!--.*?-->|<!DOCTYPE[^>\[]*+(?:\[.*?\]\s*)?>)\s*+)*+"
+"""All that may stand before the root element."""
+_SEARCHED_BYTES = 1024 * 1024
+_CUT_ZIP = re.compile(
+    rb"PK\x03\x04.{26}[^\0-\x1f]{0,300}?(?:entities\.xml|exportDescriptor\.properties|attachments/\d+/"
+    rb"|_\d+\.html|styles/site\.css|images/icons/|\.obsidian/|\.textbundle/|Takeout/|Export-[0-9a-f]{8}|\.md)",
+    re.DOTALL,
 )
+"""An entry that tells an export, in a zip that has lost its list of entries."""
+_MOST_WRAPPERS = 3
 
 
 @value_class
@@ -57,6 +72,7 @@ class Format:
     entry: str  # The word for one entry, such as "note".
     unfold: Callable[[Path, Unfolding], Generator[int, None, None]]
     has_ids: bool = True  # If not, different notes of two exports may get the same key.
+    is_wiki: bool = False  # Its folders are parent pages, and make no tags.
 
 
 EVERNOTE = Format("Evernote export", "evernote", "note", unfold_evernote, has_ids=False)
@@ -69,6 +85,24 @@ KEEP = Format("Google Keep export", "keep", "note", unfold_keep, has_ids=False)
 _KEEP_TGZ = replace(KEEP, unfold=unfold_keep_tgz)
 SIMPLENOTE = Format("Simplenote export", "simplenote", "note", unfold_simplenote)
 TEXTBUNDLES = Format("Archive of TextBundles", "textbundle", "note", unfold_textbundles)
+CONFLUENCE_HTML = Format("Confluence HTML export", "confluence", "page", unfold_html, is_wiki=True)
+CONFLUENCE_XML = Format("Confluence XML export", "confluence", "page", unfold_xml, is_wiki=True)
+MEDIAWIKI = Format("MediaWiki dump", "mediawiki", "page", unfold_mediawiki, is_wiki=True)
+READABLE = {
+    layouts.CONFLUENCE_HTML: CONFLUENCE_HTML,
+    layouts.CONFLUENCE_XML: CONFLUENCE_XML,
+    layouts.KEEP: KEEP,
+    layouts.SIMPLENOTE: SIMPLENOTE,
+}
+"""The formats that are also read from a folder, by the program of their layout."""
+
+
+def _refuse(path: Path, out: Unfolding) -> Generator[int, None, None]:
+    with open_zip(path, out.name):  # It says what is wrong.
+        raise CaptureError("damaged", f"{out.name} is damaged", "export it again")
+
+
+_DAMAGED = Format("Damaged export", "damaged", "note", _refuse)
 
 
 def _html(name: str, place: str) -> Format:
@@ -78,8 +112,10 @@ def _html(name: str, place: str) -> Format:
 _BROWSER = _html("Browser bookmarks", "browser")
 # The first expression that the beginning of a text matches tells the program.
 _TEXTS = (
-    (re.compile(_XML + r"<en-export[\s>]", re.DOTALL | re.IGNORECASE), EVERNOTE),
-    (re.compile(_XML + r"<posts\s[^>]*>\s*<post\s[^>]*\bhref=", re.DOTALL), PINBOARD),
+    (re.compile(XML_PROLOG + r"<hibernate-generic[\s>]", re.DOTALL), CONFLUENCE_XML),
+    (re.compile(XML_PROLOG + r"<mediawiki[\s>]", re.DOTALL), MEDIAWIKI),
+    (re.compile(XML_PROLOG + r"<en-export[\s>]", re.DOTALL | re.IGNORECASE), EVERNOTE),
+    (re.compile(XML_PROLOG + r"<posts\b[^>]*>\s*<post\s[^>]*\bhref=", re.DOTALL), PINBOARD),
     (
         re.compile(r'\s*\[\s*\{(?=.*?"href"\s*:)(?=.*?"description"\s*:).*?"extended"\s*:', re.DOTALL),
         PINBOARD,
@@ -89,8 +125,14 @@ _TEXTS = (
         _html("Pocket export", "pocket"),
     ),
 )
-_OPML = re.compile(_XML + r"<opml[\s>]", re.DOTALL | re.IGNORECASE)
-_NETSCAPE = re.compile(r"\s*<!DOCTYPE\s+NETSCAPE-Bookmark-file-1\s*>", re.IGNORECASE)
+_OPML = re.compile(XML_PROLOG + r"<opml[\s>]", re.DOTALL | re.IGNORECASE)
+_NETSCAPE = re.compile(
+    r"(?>\s*+<(?:\?[^>]*+|!--.*?--)>)*+\s*+<!DOCTYPE\s+NETSCAPE-Bookmark-file"
+    # Without that line, by the attributes or the unclosed tags that only such files have.
+    r"|\s*+<(?:[!?]|(?:html|head|meta|title|h1|dl|dt)\b)(?:(?!<(?:pre|code|textarea)\b).)*?"
+    r"(?:<DT>\s*<(?:A|H3)\s[^<>]*\b(?:ADD_DATE|PRIVATE|TOREAD)=|<DL>\s*<p>\s*<DT>\s*<(?:A|H3)\b)",
+    re.IGNORECASE | re.DOTALL,
+)
 _OF_SERVICES = (
     (
         re.compile(r"<H1>Shaarli export|<TITLE>[^<]*Shaarli", re.IGNORECASE),
@@ -102,7 +144,10 @@ _OF_SERVICES = (
 
 
 def recognise(path: Path) -> Format | None:
-    """Detect the export format of a file. Return None for an ordinary file. Blocking."""
+    """Detect the export format of a file or folder. Return None for an ordinary one. Blocking."""
+    if os.path.isdir(path):  # noqa: PTH112 - Path.is_dir raises for an unreadable folder
+        found = unpacked_at(path)
+        return None if found is None else READABLE.get(found.layout.program)
     head = read_head(path)
     if head.startswith(ZIP_MARK):
         return _in_zip(path)
@@ -111,19 +156,6 @@ def recognise(path: Path) -> Format | None:
     if head[257:262] == b"ustar" and re.match(rb"(?:\./)?[0-9a-f]{32}\.md\0|resources/", head[:100]):
         return JOPLIN if _is_joplin(path) else None
     return format_of_text(head_text(head))
-
-
-def read_head(path: Path) -> bytes:
-    """Read the first bytes of a regular file, or no bytes if it is unreadable."""
-    try:
-        with open_regular(path) as file:
-            return file.read(HEAD_BYTES)
-    except OSError:
-        return b""
-
-
-def head_text(head: bytes) -> str:
-    return head.decode("utf-16" if head[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "ignore")
 
 
 def format_of_text(text: str) -> Format | None:
@@ -163,6 +195,14 @@ def _in_zip(path: Path) -> Format | None:
             names = archive.namelist()
             if is_encrypted(archive) or is_document(path):
                 return None
+            wiki = READABLE.get(next((one.program for one in layouts_in(archive)), ""))
+            # A zip of notes may have an export among them.
+            if (
+                wiki
+                and wiki.is_wiki
+                and not any(re.fullmatch(r"(?!.*attachments/).*\.md", one) for one in names)
+            ):
+                return wiki
             if is_notion(names):
                 return NOTION
             if is_vault(names):
@@ -176,9 +216,35 @@ def _in_zip(path: Path) -> Format | None:
             if is_notes(names):
                 return NOTES
             tables = [one for one in visible_files(archive) if one.filename.lower().endswith(".csv")]
-            return _table(head_of(archive, tables[0])) if tables else None
-    except (CaptureError, OSError):
+            if tables:
+                return _table(head_of(archive, tables[0]))
+            files = visible_files(archive)
+            found = format_of_text(head_of(archive, files[0])) if len(files) == 1 else None
+            return found if found and found.is_wiki else None
+    except CaptureError:
+        with open_regular(path) as file:
+            return _DAMAGED if _CUT_ZIP.search(file.read(_SEARCHED_BYTES)) and not is_document(path) else None
+    except OSError:
         return None
+
+
+def layouts_in(archive: ZipFile) -> Iterator[layouts.Layout]:
+    """Find the exports in a zip, the outermost first."""
+    files = {one.filename: one for one in visible_files(archive)}
+    folders = defaultdict[str, set[str]](set)
+    for name in files:
+        parts = name.split("/")
+        for depth, part in enumerate(parts[: _MOST_WRAPPERS + 1]):
+            folders["".join(f"{one}/" for one in parts[:depth])].add(part)
+    for top in sorted(folders, key=len):
+
+        def entries_of(name: str, top: str = top) -> Collection[str]:
+            return folders.get(f"{top}{name}/" if name else top, ())
+
+        def head(name: str, top: str = top) -> str:
+            return head_of(archive, files[top + name]) if top + name in files else ""
+
+        yield from (layout for layout, _ in layouts.exports_among(entries_of, head))
 
 
 def _table(text: str) -> Format | None:

@@ -17,8 +17,10 @@ from typing import IO
 
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.json_fields import Fields, fields_in, list_in, read_fields, text_in
+from pknd.formats.capture.exports.layouts import KEEP_NOTE
 from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of, title_in
-from pknd.formats.capture.exports.zips import HEAD_BYTES, copy_entry, head_of, open_zip, visible_files
+from pknd.formats.capture.exports.unpacked import open_export
+from pknd.formats.capture.exports.zips import HEAD_BYTES, copy_entry, head_of, visible_files
 
 GZIP_MARK = b"\x1f\x8b"
 _READ_BYTES = 1024 * 1024
@@ -26,7 +28,6 @@ _MOST_ENTRIES = 200_000
 _SEARCHED_BYTES = 256 * 1024 * 1024
 """How far to search an archive for a note. One of photos may have 50 GB."""
 _MOST_RATIO = 300
-KEEP_NOTE = re.compile(r'\s*\{(?=.*?"isTrashed"\s*:).*?"(?:isPinned|userEditedTimestampUsec)"\s*:', re.DOTALL)
 _FILES_TRIED = 3
 """JSON files examined in each folder. Google Photos has one for every picture."""
 
@@ -102,7 +103,7 @@ def keep_folder(archive: zipfile.ZipFile) -> str | None:
 
 def unfold_keep(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write the notes and attachments of a Google Keep zip as files. Yield the count of notes so far."""
-    with open_zip(path, out.name) as archive:
+    with open_export(path, out.name) as archive:
         folder, files = keep_folder(archive), visible_files(archive)
         entries = [one for one in files if dirname(one.filename) == folder]
         attachments = _Attachments(archive, entries, out)

@@ -9,7 +9,8 @@ from pathlib import Path
 
 from pknd.formats.capture.exports.json_fields import list_in, read_fields, text_in
 from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of, title_in
-from pknd.formats.capture.exports.zips import head_of, open_zip, visible_files
+from pknd.formats.capture.exports.unpacked import open_export
+from pknd.formats.capture.exports.zips import head_of, visible_files
 from pknd.formats.capture.fields.dates import moment_of
 
 _LINK = re.compile(r"simplenote://note/([\w-]+)")
@@ -23,7 +24,7 @@ def simplenote_entry(archive: zipfile.ZipFile) -> zipfile.ZipInfo | None:
 
 def unfold_simplenote(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write the notes of a Simplenote export as Markdown files. Yield the count so far."""
-    with open_zip(path, out.name) as archive:
+    with open_export(path, out.name) as archive:
         entry = simplenote_entry(archive)
         fields = None if entry is None else read_fields(archive, entry, out)
     notes = {text_in(one, "id") or text_in(one, "content"): one for one in list_in(fields, "activeNotes")}

@@ -57,6 +57,8 @@ def _write_bundle(
         return
     *folders, title = [part for part in name.split("/") if not part.endswith(".bear2bk")] or [""]
     key = key_of(text_in(bear, "uniqueIdentifier") or name)
+    if not text_in(bear, "uniqueIdentifier"):
+        out.family = "textbundles"
     path = out.place(folders, title, ".md")
     text = read_entry(archive, source, out.name).decode("utf-8-sig", "replace")
     for within, entry in files.items():

@@ -76,6 +76,8 @@ class Unfolding:
     omissions: Omissions = field(default_factory=Omissions)
     outline: list[tuple[int, str, str]] = field(default_factory=list)
     """The pages in the order of the program's navigation: depth, title and path."""
+    private: dict[str, str] = field(default_factory=dict)  # Paths that stay private, each with the reason.
+    family: str | None = None  # Set if another archive of this name may have the same keys.
     former_addresses: Sequence[str] = ()  # As in ImportRequest.
     _taken: dict[str, int] = field(default_factory=dict)
     _unchecked: int = _ROOM_STEP

@@ -6,11 +6,20 @@ import re
 from dataclasses import replace
 from pathlib import Path
 
-from pknd.formats.capture.captured import Captured
-from pknd.formats.capture.exports.formats import format_of_text, head_text, read_head, recognise
-from pknd.formats.capture.exports.keep import KEEP_NOTE
-from pknd.formats.capture.exports.zips import HEAD_BYTES, ZIP_MARK, is_document
+from pknd.formats.capture.captured import Captured, CaptureError
+from pknd.formats.capture.exports.formats import READABLE, XML_PROLOG, format_of_text, layouts_in, recognise
+from pknd.formats.capture.exports.layouts import KEEP_NOTE, Layout
+from pknd.formats.capture.exports.unpacked import read_head
+from pknd.formats.capture.exports.zips import (
+    HEAD_BYTES,
+    ZIP_MARK,
+    head_text,
+    is_document,
+    is_encrypted,
+    open_zip,
+)
 from pknd.formats.capture.fields.audience import PRIVATE
+from pknd.formats.capture.omissions import OmissionKind
 
 _ARCHIVE = re.compile(
     rb"""PK(?:\x03\x04|\x07\x08) | 7z\xbc\xaf | Rar!\x1a | MSCF\0 | xar!\0 | !<arch>\n | StuffIt\ \( | MSWIM\0
@@ -24,8 +33,11 @@ _ARCHIVE_SUFFIXES = (".zip", ".tar", ".tgz", ".7z", ".rar", ".iso", ".dmg", ".lz
 _EXPORT_SUFFIXES = (".enex", ".jex", ".one", ".mbox", ".pst", ".ctb", ".ctd", ".jsonlz4")
 _COMPRESSED_PICTURES = (".svgz", ".emz", ".wmz", ".dia", ".xopp", ".blend")
 _OTHER_EXPORTS = {
-    "WordPress": ("<rss", "wordpress.org/export/"),
-    "MediaWiki": ("<mediawiki", "/xml/export-"),
+    "Slack": ('"type"', '"message"', '"ts"', '"text"'),
+    "Mattermost": ('"type"', '"version"', '"mattermost'),
+    "Ghost": ('"db"', '"exported_on"'),
+    "Trello": ('"idOrganization"', '"shortLink"'),
+    "Claude": ('"chat_messages"', '"uuid"'),
     "Simplenote": ('"activeNotes"',),
     "Standard Notes": ('"items"', '"content_type"', '"uuid"'),
     "Roam": ('"children"', '"string"', '"edit-time"'),
@@ -40,15 +52,31 @@ _OTHER_EXPORTS = {
     "ChatGPT": ('"mapping"', '"create_time"'),
     "Telegram": ('"messages"', '"date_unixtime"'),
 }
-"""Export formats that pkn cannot read, with the strings that identify each one's beginning."""
+"""Exports in JSON that pkn cannot read, with the strings that identify each one's beginning."""
+_JSON = re.compile(r'\s*(?:\[\s*)?\{\s*"(?!cells"|nbformat|nodes")')
+_OTHER_TEXTS = {
+    program: re.compile(start, re.DOTALL)
+    for program, start in {
+        "WordPress": XML_PROLOG + r"<rss\b.*?(?:wordpress\.org/export/|<wp:)",
+        "Blogger": XML_PROLOG
+        + r"<feed\b.*?(?:blogger\.com,1999:blog-\d+\.archive|schemas\.google\.com/blogger/2018)",
+        "XWiki": XML_PROLOG + r"<xwikidoc\b",
+        "Jira": XML_PROLOG + r"<entity-engine-xml\b",
+        "a mailbox": r"From \S+ +\w{3} \w{3} [^\n]*\n[\w-]+: ",
+    }.items()
+}
+_ORDINARY_NOTE = re.compile(rb"(?:\xef\xbb\xbf)?\s*+(?!From )(?:[^<\[{\s][^,;\t\n]*+(?:\n|\Z)|\Z)")
+"""A first line that no export has. Most notes need no closer look."""
 _RISK = "may hold private notes"
 
 
 def with_archive_private(captured: Captured, path: Path) -> Captured:
     """Make a file private if it is an archive or an export, with a warning that says why. Blocking."""
-    if captured.audience is not None or captured.media_type == "text/markdown":
+    if captured.audience is not None:
         return captured
     head = read_head(path) if captured.data is None else captured.data[:HEAD_BYTES]
+    if captured.media_type == "text/markdown" and _ORDINARY_NOTE.match(head):
+        return captured
     found = _described(path, head)
     return captured if found is None else kept_private(captured, *found)
 
@@ -59,6 +87,27 @@ def kept_private(captured: Captured, what: str, advice: str = "") -> Captured:
     ways = ", or ".join(filter(None, (advice, "publish the file by itself to share it whole")))
     warning = f"it stays private, because {reason}; {ways}"
     return replace(captured, audience=PRIVATE, audience_reason=reason, warnings=(*captured.warnings, warning))
+
+
+def part_of_export(captured: Captured, layout: Layout, *, is_told: bool) -> Captured:
+    """Make a file of an unpacked export private. With `is_told` another of its files has the warning."""
+    if captured.audience == PRIVATE and captured.circle is None:
+        return captured
+    found = kept_private(captured, f"a part of an export of {layout.program}", _cure(layout))
+    return replace(found, circle=None, warnings=captured.warnings if is_told else found.warnings)
+
+
+def unpacked_omission(layout: Layout) -> OmissionKind:
+    """Word the files of an unpacked export for the import's account."""
+    what = f"of an export of {layout.program}"
+    outcome = f"kept private, because it may hold {layout.holds}"
+    return OmissionKind(f"file {what}", f"files {what}", outcome, _cure(layout) or "pkn cannot read it")
+
+
+def _cure(layout: Layout) -> str:
+    if (known := READABLE.get(layout.program)) is not None:
+        return f"import the export's own folder to get its {known.entry}s"
+    return "import the program's own archive" if layout.program in ("Joplin", "Bear") else ""
 
 
 def is_kept_private(captured: Captured) -> bool:
@@ -78,12 +127,24 @@ def _described(path: Path, head: bytes) -> tuple[str, str] | None:
             f"import it by name to get its {known.entry}s",
         )
     if is_archive:
-        return "an archive that pkn does not understand", "unpack it and import the folder"
+        program = _program_in(path) if head.startswith(ZIP_MARK) else None
+        return f"an {f'export of {program}' if program else 'archive'} that pkn does not understand", ""
     # Keep writes each note twice, and only the JSON says that it is in the trash.
     if KEEP_NOTE.match(head_text(read_head(path.with_suffix(".json"))) if name.endswith(".html") else text):
         return "a part of a Google Keep export", "import a zip of its folder"
-    if text.lstrip().startswith(("{", "[", "<")) and name.endswith((".json", ".xml", ".txt", "bookmarks")):
-        for program, marks in _OTHER_EXPORTS.items():
-            if all(mark in text for mark in marks):
-                return f"an export of {program} that pkn does not understand", ""
+    programs = [program for program, start in _OTHER_TEXTS.items() if start.match(text)]
+    if _JSON.match(text) and not name.endswith((".ipynb", ".canvas", ".excalidraw")):
+        programs += [
+            program for program, marks in _OTHER_EXPORTS.items() if all(one in text for one in marks)
+        ]
+    if programs:
+        return f"an export of {programs[0]} that pkn does not understand", ""
     return ("an export that pkn does not understand", "") if name.endswith(_EXPORT_SUFFIXES) else None
+
+
+def _program_in(path: Path) -> str | None:
+    try:
+        with open_zip(path, path.name, checked=False) as archive:
+            return None if is_encrypted(archive) else next((one.program for one in layouts_in(archive)), None)
+    except (CaptureError, OSError):
+        return None

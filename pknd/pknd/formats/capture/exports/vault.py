@@ -52,6 +52,7 @@ def unfold_vault(path: Path, out: Unfolding) -> Generator[int, None, None]:
         entries, is_known = visible_files(archive), is_vault(archive.namelist())
         tops = {one.filename.partition("/")[0] for one in entries}
         is_wrapped = len(tops) == 1 and all("/" in one.filename for one in entries)
+        out.family = min(tops) if is_wrapped else _COPIES.sub("", path.stem)
         for entry in entries:
             *folders, last = PurePosixPath(entry.filename).parts[is_wrapped:]
             place = out.place(folders, PurePosixPath(last).stem, PurePosixPath(last).suffix)

@@ -58,7 +58,7 @@ def open_zip(path: Path, name: str, *, checked: bool = True) -> Iterator[zipfile
     """
     try:
         if _list_bytes(path) > _LIST_BYTES:
-            raise _too_many(name)
+            raise too_many(name)
         with zipfile.ZipFile(path) as archive:
             for entry in archive.infolist():
                 entry.filename = _name_of(entry)
@@ -93,8 +93,8 @@ def is_document(path: Path) -> bool:
         return False
 
 
-def _too_many(name: str) -> CaptureError:
-    return CaptureError("too-large", f"{name} has more than {MOST_ENTRIES:,} entries", "unpack it first")
+def too_many(name: str) -> CaptureError:
+    return CaptureError("too-large", f"{name} has more than {MOST_ENTRIES:,} entries", "export it in parts")
 
 
 def _list_bytes(path: Path) -> int:
@@ -114,12 +114,12 @@ def _list_bytes(path: Path) -> int:
 
 def _check(entries: list[zipfile.ZipInfo], name: str) -> None:
     if len(entries) > MOST_ENTRIES:
-        raise _too_many(name)
+        raise too_many(name)
     for entry in entries:
         parts = entry.filename.split("/")
         if len(parts) > _MOST_LEVELS:
             raise CaptureError(
-                "too-deep", f"{name} has folders more than {_MOST_LEVELS} levels deep", "unpack it first"
+                "too-deep", f"{name} has folders more than {_MOST_LEVELS} levels deep", "export it in parts"
             )
         if entry.filename.startswith("/") or ".." in parts or re.fullmatch("[A-Za-z]:", parts[0]):
             raise CaptureError(
@@ -157,10 +157,14 @@ def visible_files(archive: zipfile.ZipFile) -> list[zipfile.ZipInfo]:
     )
 
 
+def head_text(head: bytes) -> str:
+    return head.decode("utf-16" if head[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "ignore")
+
+
 def head_of(archive: zipfile.ZipFile, entry: zipfile.ZipInfo) -> str:
     """Read the beginning of a zip entry as text."""
     with archive.open(entry) as file:
-        return file.read(HEAD_BYTES).decode("utf-8-sig", "ignore")
+        return head_text(file.read(HEAD_BYTES))
 
 
 def read_entry(
@@ -172,7 +176,7 @@ def read_entry(
         CaptureError: it is too large.
     """
     if entry.file_size > most_bytes:
-        raise CaptureError("too-large", f"{entry.filename} in {name} is too large", "unpack it first")
+        raise CaptureError("too-large", f"{entry.filename} in {name} is too large", "export it in parts")
     with archive.open(entry) as file:
         return file.read(most_bytes)
 

@@ -36,6 +36,8 @@ from pknd.formats.capture.syntax.html_markdown import (
 
 _EXTENSIONS = re.compile(r"(?<![^ ])#(?=[^\s\d])|\$(?!\s)|(?<=%)%|(?<==)=|(?<=\{)[{%#]|\^(?=[\w-]+\s*$)")
 """Signs of tags, formulas, hidden comments, highlights, templates and anchors."""
+_PLAIN = re.compile(r" ?(?>[a-zA-Z0-9.,:;()?!/-]++ ?)*+")
+_BEGINS_EXTENSION = re.compile(r"^(?=:[ :]|!!!|\?\?\?|\|)", re.MULTILINE)
 _LANGUAGE = re.compile(r"(?:language-|lang-|highlight-source-|brush: *)([\w#+-]{1,30})")
 _KEPT_TAGS = ("sub", "sup", "u", "ins", "mark")
 _BOX = re.compile(r"(?:- )?\[([x ])\]\s+")
@@ -55,7 +57,9 @@ def markdown_of_document(source: str | Element, replace: Replace = lambda _: Non
 
 def document_text(text: str | None) -> str:
     """Escape every sign that has a meaning within a line of a page."""
-    return _EXTENSIONS.sub(r"\\\g<0>", literal(CONTROLS.sub(" ", text or "")))
+    if not text or _PLAIN.fullmatch(text):
+        return text or ""
+    return _EXTENSIONS.sub(r"\\\g<0>", literal(CONTROLS.sub(" ", text)))
 
 
 class _Document(Converter):
@@ -80,7 +84,7 @@ class _Document(Converter):
         )
 
     def _finished(self, text: str) -> str:
-        return re.sub(r"^(?=:[ :]|!!!|\?\?\?|\|)", r"\\", with_emphasis(text), flags=re.MULTILINE)
+        return _BEGINS_EXTENSION.sub(r"\\", with_emphasis(text))
 
     def _block(self, element: Element, name: str, level: int) -> list[Block]:
         if name == "div":
@@ -116,8 +120,21 @@ class _Document(Converter):
         if self._cells:
             return [Block(around(title, "**", "**")), *inner]
         kind, fold = element.get("data-callout") or "note", "-" if tag_name(element) == "details" else ""
-        head = f"[!{kind}]{fold} {title or ('Details' if fold else '')}"
+        head = f"[!{kind}]{fold} {title or ('Details' if fold else '')}".strip()
         return [Block(quoted(f"{head}\n\n{joined(inner)}".strip()))]
+
+    def _list(self, element: Element, level: int, *, is_numbered: bool) -> list[Block]:
+        # Editors indent a list by putting it into an entry that has nothing else.
+        for entry in element.findall("li"):
+            inner = entry[0] if len(entry) == 1 and not (entry.text or "").strip() else None
+            if inner is None or tag_name(inner) not in ("ul", "ol") or (inner.tail or "").strip():
+                continue
+            if len(element) == 1 and not (element.text or entry.tail or "").strip():
+                return self.blocks(entry, level + 1)
+            if entry.getprevious() is not None:
+                inner.tail = CONTROLS.sub(" ", entry.tail or "")
+                element.replace(entry, inner)
+        return super()._list(element, level, is_numbered=is_numbered)
 
     def _entry(self, element: Element, level: int) -> str:
         blocks = [one for one in self.blocks(element, level, Sort.LINE) if one.text]

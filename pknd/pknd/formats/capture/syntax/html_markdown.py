@@ -145,6 +145,9 @@ class Converter:
         run = [self._anchor(element), self._text(element.text)]
 
         def end_run() -> None:
+            if not any(run):
+                run.clear()
+                return
             text = self._finished(_tidy(_run(run)))
             if self._is_foreign and tag_name(element) not in HEADINGS:
                 text = _BEGINS_BLOCK.sub(r"\g<0>\\", text)

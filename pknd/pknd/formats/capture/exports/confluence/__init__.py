@@ -1,0 +1,1 @@
+"""Import of Confluence spaces, from their HTML and their XML export."""

@@ -1,0 +1,93 @@
+"""The objects in `entities.xml`, which is a dump of Confluence's database."""
+
+from __future__ import annotations
+
+import sys
+from collections import defaultdict
+from collections.abc import Generator, Iterator
+from typing import IO
+
+from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.exports.xml_stream import xml_entries
+from pknd.formats.capture.syntax.html_markdown import Element
+
+Fields = dict[str, str]
+"""The properties of an object. One that refers to other objects has their ids, with spaces between."""
+
+_CONTENT = ("title", "contentStatus", "creationDate", "bodyContents", "contentPermissionSets")
+_PAGE = (*_CONTENT, "space", "parent", "position", "children", "childrens", "attachments", "labellings")
+_WANTED = {
+    "Page": _PAGE,
+    "BlogPost": _PAGE,
+    "Folder": _PAGE,
+    "Draft": ("title",),
+    "PageTemplate": ("name",),
+    "Comment": (*_CONTENT, "containerContent", "owner", "page", "creator", "creatorName"),
+    "Attachment": (*_CONTENT, "fileName", "containerContent", "content", "version", "attachmentVersion"),
+    "BodyContent": ("content", "bodyType"),
+    "Space": ("key", "name", "homePage", "spaceType"),
+    "SpacePermission": ("type", "space", "group", "userSubject", "userName"),
+    "ContentPermissionSet": ("type", "owningContent"),
+    "ContentPermission": ("type", "owningSet"),
+    "Label": ("name", "namespace"),
+    "Labelling": ("label", "content"),
+    "ConfluenceUserImpl": ("name", "atlassianAccountId"),
+    "InternalUser": ("name", "displayName"),
+}
+_MOST_OBJECTS = 1_000_000
+_MOST_CHARS = 128 * 1024 * 1024
+"""Limits on the objects that stay in memory, and on their properties. Texts wait on the disk."""
+
+
+class Entities:
+    """Current objects by class and id. `spool` is an empty file for the texts."""
+
+    def __init__(self, spool: IO[bytes], out: Unfolding) -> None:
+        self.of = defaultdict[str, dict[str, Fields]](dict)
+        self._spool, self._out = spool, out
+        self._spans: dict[str, tuple[int, int]] = {}
+        self._bodies: dict[str, str] = {}
+        self._objects = self._chars = 0
+
+    def read(self, file: IO[bytes]) -> Generator[int, None, None]:
+        for element in xml_entries(file, self._out.name, "object"):
+            if (kind := element.get("class")) in _WANTED:
+                self._keep(kind, element)
+            yield 0
+
+    def body(self, number: str, fields: Fields) -> tuple[str, bool]:
+        """Return the text of a page or comment, and whether it is in the wiki markup of old versions."""
+        listed = (one for one in fields.get("bodyContents", "").split() if one in self._spans)
+        if (body := next(listed, self._bodies.get(number))) is None:
+            return "", False
+        begin, size = self._spans[body]
+        self._spool.seek(begin)
+        return self._spool.read(size).decode(), self.of["BodyContent"][body].get("bodyType") == "0"
+
+    def _keep(self, kind: str, element: Element) -> None:
+        number, said = (element.findtext("id") or "").strip(), dict(_properties(element))
+        if said.get("originalVersion") or said.get("originalVersionId"):
+            # An earlier version, or the unpublished changes of a page.
+            if said.get("contentStatus") == "draft":
+                self.of["Changes"][number] = {"of": said.get("originalVersion") or said["originalVersionId"]}
+            return
+        fields = {sys.intern(name): said[name] for name in _WANTED[kind] if said.get(name)}
+        self.of[kind][number] = fields
+        self._objects += 1
+        self._chars += len(number) + sum(map(len, fields.values()))
+        if self._objects > _MOST_OBJECTS or self._chars > _MOST_CHARS:
+            problem = f"{self._out.name} has too many pages and versions"
+            raise CaptureError("too-large", problem, "export one space at a time, or a part of it")
+        if kind == "BodyContent":
+            data = said.get("body", "").encode()
+            self._out.spend(len(data))
+            self._spans[number] = self._spool.tell(), len(data)
+            self._bodies[fields.get("content", "")] = number
+            self._spool.write(data)
+
+
+def _properties(element: Element) -> Iterator[tuple[str, str]]:
+    for one in element.iterchildren("property", "collection"):
+        ids = " ".join((number.text or "").strip() for number in one.iter("id"))
+        yield one.get("name"), ids or (one.text or "").strip()

@@ -1,0 +1,114 @@
+"""The pages and attachments of a Confluence export, and the path that each gets."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from pathlib import PurePosixPath
+from zipfile import ZipInfo
+
+from pkn_protocol.file_formats import NOTE_SUFFIXES
+from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.exports.unfolding import Unfolding, file_name
+
+MOST_PAGE_BYTES = 32 * 1024 * 1024
+MOST_TAGS = 400_000
+"""Limit on the tags of one page, which take some 100 MiB once they are parsed."""
+MOST_PAGES = 100_000
+_FOLDER_CHARS = 60
+"""A folder shows the whole title of its front page, so its name may be short."""
+_PATH_BYTES, _MOST_LEVELS = 600, 24
+"""A record's path has room for these and `--folder`. Deeper pages lie beside their parents."""
+_RESERVED = ("readme", "index", "_index", "home", "summary", "_sidebar", "_footer")
+"""File names that would give a page a role in its folder."""
+
+
+@dataclass(slots=True, eq=False)
+class Attachment:
+    id: str
+    name: str
+    entry: ZipInfo
+    page: Page
+    path: str = ""
+
+
+@dataclass(slots=True, eq=False)
+class Page:
+    """Page or blog post. `private` says why Confluence kept it from readers of the space."""
+
+    id: str
+    space: str
+    title: str
+    parent: Page | None = None
+    section: tuple[str, ...] = ()  # Folders above a page without a parent, such as "Blog".
+    is_home: bool = False
+    private: str = ""
+    created: int | None = None
+    labels: list[str] = field(default_factory=list)
+    attachments: list[Attachment] = field(default_factory=list)
+    children: list[Page] = field(default_factory=list)
+    anchors: dict[str, str] = field(default_factory=dict)  # Fragments, by `squeezed` names of Confluence.
+    path: str = ""
+
+
+def arrange(pages: Iterable[Page], out: Unfolding) -> list[Page]:
+    """Give pages and attachments their paths, and list the pages as the tree shows them.
+
+    Siblings keep their order. A page with children is the front page of a folder.
+    """
+    pages = list(pages)
+    if len(pages) > MOST_PAGES:
+        raise CaptureError(
+            "too-large", f"{out.name} has more than {MOST_PAGES:,} pages", "export it in parts"
+        )
+    _cut_loops(pages)
+    for page in pages:
+        if page.parent is not None:
+            page.parent.children.append(page)
+    roots = sorted(
+        (one for one in pages if one.parent is None), key=lambda one: (one.section, not one.is_home)
+    )
+    found: list[Page] = []
+    waiting = [(one, tuple(map(file_name, one.section)), 0) for one in reversed(roots)]
+    fronts: set[tuple[str, ...]] = set()
+    while waiting:
+        page, folders, depth = waiting.pop()
+        has_room = len(folders) < _MOST_LEVELS and len("/".join(folders).encode()) < _PATH_BYTES
+        if page.is_home and page.parent is None and not page.private and folders not in fronts:
+            fronts.add(folders)
+            page.path = out.place(folders, "index", ".md")
+        elif page.children and has_room:
+            name = out.place(folders, page.title[:_FOLDER_CHARS], ".md").rpartition("/")[2]
+            folders = (*folders, file_name(name.removesuffix(".md")))
+            page.path = out.place(folders, "index", ".md")
+        else:
+            page.path = out.place(folders, _unreserved(page.title), ".md")
+        out.outline.append((depth, page.title, page.path))
+        found.append(page)
+        waiting += [(one, folders, depth + 1) for one in reversed(page.children)]
+    _place_attachments(found, out)
+    return found
+
+
+def _place_attachments(pages: list[Page], out: Unfolding) -> None:
+    # The older of two equal names keeps it, so a newer export changes few links.
+    for one in sorted((one for page in pages for one in page.attachments), key=lambda one: one.id.zfill(20)):
+        name = PurePosixPath(file_name(one.name) or one.id)
+        stem = _unreserved(name.stem) if name.suffix.lower() in ("", *NOTE_SUFFIXES) else name.stem
+        one.path = out.place(one.page.path.split("/")[:-1], stem, name.suffix)
+
+
+def _unreserved(name: str) -> str:
+    return f"{name} 1" if file_name(name).casefold() in _RESERVED else name
+
+
+def _cut_loops(pages: list[Page]) -> None:
+    """Make a root of each page that a damaged export names as its own ancestor."""
+    walks = defaultdict[Page, int](int)
+    for number, page in enumerate(pages, 1):
+        at: Page | None = page
+        while at is not None and not walks[at]:
+            walks[at], at = number, at.parent
+        if at is not None and walks[at] == number:
+            at.parent = None

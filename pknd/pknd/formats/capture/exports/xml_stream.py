@@ -1,0 +1,61 @@
+"""Reading of a large XML export, one entry at a time."""
+
+from __future__ import annotations
+
+import codecs
+import re
+from collections.abc import Iterator
+from typing import IO
+
+from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.syntax.html_markdown import CONTROLS, Element
+
+_CHUNK_BYTES = 64 * 1024
+_ENTRY_BYTES = 32 * 1024 * 1024
+_ENTRY_TAGS = 1_000_000
+"""Limits on one entry, which is in memory as a whole."""
+_DECLARATION = re.compile(r"\s*(?:<\?xml[^>]*>)?")
+_ENCODING = re.compile(rb"""\s*<\?xml[^>]*encoding=["'](iso-8859-\d\d?|windows-125\d)["']""", re.IGNORECASE)
+
+
+def xml_entries(file: IO[bytes], name: str, *tags: str) -> Iterator[Element]:
+    """Yield each element with one of these tags, and then forget it.
+
+    Raises:
+        CaptureError: the XML is damaged. No part of it counts then, since the rest may say who reads it.
+    """
+    from lxml import etree
+
+    parser = etree.XMLPullParser(resolve_entities=False, no_network=True, load_dtd=False, huge_tree=True)
+    size = signs = 0
+    try:
+        for text in _texts(file):
+            size, signs = size + len(text), signs + text.count("<")
+            if size > _ENTRY_BYTES or signs > _ENTRY_TAGS:
+                problem = f"{name} has an entry that is too large"
+                raise CaptureError("too-large", problem, "split its largest page and export again")
+            parser.feed(text.encode())
+            for _, element in parser.read_events():
+                if element.tag.rpartition("}")[2] in tags and (parent := element.getparent()) is not None:
+                    yield element
+                    element.clear()
+                    del parent[: parent.index(element)]
+                    size = signs = 0
+        parser.close()
+    except etree.XMLSyntaxError as error:
+        problem = f"{name} is damaged: its XML is incomplete or invalid at line {error.lineno}"
+        raise CaptureError("damaged", problem, "export it again") from None
+
+
+def _texts(file: IO[bytes]) -> Iterator[str]:
+    """Decode a file, without the control characters that people paste and that XML forbids."""
+    data = file.read(_CHUNK_BYTES)
+    stated = _ENCODING.match(data)
+    encoding = "utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig"
+    try:
+        decoder = codecs.getincrementaldecoder(stated[1].decode() if stated else encoding)("replace")
+    except LookupError:
+        decoder = codecs.getincrementaldecoder(encoding)("replace")
+    yield CONTROLS.sub(" ", _DECLARATION.sub("", decoder.decode(data), count=1))
+    while data := file.read(_CHUNK_BYTES):
+        yield CONTROLS.sub(" ", decoder.decode(data))

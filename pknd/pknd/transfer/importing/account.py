@@ -1,0 +1,44 @@
+"""The closing account of an import: its pages, and how many of their links and pictures work."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Mapping
+
+from pkn_protocol.control.work import ImportAccount
+from pkn_protocol.file_formats import NOTE_SUFFIXES
+from pknd.library.sources.planning import Plan
+from pknd.social.trust.audiences import widens
+from pknd.social.trust.view import PeopleView
+from pknd.transfer.importing.survey import Survey
+
+_PICTURE = re.compile(r"\.(?:png|jpe?g|jfif|gif|webp|svg|avif|heic|bmp|tiff?)(?:[?#|\]]|$)", re.IGNORECASE)
+_NO_FILE = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|#|\d{1,3}\]\])")
+"""Addresses for other programs, places in the same text, and citations such as [[1]]."""
+
+
+def account_of(survey: Survey, plans: Mapping[int, Plan], people: PeopleView) -> ImportAccount:
+    """Count what the readers get of the files that are items now, or would be after a dry run; blocking."""
+    counts, pages = Counter[tuple[bool, bool]](), 0
+    for number, plan in plans.items():
+        one = survey.files[number]
+        if one.is_shown or not (one.targets or plan.file.path.suffix.lower() in NOTE_SUFFIXES):
+            continue
+        pages += 1
+        for href, target in one.targets:
+            if target is None and _NO_FILE.match(href):
+                continue
+            is_alive = target is not None
+            if isinstance(target, int) and target in survey.files:
+                other = plans.get(target)
+                is_alive = other is not None and not widens(other.audience, plan.audience, people)
+            counts[_PICTURE.search(href) is not None, is_alive] += 1
+    return ImportAccount(
+        pages,
+        counts[False, True],
+        counts[False, False],
+        counts[True, True],
+        counts[True, False],
+        survey.unfolded.all_omissions().listed(),
+    )

@@ -1,0 +1,197 @@
+"""A team's old wiki in one command: what a colleague gets, and what stays with the importer."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.support import confluence_exports as made
+from tests.support import foreign_exports as others
+from tests.support.harness import running, trust_each_other
+from tests.support.inside_node import InsideNode, settle
+
+Team = tuple[InsideNode, InsideNode]
+
+
+@pytest.fixture(scope="module")
+def team(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Team]:
+    ann, ben = (InsideNode(name, tmp_path_factory.mktemp(name) / "home") for name in ("Ann", "Ben"))
+    with running(ann, ben):
+        ben.connect(ann)
+        trust_each_other(ann, ben)
+        yield ann, ben
+
+
+@pytest.fixture
+def circle(team: Team, request: pytest.FixtureRequest) -> str:
+    name: str = request.node.name[5:25].replace("_", "")
+    team[0].pkn("circle", "new", name, "Ben")
+    settle()
+    return name
+
+
+def _bring(node: InsideNode, path: Path, circle: str, *words: str) -> dict[str, Any]:
+    done: dict[str, Any] = node.pkn("import", str(path), "--to", circle, "--kind", "page", "--yes", *words)
+    settle()
+    return done
+
+
+def _items(node: InsideNode, circle: str) -> dict[str, dict[str, Any]]:
+    listed = node.pkn("list", "--circle", circle, "--limit", "100")["items"]
+    return {one["title"]: node.pkn("show", one["id"]) for one in listed}
+
+
+def _omitted(done: dict[str, Any]) -> dict[str, list[str]]:
+    return {one["what"]: one["names"] for one in done["account"]["omissions"]}
+
+
+def _zip(path: Path, files: Mapping[str, str | bytes]) -> Path:
+    path.parent.mkdir(exist_ok=True)
+    others.write_zip(path, files)
+    return path
+
+
+def test_an_xml_export_shares_what_its_readers_saw(team: Team, circle: str, tmp_path: Path) -> None:
+    ann, ben = team
+    folder = made.write_folder(tmp_path / "unpacked", {**made.WORKSHOP, "Mine.md": "Beside the export"})
+    done = _bring(ann, folder, circle)
+
+    got = _items(ben, circle)
+    assert set(got) == {"Shop", "Saw", "Lathe", "oil.png", "Mine"}
+    assert "qqsecret" not in str(got)
+    assert got["Shop"]["text"].strip() == "[Lathe](Lathe.md#oil-care)\n\n- [Saw](Saw.md)\n- [Lathe](Lathe.md)"
+    assert got["Lathe"]["kind"] == "page"
+    assert got["Lathe"]["text"].strip().split("\n\n") == [
+        "- [Oil & care](#oil-care)",
+        "## Oil & care",
+        r"<strong>Note:</strong>it costs \$5, see \#private more",
+        "![oil.png|300](oil.png)",
+        "- [x] Sweep",
+        "> [!warning] Hands\n>\n> No gloves",
+        "```python\nif a < b:\n    stop()\n```",
+        "Plan of May",
+        "| Day | Early | Late |\n| --- | --- | --- |\n| Mon |  | • Ida |",
+    ]
+    assert _omitted(done) == {
+        "restricted pages": ["Bonus", "Pay qqsecret"],
+        "draft": ["Idea"],
+        "page or file in the trash": ["Complaint"],
+        "passage for some readers only": ["Lathe"],
+        "macro without a counterpart": ["gantt"],
+        "link to a private page or its file": ["Lathe"],
+    }
+    assert done["by_audience"] == {circle: 5, "private": 4}
+    assert (done["account"]["pictures"], done["account"]["dead_links"]) == (1, 0)
+
+    said = ann.run(
+        "import", str(_zip(tmp_path / "packed.bin", made.WORKSHOP)), "--to", circle, "--kind", "page"
+    )
+    assert said.stdout.startswith("0 imported, 8 unchanged")
+    assert '2 restricted pages ("Bonus", "Pay qqsecret"): kept private' in said.stderr
+
+
+def test_a_newer_export_continues_its_pages(team: Team, circle: str, tmp_path: Path) -> None:
+    ann, ben = team
+    link = '<a href="https://old.example/wiki/spaces/H/pages/3/Lathe#Oil-it">x</a>'
+    steps = '<h2 id="Lathe-Oilit">Oil it</h2><p>Weekly.</p><p>Then sweep.</p><p>Lock up.</p>'
+    pages = [(1, 0, "Shop", link), (2, 1, "Machines", ""), (3, 2, "Lathe", steps), (4, 1, "Tools", "")]
+    done = _bring(ann, _zip(tmp_path / "a.zip", made.html_export(pages, "H")), circle)
+    assert _omitted(done) == {"link to the old wiki": ["old.example"]}
+    lathe = _items(ben, circle)["Lathe"]
+    assert lathe["folder"] == "/Machines"
+    ben.pkn("edit", lathe["item"], "-", text=lathe["text"].replace("Weekly", "Daily"))
+    settle()
+
+    pages[2] = (3, 4, "Big lathe", steps.replace("Lock up", "Lights off"))
+    newer = made.write_folder(tmp_path / "newer", made.html_export(pages, "H"))
+    _bring(ann, newer, circle, "--former-address", "https://old.example/wiki")
+    got = _items(ben, circle)
+    assert set(got) == {"Shop", "Machines", "Tools", "Big lathe"}
+    assert (got["Big lathe"]["item"], got["Big lathe"]["folder"]) == (lathe["item"], "/Tools")
+    assert got["Big lathe"]["text"].split() == "## Oil it Daily. Then sweep. Lights off.".split()  # noqa: SIM905
+    assert got["Shop"]["text"].strip() == "[x](Tools/Big%20lathe.md#oil-it)"
+
+    # Another site has the same key and ids.
+    foreign = made.html_export([(1, 0, "Kitchen", "Soup"), (2, 1, "Pots", "Iron")], "H")
+    _bring(ann, _zip(tmp_path / "a.zip", foreign), circle)
+    assert set(_items(ben, circle)) == {*got, "Kitchen", "Pots"}
+
+
+def test_exports_within_a_folder_stay_private(team: Team, circle: str, tmp_path: Path) -> None:
+    ann, ben = team
+    made.write_folder(tmp_path / "old" / "wiki", made.WORKSHOP)
+    made.write_folder(tmp_path / "old" / "html", made.html_export([(1, 0, "Shop", "qqsecret")]))
+    files = {
+        **made.SLACK,
+        "dump.md": made.WORKSHOP["entities.xml"],
+        "links.txt": others.LINKDING.partition("\n")[2],
+        "blog.bak": '<!-- a --><!-- b --><rss xmlns:wp="http://wordpress.org/export/1.2/"></rss>',
+        "Plan.md": "# Plan\n\n`<hibernate-generic>` begins an export.",
+        "data/prices.json": '{"text": 1}',
+    }
+    done = _bring(ann, made.write_folder(tmp_path, files), circle)
+    assert set(_items(ben, circle)) == {"Plan", "prices.json"}
+    assert set(_omitted(done)) == {
+        f"files of an export of {name}" for name in ("Slack", "Confluence XML", "Confluence HTML")
+    }
+    assert _bring(ann, tmp_path / "board", circle)["imported"] == 0
+    notes = _bring(ann, _zip(tmp_path / "s.zip", {**made.SLACK, "board/minutes.md": ""}), circle)
+    assert circle not in notes["by_audience"]
+    assert "unpack" not in str(notes["notes"])
+
+
+def test_two_archives_of_one_name_stay_apart(team: Team, circle: str, tmp_path: Path) -> None:
+    ann, ben = team
+    rules = "# Rules\n\nBe kind to each other, and close the door behind you in winter."
+    garden = {"README.md": "# Garden\n\nAbout our project.", "rules.md": rules, "beds.md": "# Beds\n\nDig."}
+    choir = {"README.md": "# Choir\n\nAbout our project.", "rules.md": rules, "songs.md": "# Songs\n\nSing."}
+    assert _bring(ann, _zip(tmp_path / "a" / "export.zip", garden), circle)["imported"] == 3
+    assert _bring(ann, _zip(tmp_path / "b" / "export.zip", choir), circle)["imported"] == 3
+    garden["beds.md"] = "# Beds\n\nRake."
+    done = _bring(ann, _zip(tmp_path / "a" / "export (1).zip", garden), circle)
+    assert (done["imported"], done["unchanged"]) == (1, 2)
+    listed = ben.pkn("list", "--circle", circle)["items"]
+    assert sorted(one["title"] for one in listed) == ["Beds", "Choir", "Garden", "Rules", "Rules", "Songs"]
+    assert {one["kind"] for one in listed} == {"page"}
+
+
+def test_other_exports_give_pages(team: Team, circle: str, tmp_path: Path) -> None:
+    others.write_notion(tmp_path / "notion.zip", html=True)
+    done = _bring(team[0], tmp_path / "notion.zip", circle)
+    assert (
+        [one["kind"] for one in _items(team[1], circle).values()].count("page")
+        == done["account"]["pages"]
+        == 2
+    )
+
+
+def test_a_damaged_export_changes_nothing(team: Team, tmp_path: Path) -> None:
+    ann, xml = team[0], str(made.WORKSHOP["entities.xml"])
+    before = ann.pkn("list", "--limit", "200")["items"]
+    whole = _zip(tmp_path / "cut.zip", made.WORKSHOP).read_bytes()
+    (tmp_path / "cut.zip").write_bytes(whole[: len(whole) // 2])
+    made.write_folder(tmp_path / "half", {**made.WORKSHOP, "entities.xml": xml[: xml.index("ContentPerm")]})
+    made.write_folder(tmp_path / "none", {"exportDescriptor.properties": "exportType=space\nspaceKey=A"})
+    _zip(tmp_path / "large.zip", made.html_export([(1, 0, "Lines", "<br>" * 500_000)]))
+    for path in tmp_path.iterdir():
+        said = ann.run("import", str(path), "--yes")
+        assert said.returncode == 1
+        assert ("is too large" if path.stem == "large" else "is damaged") in said.stderr.splitlines()[0]
+    assert ann.pkn("list", "--limit", "200")["items"] == before
+
+
+def test_a_mediawiki_dump_has_the_newest_texts(team: Team, circle: str, tmp_path: Path) -> None:
+    def page(number: int, title: str, *texts: str) -> str:
+        revisions = (
+            f"<revision><timestamp>{at}</timestamp><text>{one}</text></revision>"
+            for at, one in enumerate(texts)
+        )
+        return f"<page><title>{title}</title><ns>0</ns><id>{number}</id>{''.join(revisions)}</page>"
+
+    pages = page(1, "Bees", "qqsecret", "They hum.") + page(2, "Draft:Wasps", "qqsecret")
+    (tmp_path / "dump").write_text(f"<mediawiki>{pages}</mediawiki>")
+    assert _omitted(_bring(team[0], tmp_path / "dump", circle))["draft"] == ["Draft:Wasps"]
+    assert [one["text"].strip() for one in _items(team[1], circle).values()] == ["They hum."]
