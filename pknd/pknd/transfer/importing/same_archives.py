@@ -79,28 +79,33 @@ class _Judge:
         `is_near`: the earlier archive lay in the same folder.
         """
         missing = {one.file.content for key, one in earlier.items() if key not in self._notes}
-        same = similar = unlike = renamed = 0
+        same = similar = unlike = renamed = titled = rewritten = 0
         for key, path in self._notes.items():
             if key not in earlier:
                 renamed += bool(missing) and self._read(path)[0] in missing
                 continue
             (content, title, words), (old_title, old_words) = self._read(path), self._earlier(earlier[key])
-            if content == earlier[key].file.content or (self._export.format.is_wiki and title == old_title):
+            titled += title == old_title
+            if content == earlier[key].file.content and (words or title == old_title):
                 same += 1
-            elif 2 * len(words & old_words) >= min(len(words), len(old_words)):
+            elif 2 * len(words & old_words) >= max(1, min(len(words), len(old_words))):
                 similar += 1
             else:
                 unlike += 1
+                rewritten += title == old_title
+        both = same + similar + unlike
         if self._export.format.is_wiki:
             # An export may have any part of a wiki, so missing pages say nothing.
-            alike = same + (similar if same or is_near else 0)
-            return alike + 0.5 if alike >= same + similar + unlike - alike else 0
-        both = same + similar + unlike
-        replaced = min(len(earlier), len(self._notes)) - both - renamed
-        if not same + renamed and (replaced > 0 or not is_near):
+            if not (titled or same) and both > is_near:
+                return 0
+            # Two sites may each have a page "Home".
+            alike = same + similar + rewritten / 2
+            return alike + 0.1 if alike >= unlike - rewritten else 0
+        replaced = max(0, min(len(earlier), len(self._notes)) - both - renamed)
+        if not same + renamed and (replaced or not is_near):
             return 0
         alike = same + renamed + similar
-        return alike if alike >= unlike + max(replaced, 0) * (1 if is_near else 3) else 0
+        return alike if alike >= unlike + replaced * (1 if is_near else 3) else 0
 
     def _facts(self, path: str) -> tuple[bytes | None, str, frozenset[str]]:
         with suppress(DomainError):

@@ -14,7 +14,6 @@ from pknd.formats.capture.exports.zips import (
     is_file,
     is_visible,
     open_zip,
-    read_entry,
     visible_files,
 )
 
@@ -29,7 +28,18 @@ _BESIDE_NOTES = frozenset(
     }
 )
 _DATA = (".json", ".xml", ".yml", ".yaml", ".toml", ".edn", ".ini", ".db", ".sqlite")
-_IGNORE_FILES = (".gitignore", ".pknignore")
+_WANTED_HIDDEN = (
+    *(
+        ".gitignore",
+        ".pknignore",
+        ".gitbook.yaml",
+        ".pages",
+        ".nav.yml",
+        ".order",
+        ".gitbook",
+        ".attachments",
+    ),
+)
 _COPIES = re.compile(r"[\s_-]*(?:\(\d{1,3}\)|\d{4}-?\d\d-?\d\d.*)$")
 
 
@@ -66,14 +76,20 @@ def unfold_vault(path: Path, out: Unfolding) -> Generator[int, None, None]:
                 yield out.notes
             elif not is_known and last.lower().endswith(_DATA):
                 out.unread.add(place)
-        _write_ignore_files(archive, out, is_wrapped=is_wrapped)
+        _write_hidden_files(archive, out, min(tops) if is_wrapped else None)
 
 
-def _write_ignore_files(archive: zipfile.ZipFile, out: Unfolding, *, is_wrapped: bool) -> None:
-    """Extract `.gitignore` and `.pknignore` files, so that the import obeys them."""
+def _write_hidden_files(archive: zipfile.ZipFile, out: Unfolding, top: str | None) -> None:
+    """Extract the hidden files that an import obeys, and the hidden folders of a site's pictures."""
     for entry in archive.infolist():
-        folder, _, name = entry.filename.rpartition("/")
-        if name in _IGNORE_FILES and is_file(entry) and is_visible(folder):
-            place = "/".join((*filter(None, map(file_name, folder.split("/")[is_wrapped:])), name))
-            if place not in out.keys:
-                out.write(place, key_of(place), read_entry(archive, entry, out.name))
+        parts = entry.filename.split("/")
+        if not is_file(entry) or is_visible(entry.filename) or (top is not None and parts.pop(0) != top):
+            continue
+        if parts and all(one in _WANTED_HIDDEN or is_visible(one) for one in parts):
+            place = "/".join(
+                filter(None, (one if one in _WANTED_HIDDEN else file_name(one) for one in parts))
+            )
+            # Some file systems take two spellings for one name.
+            if not (out.folder / place).exists():
+                with out.create(place, key_of(out.family or "", place)) as file:
+                    copy_entry(archive, entry, file, out)
