@@ -6,7 +6,17 @@ from collections.abc import Callable, Generator, Sequence
 
 from pkn_client.calls import Caller
 from pkn_client.errors import Error
-from pkn_protocol.control.items import ITEM, PUBLISH, ItemDetail, Published, PublishRequest, ShowOptions
+from pkn_protocol.control.items import (
+    HISTORY,
+    ITEM,
+    PUBLISH,
+    History,
+    HistoryOptions,
+    ItemDetail,
+    Published,
+    PublishRequest,
+    ShowOptions,
+)
 from pkn_protocol.control.news import (
     FOLLOW_NEWS,
     MARK_SEEN,
@@ -35,9 +45,16 @@ class Client(Caller):
             QUERY, QueryRequest(words, limit=limit, scope=Scope.LOCAL if local else Scope.HORIZON)
         )
 
-    def show(self, item: str, *, fetch: bool = True) -> ItemDetail:
-        """Return an item with its text and comments. `fetch`: ask peers for a text that is missing."""
-        return self.call(ITEM.of(item), ShowOptions(fetch=fetch))
+    def show(self, item: str, *, fetch: bool = True, page: int = 0) -> ItemDetail:
+        """Return an item with its text and comments. `fetch`: ask peers for a text that is missing.
+
+        `page` 1 has only the newest 50 comments and backlinks, and 2 the next.
+        """
+        return self.call(ITEM.of(item), ShowOptions(fetch=fetch, page=page))
+
+    def history(self, item: str, *, page: int = 0) -> History:
+        """List an item's versions, newest first: all, or one `page` of 50."""
+        return self.call(HISTORY.of(item), HistoryOptions(page))
 
     def peers(self) -> Peers:
         """List the known devices."""

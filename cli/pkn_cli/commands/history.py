@@ -13,8 +13,8 @@ from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import author_name, item_ref, name_of, version_ref
 from pkn_cli.output.tables import print_table
-from pkn_cli.output.terminal import can_ask
-from pkn_protocol.control.items import HISTORY
+from pkn_cli.output.terminal import can_ask, columns
+from pkn_protocol.control.items import HISTORY, MOST_PAGES, PAGE_LENGTH, HistoryOptions
 from pkn_protocol.control.pages import DROP_HISTORY
 from pkn_protocol.control.references import VERSION_MARK
 
@@ -31,13 +31,16 @@ _HIDDEN = {
     examples=["pkn history h2kq7xmv3a", "pkn history h2kq7xmv3a --drop-old"],
 )
 @click.argument("item")
+@click.option(
+    "--page", type=click.IntRange(0, MOST_PAGES), metavar="N", help="List the Nth 50 versions; 0 lists all."
+)
 @click.option("--drop-old", is_flag=True, help="Delete your old versions, here and for all readers.")
 @options.yes("Do not ask before dropping.")
-def history(app: App, item: str, drop_old: bool, yes: bool) -> None:
+def history(app: App, item: str, page: int | None, drop_old: bool, yes: bool) -> None:
     """List the versions of an item.
 
     ITEM@3 means version 3 in pkn show, get, diff and edit. So does its reference in the first column. The
-    item's own reference means its newest version.
+    item's own reference means its newest version. A terminal shows the newest 50, and a pipe gets all.
 
     An item has two current versions after two people wrote at the same time; pkn merge combines them.
     Versions of a page by people outside your horizon of trust are hidden: trust the author to see them.
@@ -48,7 +51,9 @@ def history(app: App, item: str, drop_old: bool, yes: bool) -> None:
     if drop_old:
         _drop_old(app, item, ask=not yes and can_ask())
         return
-    found = app.answer(HISTORY.of(item))
+    if page is None:
+        page = int(columns() is not None and not app.json)
+    found = app.answer(HISTORY.of(item), HistoryOptions(page))
     print_table(
         ["version", "number", "written", "author", "title", "size", ""],
         [
@@ -68,6 +73,10 @@ def history(app: App, item: str, drop_old: bool, yes: bool) -> None:
         soft=(3,),
         spare=(5, 3),
     )
+    if len(found.versions) < found.total:
+        older = app.typed(f"history {item_ref(found.item)} --page {page + 1}")
+        more = f"; for older ones: {older}" if page * PAGE_LENGTH < found.total else ""
+        app.note(f"{len(found.versions)} of {count(found.total, 'version')}{more}")
     if (current := sum(one.head for one in found.versions)) > 1:
         app.note(
             f"{current} versions are current; to merge them: {app.typed(f'merge {item_ref(found.item)}')}"
@@ -76,7 +85,7 @@ def history(app: App, item: str, drop_old: bool, yes: bool) -> None:
 
 def _drop_old(app: App, item: str, *, ask: bool) -> None:
     if ask:
-        title = title_of(app.client.call(HISTORY.of(item)).versions[0].title)
+        title = title_of(app.client.call(HISTORY.of(item), HistoryOptions(1)).versions[0].title)
         confirm(f"Delete your old versions of {title} for everybody?", otherwise="nothing was dropped")
     with StatusLine("dropping", enabled=not app.json):
         dropped = app.answer(DROP_HISTORY.of(item))

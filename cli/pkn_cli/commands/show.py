@@ -14,7 +14,18 @@ from pkn_cli.output.amounts import size
 from pkn_cli.output.detail import detail_lines, reference_of
 from pkn_cli.output.paging import print_lines
 from pkn_cli.output.progress import StatusLine
-from pkn_protocol.control.items import FETCH, ITEM, ItemDetail, ShowOptions, TextState, Wait
+from pkn_cli.output.terminal import columns
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import (
+    FETCH,
+    ITEM,
+    MOST_PAGES,
+    PAGE_LENGTH,
+    ItemDetail,
+    ShowOptions,
+    TextState,
+    Wait,
+)
 from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.control.work import Progress
 from pkn_protocol.file_formats import document_format
@@ -34,6 +45,12 @@ _HTML = "text/html"
 )
 @click.argument("item")
 @click.option("--all", "every", is_flag=True, help="Show folded comments, and all fields of the item.")
+@click.option(
+    "--page",
+    type=click.IntRange(0, MOST_PAGES),
+    metavar="N",
+    help="Show the Nth 50 comments and links to it, counted from the newest.",
+)
 @click.option("--local", is_flag=True, help="Do not ask peers for a missing text.")
 @click.option(
     "--timeout",
@@ -42,17 +59,25 @@ _HTML = "text/html"
     metavar="S",
     help=f"Wait at most S seconds for a text from peers (default {_DEFAULT_SECONDS:.0f}).",
 )
-def show(app: App, item: str, every: bool, local: bool, timeout: float) -> None:
+def show(app: App, item: str, every: bool, page: int | None, local: bool, timeout: float) -> None:
     """Show an item and its text.
 
     If the text is not on this machine, your daemon fetches it from a peer. A terminal shows rendered
     Markdown, with long texts in your pager. A pipe or a file gets the text as it was written.
 
     Comments by strangers are folded. Of people for whom your friends vouch you see three comments, or one
-    through each friend.
+    through each friend. A terminal shows the newest 50 comments; a pipe gets all.
     """
-    here = ShowOptions(fetch=False)
-    reply = app.client.json(ITEM.of(item), here)
+    is_read = columns() is not None and not (app.json or every)
+    here = ShowOptions(fetch=False, page=int(is_read) if page is None else page)
+    try:
+        reply = app.client.json(ITEM.of(item), here)
+    except Failure as failure:
+        if failure.code != ErrorCode.BAD_REQUEST or page is not None or not is_read:
+            raise
+        # An older daemon knows no pages.
+        here = ShowOptions(fetch=False)
+        reply = app.client.json(ITEM.of(item), here)
     detail = read(ItemDetail, reply)
     if not local and _is_missing(detail):
         # By its id: the typed reference may become ambiguous meanwhile.
@@ -61,12 +86,17 @@ def show(app: App, item: str, every: bool, local: bool, timeout: float) -> None:
         reply = app.client.json(ITEM.of(reference), here)
     elif not local and (detail.awaited or len(detail.heads) > max(len(detail.shown), 1)):
         # The daemon waits only once for a text that the reader can do without.
-        reply = app.client.json(ITEM.of(item), ShowOptions(timeout_ms=max(round(timeout * 1000), 1)))
+        reply = app.client.json(
+            ITEM.of(item), ShowOptions(timeout_ms=max(round(timeout * 1000), 1), page=here.page)
+        )
     detail = app.result(ItemDetail, reply)
     source = detail.media_type == _HTML and detail.text is not None
     if detail.document_text is not None:
         detail = replace(detail, text=detail.document_text)
-    print_lines(detail_lines(replace(detail, text=None) if source else detail, every=every))
+    print_lines(
+        detail_lines(replace(detail, text=None) if source else detail, every=every, every_link=bool(page))
+    )
+    _note_pages(app, detail, here.page)
     if source:
         app.note(
             f"the content is a web page; to save it: {app.typed(f'get {reference_of(detail)} -o FILE.html')}"
@@ -85,6 +115,19 @@ def show(app: App, item: str, every: bool, local: bool, timeout: float) -> None:
         app.note(f"{what}; to open it: {app.typed(f'open {reference_of(detail)}')}")
     elif detail.text_state is TextState.NONE and detail.size:
         app.note(f"the content is not a text; to open it: {app.typed(f'open {reference_of(detail)}')}")
+
+
+def _note_pages(app: App, detail: ItemDetail, page: int) -> None:
+    """Say how many comments and links the reply lacks, and where the next ones are."""
+    following = max(page, 1) + 1
+    for shown, total, what in (
+        (len(detail.comments) if page else detail.comment_count, detail.comment_count, "comments"),
+        (len(detail.backlinks), detail.backlink_count, "links to it"),
+    ):
+        if shown < total:
+            typed = app.typed(f"show {reference_of(detail)} --page {following}")
+            more = f"; for older ones: {typed}" if (following - 1) * PAGE_LENGTH < total else ""
+            app.note(f"there are {total} {what}{more}")
 
 
 def _is_missing(detail: ItemDetail) -> bool:

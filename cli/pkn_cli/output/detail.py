@@ -43,7 +43,7 @@ _MARKDOWN = "text/markdown"
 Field = tuple[str, str]
 
 
-def detail_lines(item: ItemDetail, *, every: bool = False) -> Iterator[str]:
+def detail_lines(item: ItemDetail, *, every: bool = False, every_link: bool = False) -> Iterator[str]:
     """Lay out an item, with its excerpt where the text is not here. `every` adds what is folded away, and all
     fields of the item's record."""
     title = title_of(item.title)
@@ -69,7 +69,10 @@ def detail_lines(item: ItemDetail, *, every: bool = False) -> Iterator[str]:
         yield from text_lines(item.page_text or item.excerpt, markdown=False, title=title)
     one = "answer" if item.kind == Kind.QUESTION else "comment"
     yield from _thread_lines(item.comments, one, every=every, verdicts=item.verdicts, decides=item.decides)
-    fields = [*_near_fields(item, every=every), *(_record_fields(item) if every and not is_piped else ())]
+    fields = [
+        *_near_fields(item, every=every, every_link=every or every_link),
+        *(_record_fields(item) if every and not is_piped else ()),
+    ]
     if lines := field_lines(fields, styled=dim):
         yield ""
         yield from lines
@@ -138,7 +141,7 @@ def _wrapped(text: str) -> list[str]:
     return wrap(text, columns() or display_width(text))
 
 
-def _near_fields(item: ItemDetail, *, every: bool) -> Iterator[Field]:
+def _near_fields(item: ItemDetail, *, every: bool, every_link: bool) -> Iterator[Field]:
     """Yield versions, ratings, tags by others, and the items that are connected with this one."""
     if item.versions > 1:
         people = [name_of(one, own=one.own) for one in item.contributors]
@@ -161,8 +164,8 @@ def _near_fields(item: ItemDetail, *, every: bool) -> Iterator[Field]:
     # Each item once.
     named = {one.id for one in item.cuttings}
     links = [one for one in item.backlinks if one.id not in named]
-    near = [_named(one) for one in links if every or not one.stranger]
-    yield from _rows("linked by", near, every, of=len(links))
+    near = [_named(one) for one in links if every_link or not one.stranger]
+    yield from _rows("linked by", near, every_link, of=len(links))
     named |= {one.id for one in links}
     yield from _rows("related", [_named(one) for one in item.related if one.id not in named], every)
 

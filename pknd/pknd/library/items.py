@@ -31,12 +31,13 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.summaries import ItemList, ListFilter
 from pkn_protocol.control.work import Progress, RetractRequest, RetractSummary
-from pkn_protocol.records.ids import cid_text, did_key
+from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.places import Placement
 from pkn_protocol.search.believed import document_of, is_text
 from pkn_protocol.text.merge import count_conflicts
 from pknd.base.errors import DomainError
+from pknd.base.memo import Memo
 from pknd.base.services import PayloadContent
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import shown as shown_path
@@ -61,10 +62,13 @@ from pknd.library.publishing.publisher import Draft, Publisher, RecordDraft
 from pknd.library.publishing.typed_folders import checked_folder, given_folder
 from pknd.library.publishing.web_pages import WebPage, WebPageFetcher
 from pknd.library.reading.bookmarks import BookmarkList
+from pknd.library.reading.connections import Connections
 from pknd.library.reading.detail import detail_of
+from pknd.library.reading.read_marks import ReadMarks
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.reading.trash import list_trash
 from pknd.library.references import exact_ref, find_item, find_record, is_old_id
+from pknd.library.remarks.comment_pages import page_with
 from pknd.library.remarks.service import Remarks
 from pknd.library.remarks.verdicts import unconfirmed
 from pknd.library.remarks.views import comments_of, with_marks
@@ -73,7 +77,8 @@ from pknd.library.sources.publish import Unchanged, prepare
 from pknd.library.versions.author_view import own_payload, with_hidden
 from pknd.library.versions.editors import check_may_edit, way_to_edit
 from pknd.library.versions.history import history_of
-from pknd.library.versions.shown_text import fetch_shown, joined_payload, with_joined
+from pknd.library.versions.item_text import ItemText, held_versions
+from pknd.library.versions.shown_text import fetch_shown, fetch_versions, joined_payload, with_joined
 from pknd.library.versions.successors import note_on_others, notes_on_past
 from pknd.library.versions.suggestion_views import with_editors
 from pknd.network.contents.fetcher import Fetcher
@@ -83,14 +88,17 @@ from pknd.social.trust.references import find_person
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.records.lookup import Filter, Held, listed, tag_counts, versions
+from pknd.storage.store.records.lookup import Filter, Held, listed, tag_counts
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.version_list import VersionIds, distinct_versions
 from pknd.storage.store.sources.source_files import move_source, put_sources
 from pknd.storage.store.sources.standalone import note_standalone
 
 RelatedTo = Callable[[sqlite3.Connection, Held, int], Sequence[Held]]
 """Function that finds items similar to a version, up to a given number."""
 _MOST_RELATED = 3
+_MEMO_CHARS = 8_000_000
+"""Rendered texts and resolved links that are kept: some hundred pages of usual length."""
 _PLACE = "it may still say where it was taken: pkn cannot clean this format"
 _SEALED = "sealed"
 """Audience filter that matches all items that are not public."""
@@ -123,6 +131,8 @@ class Items:
         self._holders = holders
         self._config = config
         self.contents = ContentReader(env, fetcher, online=lambda: holders().online)
+        self.memo = Memo(_MEMO_CHARS)
+        self.read_marks = ReadMarks(env.store)
         self.links = Linking(env.store, people)
         self.mentions = Mentions(env, people)
         self.attaching = Attaching(env, publisher, self.contents)
@@ -261,8 +271,7 @@ class Items:
                 raise DomainError(ErrorCode.MOVED, f"{ref} has moved, and has a new reference", step)
             if not isinstance(held.record.body, Comment):
                 raise DomainError(ErrorCode.CONFLICT, f"{ref} is no comment")
-            about = {version.record.id for version in versions(db, held.record.item_id)}
-            [shown] = comments_of(db, [held], view, versions=about)
+            [shown] = comments_of(db, [held], view, versions=VersionIds(db, held.record.item_id))
             return shown
 
         return await self._env.store.read(work)
@@ -307,8 +316,16 @@ class Items:
         return await self._env.store.read(lambda db: self._bookmarks.listed(db, wanted, view, now))
 
     async def show(
-        self, ref: str, *, fetch: bool, timeout_s: float, hidden: bool = False, related: bool = True
+        self,
+        ref: str,
+        *,
+        fetch: bool,
+        timeout_s: float,
+        hidden: bool = False,
+        related: bool = False,
+        page: int = 1,
     ) -> ItemDetail:
+        """Describe an item. `page` is as in `ShowOptions`; `related` costs a search."""
         began = self._env.monotonic()
         held, joined = await fetch_shown(self._env.store, self.contents, ref, timeout_s if fetch else 0)
         item = held.record.body
@@ -322,25 +339,49 @@ class Items:
             # The summary is shown even where the content would not fit.
             with contextlib.suppress(DomainError):
                 await self.contents.bring(held, max(began + timeout_s - self._env.monotonic(), 0.0))
+        return await self._described(held, joined, hidden=hidden, related=related, page=page)
+
+    async def show_versions(self, versions: Sequence[str], *, timeout_s: float) -> ItemDetail:
+        """Describe the text that some versions make together, as in `ItemDetail.shown`, at any later time."""
+        store = self._env.store
+        held = await store.read(lambda db: held_versions(db, [parse_cid(one) for one in versions]))
+        if not held or len(held) < len(versions):
+            raise DomainError(ErrorCode.NO_SUCH_ITEM, "this version is no longer on this machine")
+        return await self._described(held[0], await fetch_versions(store, self.contents, held, timeout_s))
+
+    async def _described(
+        self,
+        held: Held,
+        joined: ItemText | None,
+        *,
+        hidden: bool = False,
+        related: bool = False,
+        page: int = 1,
+    ) -> ItemDetail:
         view, holders, files, now = self._people.view, self._holders(), self._env.store.files, self._env.now()
+        slot_of = partial(self.memo.slot, since=self.memo.clears)
+        connections = Connections(self.memo, self._env.store.changes, view)
 
         def work(db: sqlite3.Connection) -> ItemDetail:
-            detail = detail_of(db, files, held, view, holders, now=now)
+            detail = detail_of(db, files, held, view, holders, connections, page=page, now=now)
             detail = with_hidden(
-                db, files, joined or held, with_joined(db, detail, joined), view.me, in_text=hidden
+                db,
+                files,
+                joined or held,
+                with_joined(db, detail, joined),
+                view.me,
+                in_text=hidden,
+                slot_of=slot_of,
             )
             detail = with_editors(
                 db, held, replace(detail, conflicts=count_conflicts(detail.text or "")), view
             )
             detail = with_marks(db, detail, joined.versions if joined else [held], view)
             path = file_of(db, held.record.item_id)
-            others = [
-                Reference(cid_text(one.record.id), one.record.body.title, author=did_key(one.record.author))
-                for one in (self._related(db, held, _MOST_RELATED) if related else ())
-                if isinstance(one.record.body, Item)
-            ]
             return replace(
-                detail, related=tuple(others), source_file=None if path is None else shown_path(path)
+                detail,
+                related=self._similar(db, held) if related else (),
+                source_file=None if path is None else shown_path(path),
             )
 
         detail, facts = await self._env.store.read(work), await self._media.facts(held)
@@ -351,6 +392,34 @@ class Items:
             duration_ms=facts.duration_ms,
             pages=facts.pages,
             cover=facts.cover,
+        )
+
+    def _similar(self, db: sqlite3.Connection, held: Held) -> tuple[Reference, ...]:
+        return tuple(
+            Reference(cid_text(one.record.id), one.record.body.title, author=did_key(one.record.author))
+            for one in self._related(db, held, _MOST_RELATED)
+            if isinstance(one.record.body, Item)
+        )
+
+    async def page_with(self, ref: str, comment: str) -> int:
+        """Return the number of the page of an item's comments that has one; 1 if it is gone."""
+
+        def work(db: sqlite3.Connection) -> int:
+            try:
+                item, cid = find_item(db, ref).record.item_id, find_record(db, comment).record.id
+            except DomainError:
+                return 1
+            return page_with(db, item, cid, now=self._env.now())
+
+        return await self._env.store.read(work)
+
+    async def has_old_versions(self, item: ItemDetail) -> bool:
+        """Tell whether the user wrote a version of an item that is no longer a current one."""
+        if item.versions < 2 or not any(one.own for one in item.contributors):
+            return False
+        cid, me = parse_cid(item.item), self._people.view.me
+        return await self._env.store.read(
+            lambda db: any(one.record.author == me and not one.head for one in distinct_versions(db, cid))
         )
 
     async def small_picture(self, ref: str) -> bytes | None:
@@ -382,9 +451,9 @@ class Items:
     def fetch(self, ref: str, *, timeout_s: float) -> AsyncGenerator[Progress | FetchSummary, None]:
         return self.contents.fetch(ref, timeout_s=timeout_s)
 
-    async def history(self, ref: str) -> History:
+    async def history(self, ref: str, page: int = 0) -> History:
         view = self._people.view
-        return await self._env.store.read(lambda db: history_of(db, find_item(db, ref), view))
+        return await self._env.store.read(lambda db: history_of(db, find_item(db, ref), view, page))
 
     async def tags(self, *, author: str | None, limit: int) -> Tags:
         view = self._people.view
@@ -452,6 +521,8 @@ def _filter(db: sqlite3.Connection, wanted: ListFilter, view: PeopleView, env: E
         attachments=wanted.attachments,
         owner=view.me if wanted.mine and author is None else None,
         once=True,
+        folder=None if wanted.folder is None else checked_folder(wanted.folder).rstrip("/"),
+        sections=tuple(one.id for one in view.sections_of(audience)) if audience and wanted.sections else (),
     )
 
 

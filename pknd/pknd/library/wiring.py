@@ -39,6 +39,8 @@ from pknd.network.wiring import NetworkWing
 from pknd.social.people.identity import Identity
 from pknd.social.wiring import SocialWing
 from pknd.storage.config.settings import Config
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.lookup import decoded
 from pknd.storage.wiring import StorageWing
 
 
@@ -95,6 +97,7 @@ class LibraryWing:
             related=discovering.related_to,
             clock_warning=network.clocks.warning,
         )
+        items.memo.on_clear.append(decoded.cache_clear)
         self.editing = Editing(env, config, people, publisher, items)
         self.readers = ItemReaders(env, publisher, items)
         self.repeated_audience_changes = repeated = RepeatedAudienceChanges(env, self.readers)
@@ -110,6 +113,7 @@ class LibraryWing:
             "meaning": meaning.run,
             "news": gatherer.run,
             "shelf": self.shelf.run,
+            "memo": partial(items.memo.clear_after, env.store.changes.wakeup(Topic.REMOVALS)),
         }
 
     async def close(self) -> None:

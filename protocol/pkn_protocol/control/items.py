@@ -8,7 +8,7 @@ from enum import StrEnum
 from pkn_protocol.control.comments import Comment as Comment
 from pkn_protocol.control.comments import Mention
 from pkn_protocol.control.kinds import Kind, Trust
-from pkn_protocol.control.routes import NOTHING, Route, between
+from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.summaries import Contributor as Contributor
 from pkn_protocol.control.summaries import ParentNote
 from pkn_protocol.control.verdicts import Verdict
@@ -16,8 +16,11 @@ from pkn_protocol.control.work import RETRACTED, AttachmentOutcome, FormerReader
 
 MOST_COPIED_BYTES = 64 * 1024 * 1024
 MOST_RATINGS_BY = 100
-MOST_WAIT_MS = 600_000
 """Single ratings in a reply; `mean` and `count` are of all."""
+MOST_WAIT_MS = 600_000
+PAGE_LENGTH = 50
+"""Versions, comments or backlinks on one page."""
+MOST_PAGES = 1_000_000
 DIRECTLY, THROUGH_AUTHOR, BY_SUGGESTION, NOT_AT_ALL = "direct", "through-author", "suggest", "none"
 
 
@@ -351,6 +354,10 @@ class ItemDetail:
     """The user is an admin of its circle."""
     reader: bool = False
     """The user is a reader in its circle, and so can only comment and suggest."""
+    comment_count: int = 0
+    """The comments of all pages."""
+    backlink_count: int = 0
+    """The backlinks of all pages."""
 
     def for_editor(self) -> ItemDetail:
         if (waiting := self.waiting) is None:
@@ -389,6 +396,15 @@ class History:
 
     item: str
     versions: tuple[Version, ...]
+    total: int = 0
+    """The versions of all pages."""
+
+
+@dataclass(frozen=True, slots=True)
+class HistoryOptions:
+    """`page` 1 has the newest 50 versions, and 2 those before. Page 0 has all."""
+
+    page: int = between(0, MOST_PAGES, 0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -416,11 +432,16 @@ class FetchSummary:
 
 @dataclass(frozen=True, slots=True)
 class ShowOptions:
-    """`fetch`: ask peers for a missing text. `hidden`: include the user's hidden comments."""
+    """`fetch`: ask peers for a missing text. `hidden`: include the user's hidden comments.
+
+    `page` 1 has the newest 50 comments and backlinks, and 2 the next. Comments of other pages complete the
+    threads, and page 1 has the waiting suggestions. Page 0 has all comments, and the backlinks of page 1.
+    """
 
     fetch: bool = True
     hidden: bool = True
     timeout_ms: int = between(1, MOST_WAIT_MS, 5_000)
+    page: int = between(0, MOST_PAGES, 0)
 
 
 @dataclass(frozen=True, slots=True)
@@ -442,7 +463,7 @@ PAYLOAD = Route("GET /v1/items/{item}/payload", Wait, bytes, "Read the content, 
 FETCH = Work(
     "POST /v1/items/{item}/fetch", Wait, FetchSummary, "Bring the content here", parameters=Wait, slow=True
 )
-HISTORY = Route("GET /v1/items/{item}/history", NOTHING, History, "List the versions")
+HISTORY = Route("GET /v1/items/{item}/history", HistoryOptions, History, "List the versions", strict=False)
 EDIT = Route("PUT /v1/items/{item}", EditRequest, Published, "Write the next version", large=True, slow=True)
 RETRACT = Route(
     "DELETE /v1/items/{item}",

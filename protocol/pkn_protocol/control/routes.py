@@ -27,7 +27,7 @@ class Route(Generic[Request, Result]):
     A request is the JSON body, or the parameters of the URL for a GET and if its shape is `parameters`.
     `large`: the body may carry a text or thousands of paths. `slow`: the reply may take many minutes.
     `switch`: a parameter whose value 1 chooses this route over another one with the same line.
-    `strict`: it refuses unknown parameters, as routes with parameters and GETs of a fixed path always do.
+    `strict`: it refuses unknown parameters, as routes with parameters and GETs of a fixed path usually do.
     The others ignore them, since released programs may send some.
     """
 
@@ -43,7 +43,7 @@ class Route(Generic[Request, Result]):
         large: bool = False,
         slow: bool = False,
         switch: str | None = None,
-        strict: bool = False,
+        strict: bool | None = None,
     ) -> None:
         self.method, self.path = line.split()
         self.reply, self.about, self.status = reply, about, status
@@ -52,7 +52,8 @@ class Route(Generic[Request, Result]):
         self.parameters: Any = self.request if self.method == "GET" else parameters
         self.body: Any = None if self.request is self.parameters else self.request
         self.names = tuple(part[1:-1] for part in self.path.split("/") if part.startswith("{"))
-        self.strict = strict or bool(self.parameters) or (self.method == "GET" and not self.names)
+        is_usual = bool(self.parameters) or (self.method == "GET" and not self.names)
+        self.strict = is_usual if strict is None else strict
         self.references: tuple[str, ...] = ()
         self.given_parameters: object = None
 

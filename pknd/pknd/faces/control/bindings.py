@@ -120,7 +120,14 @@ def _items(router: Router, to: Services) -> None:
     bases = EditBases()
 
     async def show(ref: str, asked: items.ShowOptions) -> items.ItemDetail:
-        detail = await to.items.show(ref, fetch=asked.fetch, timeout_s=_seconds(asked), hidden=asked.hidden)
+        detail = await to.items.show(
+            ref,
+            fetch=asked.fetch,
+            timeout_s=_seconds(asked),
+            hidden=asked.hidden,
+            related=True,
+            page=asked.page,
+        )
         bases.note(detail)
         if asked.hidden:
             return detail
@@ -144,7 +151,7 @@ def _items(router: Router, to: Services) -> None:
     bind(items.ITEM, show)
     router.handle(items.PAYLOAD, payload)
     bind(items.FETCH, lambda ref, wait: to.items.fetch(ref, timeout_s=_seconds(wait)))
-    bind(items.HISTORY, to.items.history)
+    bind(items.HISTORY, lambda ref, asked: to.items.history(ref, asked.page))
     bind(items.EDIT, lambda ref, asked: to.items.edit(ref, bases.completed(asked)))
     bind(
         items.RETRACT,

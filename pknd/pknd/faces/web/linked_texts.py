@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import html
 import re
-from collections.abc import Iterable
+from collections.abc import Hashable, Iterable
 from urllib.parse import urlencode
 
 from aiohttp import web
@@ -68,6 +68,12 @@ def links_of_item(item: ItemDetail) -> Links:
     return Links(item.linked, item.targets, _new_beside(item, item.missing_links), item.item)
 
 
+def links_key(item: ItemDetail) -> Hashable:
+    """Return all that `links_of_item` depends on."""
+    missing = _new_beside(item, item.missing_links)
+    return item.item, item.linked, tuple(item.targets.items()), tuple(missing.items())
+
+
 def _new_beside(item: ItemDetail, missing: Iterable[str]) -> dict[str, str]:
     """Offer missing pages only to a reader whose page the link would then mean."""
     if item.audience in (PUBLIC, TRUSTED, "me") and not (item.decides or item.trust is Trust.SELF):
@@ -87,8 +93,22 @@ def _missing_picture(picture: re.Match[str]) -> str:
     return f'<span class="missing-picture">Picture not available{words and ": "}{words}</span>'
 
 
-async def with_embeds(face: Face, text: Text, audience: str) -> Text:
-    """Add the embedded notes to a text for `audience`. Each reader sees only those on their own machine."""
+async def markup_of(
+    face: Face, item: ItemDetail, media_type: str | None, *, tasks: str = "", since: int | None = None
+) -> str:
+    """Render an item's text as HTML that is not clean yet, and keep that. `since` is as in `Memo`."""
+    text, memo = item.text or "", face.services.items.memo
+    slot = memo.slot(("markup", text, item.title, tasks), since=memo.clears if since is None else since)
+    return await face.renderer.text(text, media_type, item.title, tasks=tasks, slot=slot)
+
+
+async def with_embeds(
+    face: Face, text: Text, audience: str, *, since: int | None = None, notes: list[ItemDetail] | None = None
+) -> Text:
+    """Add the embedded notes to a text for `audience`. Each reader sees only those on their own machine.
+
+    `since` is as in `Memo`. The list `notes` gets the notes that were read.
+    """
     loop = asyncio.get_running_loop()
     deadline = loop.time() + _FETCH_SECONDS
 
@@ -101,8 +121,10 @@ async def with_embeds(face: Face, text: Text, audience: str) -> Text:
         except DomainError:
             # It was deleted just now. Its link says so.
             return None
+        if notes is not None:
+            notes.append(note)
         media_type = note.media_type if note.media_type == "text/markdown" else None
-        markup = await face.renderer.text(note.text, media_type, note.title) if note.text else ""
+        markup = await markup_of(face, note, media_type, since=since) if note.text else ""
         remark = _REMARKS.get(note.text_state) or unshown_in(note)
         if audience != PRIVATE and note.audience not in (PUBLIC, audience):
             readers = {PRIVATE: "you", "me": "you", TRUSTED: "trusted people"}.get(

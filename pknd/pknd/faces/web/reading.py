@@ -9,7 +9,7 @@ from aiohttp import web
 from markupsafe import Markup
 
 from pkn_protocol.control.errors import ErrorCode, http_status
-from pkn_protocol.control.items import Comment, ItemDetail
+from pkn_protocol.control.items import Comment, ItemDetail, Version
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.threads import in_threads, standing, unfolded, without_decisions
 from pkn_protocol.control.verdicts import Verdict
@@ -17,20 +17,17 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.control.contents import byte_range, send_content
 from pknd.faces.web.differences import suggested_places
-from pknd.faces.web.editing import may_tick
 from pknd.faces.web.events import send_changes
 from pknd.faces.web.face import FACE, Face, Near, digest
+from pknd.faces.web.formatted import formatted
 from pknd.faces.web.inbox import read_entries
-from pknd.faces.web.linked_texts import CommentLinks, clean, links_of_item, with_embeds
+from pknd.faces.web.linked_texts import CommentLinks
+from pknd.faces.web.paging import Paging, asked_page
 from pknd.faces.web.trees import tree_around
-from pknd.faces.web.versions import may_edit
+from pknd.faces.web.versions import may_edit, note_read, render_about
 from pknd.faces.web.words import Speaker, measures
-from pknd.formats.html.tasks import with_buttons
-from pknd.formats.html.wordings import with_choices, with_remark
-from pknd.library.links.embeds import Text, assembled
 from pknd.library.links.resolved import PICTURES, player_of
 from pknd.library.links.targets import named_item
-from pknd.library.versions.unshown import unshown_in
 
 _FETCH_SECONDS = 5.0
 _CONTENT_SECONDS = 30.0
@@ -38,6 +35,8 @@ _IN_PLACE = ("audio/", "video/", "application/pdf", "application/ogg")
 """Other contents that open in the browser; everything else is saved."""
 _CONTENT_POLICY = "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; sandbox"
 """A picture that is opened by itself may hold a script (SVG): it does not run."""
+_PDF_POLICY = "default-src 'none'; style-src 'unsafe-inline'"
+"""WebKit applies it to its own viewer too, which is a small box without its styles."""
 
 
 @value_class
@@ -81,6 +80,8 @@ def threads(comments: Sequence[Comment], near: Near, verdicts: Sequence[Verdict]
 def routes() -> list[web.RouteDef]:
     return [
         web.get("/items/{item}", _item),
+        web.get("/items/{item}/links", _links),
+        web.get("/items/{item}/similar", _similar),
         web.get("/items/{item}/events", _events),
         web.get("/items/{item}/content", _content),
         web.get("/items/{item}/small", _small),
@@ -89,16 +90,17 @@ def routes() -> list[web.RouteDef]:
 
 async def _item(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    ref = request.match_info["item"]
+    items, ref = face.services.items, request.match_info["item"]
+    since, page = items.memo.clears, await _comments_page(request)
     try:
-        detail = await face.services.items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS)
+        detail = await items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, page=page)
     except DomainError as error:
         # A hint leads to the item that took its place.
         is_deleted = error.code == ErrorCode.RETRACTED and not error.hint
         if not (is_deleted or error.code == ErrorCode.NO_SUCH_ITEM) or not named_item(f"pkn:{ref}"):
             raise
         return face.render(request, "absent.html", status=http_status(error.code), is_deleted=is_deleted)
-    near, history = await asyncio.gather(face.speakers_of(detail), face.services.items.history(ref))
+    near = await face.speakers_of(detail)
     by = near.by_id(
         detail.author,
         detail.author_name,
@@ -106,11 +108,10 @@ async def _item(request: web.Request) -> web.StreamResponse:
         own=detail.trust is Trust.SELF,
     )
     await read_entries(request, detail.item)
-    current = detail
-    if len(detail.heads) > len(detail.shown) and ref != detail.item:
-        current = await face.services.items.show(detail.item, fetch=False, timeout_s=0)
-    beside = set(current.heads).difference(current.shown)
-    everybody = threads(detail.comments, near, detail.verdicts)
+    has_changed = await note_read(request, detail)
+    text = await formatted(face, detail, has_byline=True, since=since)
+    digests = _digests(detail)
+    suggests = any(one.suggestion for one in detail.comments)
     return face.render(
         request,
         "item.html",
@@ -118,64 +119,85 @@ async def _item(request: web.Request) -> web.StreamResponse:
         near=near,
         tree=await tree_around(face, detail, near),
         by=by,
-        text=await rendered(face, detail, has_byline=True),
+        text=text.html,
+        contents=text.contents,
+        has_changed=has_changed and not (by.own or detail.moved_to),
         readers=await face.readers(detail, near),
+        marks=await face.services.shelf.marks(detail.item),
+        has_old_versions=await items.has_old_versions(detail),
         circles=await face.circles() if detail.audience == "public" and not by.own else (),
-        threads=everybody,
-        suggested=await asyncio.to_thread(suggested_places, detail.comments),
+        threads=threads(detail.comments, near, detail.verdicts),
+        paging=Paging(page, detail.comment_count),
+        suggested=await asyncio.to_thread(suggested_places, detail.comments) if suggests else {},
         with_links=await CommentLinks.of(face, detail),
-        versions=history.versions,
-        beside=[one for one in history.versions if one.id in beside],
+        beside=await _beside(face, detail, ref),
         rating=next((one.value for one in detail.ratings.by if one.own), None),
         is_picture=detail.media_type in PICTURES,
         player=player_of(detail.media_type),
-        digest=_digest(detail),
+        digest=digest(digests),
+        links_digest=digests[0],
+        comments_digest=digests[1],
         may_edit=may_edit(detail),
         measures=measures(detail),
     )
 
 
-def _digest(item: ItemDetail) -> str:
-    return digest(
-        (
-            item.id,
-            item.heads,
-            item.shown,
-            item.awaited,
-            item.text_state,
-            item.targets,
-            item.comments,
-            item.ratings,
-            item.tags_by,
-        )
+async def _comments_page(request: web.Request) -> int:
+    if comment := request.query.get("comment"):
+        return await request.app[FACE].services.items.page_with(request.match_info["item"], comment)
+    return asked_page(request)
+
+
+async def _beside(face: Face, item: ItemDetail, ref: str) -> list[Version]:
+    """List the current versions that could not be merged into the text."""
+    if len(item.heads) > len(item.shown) and ref != item.item:
+        item = await face.services.items.show(item.item, fetch=False, timeout_s=0)
+    if len(item.heads) < 2 or not (beside := set(item.heads).difference(item.shown)):
+        return []
+    return [one for one in (await face.services.items.history(item.item)).versions if one.id in beside]
+
+
+async def _links(request: web.Request) -> web.StreamResponse:
+    """List the pages that link to one."""
+    face, page = request.app[FACE], asked_page(request)
+    item = await face.services.items.show(request.match_info["item"], fetch=False, timeout_s=0, page=page)
+    paging = Paging(page, item.backlink_count)
+    return await render_about(request, "linked.html", item, references=item.backlinks, paging=paging)
+
+
+async def _similar(request: web.Request) -> web.StreamResponse:
+    """List similar pages. The search costs more than the whole view, which asks for `part` afterwards."""
+    face, ref = request.app[FACE], request.match_info["item"]
+    item = await face.services.items.show(ref, fetch=False, timeout_s=0, related=True)
+    if "part" not in request.query:
+        return await render_about(request, "linked.html", item, references=item.related, paging=None)
+    named = {one.title for one in item.backlinks if not one.stranger}
+    others = [one for one in item.related if one.title not in named]
+    return face.render(request, "item/similar.html", references=others)
+
+
+def _digests(item: ItemDetail) -> tuple[str, str, str]:
+    """Digest the links, the comments and the rest of what a view shows."""
+    return (
+        digest(" ".join(f"{href} {target}" for href, target in item.targets.items())),
+        digest((item.comments, item.comment_count, item.verdicts)),
+        digest((item.id, item.heads, item.shown, item.awaited, item.text_state, item.ratings, item.tags_by)),
     )
 
 
 async def _events(request: web.Request) -> web.StreamResponse:
     items, ref = request.app[FACE].services.items, request.match_info["item"]
+    page = asked_page(request)
 
     async def current() -> str:
-        return _digest(await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS))
+        return digest(_digests(await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS, page=page)))
 
     return await send_changes(request, current)
 
 
-async def rendered(face: Face, item: ItemDetail, *, has_byline: bool = False) -> Markup | None:
-    """Render an item's text; None where it is not here, or says no more than the title."""
-    if item.text is None or item.text.strip() == item.title:
-        return None
-    # No text can know the mark, so an embedded note cannot tick the tasks around it.
-    mark = face.random_bytes(8).hex()
-    markup = await face.renderer.text(
-        item.text, item.media_type, item.title, tasks=mark if may_tick(item) else ""
-    )
-    markup = markup if has_byline else with_remark(markup, unshown_in(item))
-    text = await with_embeds(face, Text(item.item, item.title, markup, links_of_item(item)), item.audience)
-
-    def finished(written: str) -> Markup:
-        return with_choices(with_buttons(assembled(text, clean), written, mark), written, mark, item.item)
-
-    return await asyncio.to_thread(finished, item.text)
+async def rendered(face: Face, item: ItemDetail) -> Markup | None:
+    """Render an item's text for a view without its byline."""
+    return (await formatted(face, item)).html
 
 
 async def _content(request: web.Request) -> web.StreamResponse:
@@ -189,7 +211,7 @@ async def _content(request: web.Request) -> web.StreamResponse:
         saves="save" in request.query,
     )
     shown = content.media_type in PICTURES or content.media_type.startswith(_IN_PLACE)
-    policy = _CONTENT_POLICY if content.media_type != "application/pdf" else "default-src 'none'"
+    policy = _CONTENT_POLICY if content.media_type != "application/pdf" else _PDF_POLICY
     return await send_content(request, content, shown=shown and "save" not in request.query, policy=policy)
 
 

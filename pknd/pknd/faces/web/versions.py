@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Sequence
 from typing import Any
 
 from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import DIRECTLY, EditRequest, ItemDetail, TextState
+from pkn_protocol.control.items import DIRECTLY, PAGE_LENGTH, EditRequest, ItemDetail, TextState
 from pkn_protocol.control.pages import CutRequest, Merged, MergeRequest
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.references import FIRST_VERSION
@@ -18,6 +19,9 @@ from pknd.faces.web.differences import choices, chosen, places
 from pknd.faces.web.editing import context_of, write_choice
 from pknd.faces.web.editor import BLANK, Sheet, submitted
 from pknd.faces.web.face import FACE, field, go_to
+from pknd.faces.web.formatted import formatted_changes
+from pknd.faces.web.paging import Paging, asked_page
+from pknd.faces.web.trees import tree_around
 
 _WAIT_SECONDS = 10.0
 _NUMBER_CHARS = 6
@@ -26,6 +30,7 @@ _NUMBER_CHARS = 6
 def routes() -> list[web.RouteDef]:
     return [
         web.get("/items/{item}/changes", _changes),
+        web.get("/items/{item}/history", _history),
         web.post("/items/{item}/restore", _restore),
         web.post("/items/{item}/drop", _drop),
         web.get("/items/{item}/merge", _merge),
@@ -40,26 +45,66 @@ def may_edit(item: ItemDetail) -> bool:
     return item.editing == DIRECTLY
 
 
+async def note_read(request: web.Request, item: ItemDetail) -> bool:
+    """Note that the user reads an item's current text. Return whether it has changed since the last time."""
+    # A view that only refreshes itself, or is loaded ahead, may have no reader.
+    is_read = request.headers.get("Sec-Fetch-Dest", "document") == "document"
+    if not is_read or "Sec-Purpose" in request.headers or item.id not in item.heads or item.text is None:
+        return False
+    return await request.app[FACE].services.items.read_marks.note(item.item, item.shown)
+
+
+async def render_about(request: web.Request, template: str, item: ItemDetail, **context: Any) -> web.Response:
+    """Render a view that belongs to an item, at the item's place in the tree."""
+    face = request.app[FACE]
+    near = await face.speakers_of(item)
+    tree = await tree_around(face, item, near)
+    return face.render(request, template, item=item, near=near, tree=tree, **context)
+
+
+async def _history(request: web.Request) -> web.StreamResponse:
+    items, ref, page = request.app[FACE].services.items, request.match_info["item"], asked_page(request)
+    item, history = await items.show(ref, fetch=False, timeout_s=0), await items.history(ref, page)
+    paging = Paging(page, history.total)
+    return await render_about(request, "history.html", item, versions=history.versions, paging=paging)
+
+
 async def _changes(request: web.Request) -> web.StreamResponse:
+    """Compare two versions. Without any, compare the text with the one that the user read before it."""
     face, ref = request.app[FACE], request.match_info["item"]
-    before, after = request.query.get("from") or None, request.query.get("to") or None
-    changes = await face.services.editing.changes(ref, before, after, timeout_s=_WAIT_SECONDS)
-    history = await face.services.items.history(ref)
-    near = await face.near()
-    by = near.by_id(
-        changes.after.author,
-        changes.after.author_name,
-        claimed=changes.after.author_claimed,
-        own=changes.after.own,
-    )
-    return face.render(
+    items, editing = face.services.items, face.services.editing
+    first, last = request.query.get("from") or None, request.query.get("to") or None
+    if first and last and first.isdecimal() and last.isdecimal():
+        first, last = sorted((first, last), key=lambda number: (len(number), number))
+    item = await items.show(ref, fetch=True, timeout_s=_WAIT_SECONDS)
+    read = None
+    if not (first or last) and item.id in item.heads:
+        # The version that was read may have been erased. Then the last step is shown.
+        with contextlib.suppress(DomainError):
+            read = await items.show_versions(
+                await items.read_marks.before(item.item, item.shown), timeout_s=_WAIT_SECONDS
+            )
+            first = read.id + FIRST_VERSION * (read.id == item.item)
+    changes = await editing.changes(ref, first, last, timeout_s=_WAIT_SECONDS)
+    before = read or await items.show_versions([changes.before.id], timeout_s=_WAIT_SECONDS)
+    after = item if read else await items.show_versions([changes.after.id], timeout_s=_WAIT_SECONDS)
+    if read:
+        await note_read(request, item)
+    history = await items.history(ref, max(item.versions - changes.after.number, 0) // PAGE_LENGTH + 1)
+    between = [one for one in history.versions if changes.before.number < one.number <= changes.after.number]
+    is_source = request.query.get("as") == "source" or before.text is None or after.text is None
+    return await render_about(
         request,
         "changes.html",
+        item,
         changes=changes,
-        may_edit=may_edit(await face.services.items.show(ref, fetch=False, timeout_s=_WAIT_SECONDS)),
-        places=await asyncio.to_thread(lambda: list(places(changes.diff))),
-        by=by,
-        near=near,
+        before=before,
+        after=after,
+        since_read=read is not None,
+        may_edit=may_edit(item),
+        text=None if is_source else await formatted_changes(face, before, after),
+        places=await asyncio.to_thread(lambda: list(places(changes.diff))) if is_source else None,
+        writers=[one for one in reversed(between) if not one.hidden] or [changes.after],
         versions=history.versions,
     )
 

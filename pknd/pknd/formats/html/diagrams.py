@@ -72,6 +72,10 @@ class Diagrams:
             size -= len(self._cache.popitem(last=False)[1])
         return drawn
 
+    def forget(self) -> None:
+        self._cache.clear()
+        self._failed.clear()
+
     def close(self) -> None:
         self._worker.close()
 

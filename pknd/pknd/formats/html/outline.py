@@ -7,8 +7,12 @@ import re
 from itertools import islice
 from typing import NamedTuple
 
+from markupsafe import Markup
+
 _MOST_HEADINGS = 200
 _LEVELS = 3
+_MOST_CHARS = 120
+_ENTRY = Markup('<li data-depth="{}"><a href="#{}" dir="auto">{}</a></li>')
 # Cleaning has written each tag in one way. A heading ends at the next one, which keeps the search linear.
 _HEADING = re.compile(r'<h([1-6])\b[^<>]*? id="([^"<>]+)"[^<>]*>(.*?)(?=</?h[1-6])', re.DOTALL)
 _NO_WORDS = re.compile(r"<[^<>]*>")
@@ -30,3 +34,12 @@ def outline(cleaned: str | None) -> list[Heading]:
     levels = sorted({level for level, _, _ in found})[:_LEVELS]
     headings = [Heading(levels.index(level), name, words) for level, name, words in found if level in levels]
     return headings if len(headings) > 1 else []
+
+
+def contents(cleaned: str | None) -> Markup | None:
+    """Write the outline of a text as a list of links."""
+    entries = [
+        _ENTRY.format(depth, anchor, words if len(words) <= _MOST_CHARS else f"{words[:_MOST_CHARS]}…")
+        for depth, anchor, words in outline(cleaned)
+    ]
+    return Markup("<ol>{}</ol>").format(Markup().join(entries)) if entries else None

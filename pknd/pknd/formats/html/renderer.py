@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 from concurrent.futures import ThreadPoolExecutor
 
 from pknd.base import log
+from pknd.base.memo import Slot
 from pknd.base.worker import Worker, WorkerFailed
 from pknd.formats.html.diagrams import Diagrams
 from pknd.formats.html.wordings import as_written, framed
@@ -14,6 +16,7 @@ from pknd.formats.html.wordings import as_written, framed
 SECONDS = 3.0
 _START_SECONDS = 30.0
 """A busy machine takes seconds to load the libraries. That is not the fault of the text."""
+_UNDRAWN = '<div class="diagram-source">'
 
 
 class Renderer:
@@ -25,32 +28,50 @@ class Renderer:
         # Waiting texts must not take the threads that all other work shares.
         self._thread = ThreadPoolExecutor(1, "pkn-render")
 
-    async def text(self, text: str, media_type: str | None, title: str = "", *, tasks: str = "") -> str:
+    async def text(
+        self,
+        text: str,
+        media_type: str | None,
+        title: str = "",
+        *,
+        tasks: str = "",
+        slot: Slot[str] | None = None,
+    ) -> str:
         """Render a text of any format as HTML that is not clean yet."""
         if media_type == "text/markdown":
-            return await self.markdown(text, title, tasks=tasks)
+            return await self.markdown(text, title, tasks=tasks, slot=slot)
         if media_type == "text/html":
             return await asyncio.to_thread(framed, text, str, tasks)
         return await asyncio.to_thread(as_written, text, tasks)
 
-    async def markdown(self, text: str, title: str = "", *, tasks: str = "") -> str:
+    async def markdown(
+        self, text: str, title: str = "", *, tasks: str = "", slot: Slot[str] | None = None
+    ) -> str:
         """Render a Markdown text, without a first heading that only repeats the title.
 
         A text that takes too long is returned as it was written, in HTML that says so by its looks.
         With `tasks`, the value of each checkbox is that word, a dash and the number of its line.
-        Conflicts then have room for buttons.
+        Conflicts then have room for buttons. `slot` keeps the result, unless it lacked only time.
         """
+        if slot is not None and slot.value is not None:
+            return slot.value
         reply = self._thread.submit(self._render, text, title, tasks)
         try:
-            return await asyncio.wrap_future(reply)
+            markup = await asyncio.wrap_future(reply)
         except WorkerFailed as error:
             log.event("text.not_rendered", reason=str(error))
             return await asyncio.to_thread(as_written, text, tasks)
+        return markup if slot is None or _UNDRAWN in markup else slot.keep(markup, len(text) + len(markup))
 
     def _render(self, text: str, title: str, tasks: str) -> str:
         if self._worker.pid is None:
             self._worker.ask(b'["", "", ""]')
         return self._diagrams.drawn_in(self._worker.ask(json.dumps([text, title, tasks]).encode()).decode())
+
+    def forget(self) -> None:
+        """Forget the diagrams that were drawn."""
+        with contextlib.suppress(RuntimeError):  # The renderer is closed.
+            self._thread.submit(self._diagrams.forget)
 
     async def close(self) -> None:
         await asyncio.to_thread(self._worker.close)

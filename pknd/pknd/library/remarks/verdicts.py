@@ -25,11 +25,11 @@ from pknd.storage.store.records.lookup import (
     filter_clauses,
     get,
     held_of_row,
-    versions,
 )
 from pknd.storage.store.records.places import folder_moves
 from pknd.storage.store.records.remarks import current_remark, name_of
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.version_list import VersionIds
 
 YEAR_MS = 365 * 24 * 3600 * 1000
 _MARKED = f"{MARKED} AND shown"
@@ -40,7 +40,8 @@ def verdicts_on(
 ) -> tuple[Verdict, ...]:
     """List who has marked an item as still true, out of date or solved, newest first."""
     item, is_question = held.record.item_id, held.record.kind == "question"
-    rows = db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND {_MARKED}", (item,)).fetchall()  # noqa: S608
+    query = f"SELECT {COLUMNS} FROM record INDEXED BY record_marked WHERE item = ? AND {_MARKED}"  # noqa: S608
+    rows = db.execute(query, (item,)).fetchall()
     if not rows:
         return ()
     # Only verdicts on the displayed versions count.
@@ -129,9 +130,16 @@ def base_of_mark(
         return (current_remark(db, answer).record.id,)
     if is_question or answer is not None:
         raise DomainError(ErrorCode.CONFLICT, "this mark is not for questions or comments", "reply instead")
-    if not set(named) <= {cid_text(one.record.id) for one in versions(db, held.record.item_id)}:
+    if not all(_is_version(db, held.record.item_id, one) for one in named):
         raise DomainError(ErrorCode.CONFLICT, "the item has no such version", "read it again")
     return tuple(sorted(set(map(parse_cid, named)) or [held.record.id]))
+
+
+def _is_version(db: sqlite3.Connection, item: Cid, text: str) -> bool:
+    try:
+        return parse_cid(text) in VersionIds(db, item)
+    except ValueError:
+        return False
 
 
 def unconfirmed(

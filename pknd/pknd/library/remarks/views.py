@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection, Sequence
+from collections.abc import Container, Sequence
 from dataclasses import replace
 
 from pkn_protocol.control.items import (
@@ -34,7 +34,7 @@ from pknd.storage.store.records.states import state_of
 
 
 def comments_of(
-    db: sqlite3.Connection, comments: Sequence[Held], view: PeopleView, *, versions: Collection[Cid]
+    db: sqlite3.Connection, comments: Sequence[Held], view: PeopleView, *, versions: Container[Cid]
 ) -> tuple[Comment, ...]:
     """Convert an item's comments to the API's format, oldest first."""
     newest: dict[tuple[AuthorId, Cid], model.Record] = {}
@@ -45,14 +45,19 @@ def comments_of(
         newest[held.record.author, name] = held.record
         names |= dict.fromkeys((held.record.id, *held.record.replaces), name)
     written = times_of(db, [name for (_, name), record in newest.items() if record.id != name])
-    called = {record.author: writer_of(db, view, record) for record in newest.values()}
-    dropped = dropped_versions(db, comments[0].record.item_id) if comments else set()
+    writers = {record.author: record for record in newest.values()}
+    called = {author: writer_of(db, view, record) for author, record in writers.items()}
+    # Most comments are about a few versions, or answer one another.
+    subjects = {one.body.about for one in newest.values() if isinstance(one.body, model.Comment)}
+    answered = {cid for cid in subjects if cid not in versions}
+    if not answered <= names.keys():
+        answered -= dropped_versions(db, comments[0].record.item_id)
     shown = []
     for (author, name), record in newest.items():
         if not isinstance(record.body, model.Comment):
             continue
         about = record.body.about
-        is_reply = about not in versions and about not in dropped and about != record.item
+        is_reply = about in answered and about != record.item
         voucher = view.introducers.get(author)
         comment = Comment(
             cid_text(name),

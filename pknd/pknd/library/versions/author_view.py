@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import AsyncGenerator
+from collections.abc import AsyncGenerator, Callable, Hashable
 from dataclasses import replace
 
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.hidden import inserted
 from pkn_protocol.records.ids import AuthorId
+from pknd.base.memo import Slot
 from pknd.base.services import PayloadContent
 from pknd.formats.capture.syntax.comments import comments_in, without_comments
 from pknd.library.contents.hidden_comments import insertions_of, own_text
@@ -28,8 +29,9 @@ def with_hidden(
     me: AuthorId,
     *,
     in_text: bool,
+    slot_of: Callable[[Hashable], Slot[tuple[str, tuple[str, ...]]]],
 ) -> ItemDetail:
-    """Add the comments that the user hid in an item's text to the item's details."""
+    """Add the comments that the user hid in an item's text to its details. `slot_of` keeps the scan."""
     if detail.text is None:
         return detail
     whole = (
@@ -37,11 +39,12 @@ def with_hidden(
         if isinstance(held, ItemText)
         else own_text(db, files, held, detail.text, me)
     )
-    return replace(
-        detail,
-        text=whole if in_text else without_comments(detail.text, detail.media_type),
-        hidden_comments=comments_in(whole, detail.media_type),
+    slot = slot_of(("hidden", whole, detail.text, detail.media_type))
+    shared, comments = slot.value or slot.keep(
+        (without_comments(detail.text, detail.media_type), comments_in(whole, detail.media_type)),
+        2 * len(whole),
     )
+    return replace(detail, text=whole if in_text else shared, hidden_comments=comments)
 
 
 async def own_payload(

@@ -5,35 +5,39 @@ from __future__ import annotations
 import sqlite3
 from dataclasses import replace
 
-from pkn_protocol.control.items import Contributor, History, Version
+from pkn_protocol.control.items import PAGE_LENGTH, Contributor, History, Version
 from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.model import Item, Record
 from pknd.library.versions.suggestions import accepted_by_version
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.relayed import name_passed_on
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import version_numbers
+from pknd.storage.store.records.version_list import VersionIds, count_versions, numbered_versions
 
 
-def history_of(db: sqlite3.Connection, held: Held, view: PeopleView) -> History:
-    """List the stored versions of an item, newest first."""
+def history_of(db: sqlite3.Connection, held: Held, view: PeopleView, page: int = 0) -> History:
+    """List the stored versions of an item, newest first: one page of them, or all for page 0."""
     item = held.record.item_id
-    found = versions(db, item)
-    numbers = version_numbers(found, item)
-    found.sort(key=lambda one: numbers[one.record.id], reverse=True)
+    total = count_versions(db, item)
+    # The original has the number 1, even if it is missing.
+    highest = total if item in VersionIds(db, item) else total + 1
+    before = highest + 1 - (page - 1) * PAGE_LENGTH
+    found = (
+        numbered_versions(db, item, before=before, limit=PAGE_LENGTH) if page else numbered_versions(db, item)
+    )
     writers = {
         version: Contributor(*writer_of(db, view, comment), own=comment.author == view.me)
         for version, comment in accepted_by_version(db, item).items()
     }
     state = state_of(db, item)
     shapes = (
-        replace(version_of(one, numbers[one.record.id], state, view), suggested_by=writers.get(one.record.id))
-        for one in found
+        replace(version_of(one, number, state, view), suggested_by=writers.get(one.record.id))
+        for number, one in found
     )
-    return History(cid_text(item), tuple(shapes))
+    return History(cid_text(item), tuple(shapes), total)
 
 
 def version_of(held: Held, number: int, state: ItemState, view: PeopleView) -> Version:

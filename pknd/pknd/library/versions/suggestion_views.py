@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from pkn_protocol.control.comments import Comment, SuggestedChange
-from pkn_protocol.control.items import THROUGH_AUTHOR, Contributor, ItemDetail, TextState, WaitingEdits
+from pkn_protocol.control.items import THROUGH_AUTHOR, ItemDetail, TextState, WaitingEdits
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.records.limits import REPLACES
-from pkn_protocol.records.suggestions import ACCEPTED, HEADING
+from pkn_protocol.records.suggestions import HEADING
 from pknd.library.versions.editors import accepting_device, governs, is_admin, way_to_edit
 from pknd.library.versions.item_text import ItemText
 from pknd.library.versions.suggestions import OPEN, edits_by, suggestions_among, with_edits
@@ -43,18 +43,11 @@ def with_suggestions(db: sqlite3.Connection, held: Sequence[Held], shown: Sequen
 
 
 def with_editors(db: sqlite3.Connection, held: Held, detail: ItemDetail, view: PeopleView) -> ItemDetail:
-    """Add to `detail` how the user can edit the item, and who contributed accepted suggestions."""
-    credited = {one.author: one for one in detail.contributors}
-    for one in detail.comments:
-        if one.suggestion is not None and one.suggestion.state == ACCEPTED:
-            credited.setdefault(
-                one.author, Contributor(one.author, one.author_name, one.author_claimed, one.own)
-            )
+    """Add to `detail` how the user can edit the item."""
     state = state_of(db, held.record.item_id)
     way = way_to_edit(db, state, view)
     return replace(
         detail,
-        contributors=tuple(credited.values()),
         editing=way,
         waiting=_waiting(db, held, detail, view) if way == THROUGH_AUTHOR and held.head else None,
         decides=governs(state, view),

@@ -76,8 +76,8 @@ def with_edits(base: ItemText, edits: Sequence[Suggested]) -> ItemText | None:
 def decisions_on(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
     """Map each suggestion on an item to its decision. An acceptance overrides a refusal."""
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM record WHERE item = ? AND {MARKED} AND understood"  # noqa: S608
-        " ORDER BY time DESC, id DESC",
+        f"SELECT {COLUMNS} FROM record INDEXED BY record_marked WHERE item = ? AND {MARKED}"  # noqa: S608
+        " AND understood ORDER BY time DESC, id DESC",
         (item,),
     ).fetchall()
     state = state_of(db, item) if rows else ItemState(item)

@@ -23,6 +23,10 @@ class Topic(IntEnum):
     """A new version that the user wrote, on any device."""
     REMARKS = auto()
     """A new record that is no item, such as a comment or a retraction."""
+    STATES = auto()
+    """The state of any item, such as its title or folder."""
+    REMOVALS = auto()
+    """A record was deleted, and its words may have to be forgotten."""
     MISSING_CONTENTS = auto()
     FLOORS = auto()
     ARRIVALS = auto()
@@ -58,6 +62,8 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
     Topic.ITEMS: tuple(f"{act} WHEN {_IS_ITEM}" for act in _TAKES_EFFECT),
     Topic.OWN_ITEMS: tuple(f"{act} WHEN {_IS_ITEM} AND new.author = {_OWNER}" for act in _TAKES_EFFECT),
     Topic.REMARKS: tuple(f"{act} WHEN NOT (new.kind = 'sealed' OR {_IS_ITEM})" for act in _TAKES_EFFECT),
+    Topic.STATES: ("INSERT ON item_state", "UPDATE ON item_state"),
+    Topic.REMOVALS: ("DELETE ON record",),
     Topic.MISSING_CONTENTS: (
         "INSERT ON payload WHEN NOT new.complete",
         "UPDATE OF complete ON payload WHEN NOT new.complete",

@@ -178,7 +178,7 @@ async def test_versions_can_be_compared_and_brought_back(anna: Inside, browser: 
     await browser.send(f"/items/{item}/edit", title="Stall", text="# Stall\n\nThe flow leaves.", tags="")
     status, page = await browser.get(f"/items/{item}/changes")
     assert status == 200
-    assert "<del>lets go.</del><ins>leaves.</ins>" in page
+    assert "<del>lets go</del><ins>leaves</ins>" in page
     status, page = await browser.send(f"/items/{item}@1/restore")
     assert status == 200
     assert "The flow lets go." in page
@@ -301,7 +301,7 @@ async def test_a_cutting_keeps_its_picture_and_gives_changes_back(
     assert f"/items/{picture}/content" in page
     [cutting] = re.findall(r'name="cutting" value="(\w+)"', (await browser.get(f"/items/{item}"))[1])
     _, page = await browser.send(f"/items/{item}/merge", cutting=cutting)
-    assert "at dawn" in page and "Version 2" in page
+    assert "at dawn" in page and "Version 2" in (await browser.get(f"/items/{item}/history"))[1]
     assert "not the current version" in (await browser.get(f"/items/{item}@1"))[1]
 
 

@@ -145,4 +145,5 @@ async def test_a_page_with_two_versions_at_once_is_similar_only_once(tmp_path: P
         await reads(ben, page, TEXT.replace("230", "240"))
         await bens.send(f"/items/{page}/edit", title="Rye", text=TEXT.replace("230", "250"), base=page)
         assert len((await seen(ben, page)).heads) == 2
-        assert [one.title for one in (await seen(ben, other)).related] == ["Rye"]
+        similar = (await ben.library.items.show(other, fetch=True, timeout_s=20, related=True)).related
+        assert [one.title for one in similar] == ["Rye"]

@@ -16,6 +16,7 @@ _READ = (
     *("/circle/people", "/tree", "/viewed"),
     *("/complete/titles", "/complete/people", "/complete/question", "/pending/{key}/content"),
     *("/items/{item}" + part for part in ("", "/events", "/content", "/small", "/changes")),
+    *("/items/{item}/" + part for part in ("history", "links", "similar")),
 )
 _FORMS = ("/write", "/move", *("/items/{item}/" + part for part in ("edit", "suggest", "merge", "cut")))
 _ACTS = (

@@ -39,7 +39,7 @@ if (document.querySelector("#link")) {
   new MutationObserver(addButtons).observe(note, { childList: true }); // a new version replaces the text
 
   document.addEventListener("click", async ({ target }) => {
-    if (target.matches("#link:not([open]) > summary")) setTimeout(copy, 0, ""); // once it has opened
+    if (target.closest("#link:not([open]) > summary")) setTimeout(copy, 0, ""); // once it has opened
     if (target.matches(".copy-link") && (await copy(`#${encodeURIComponent(target.parentElement.id)}`))) {
       target.setAttribute("aria-label", "Copied");
       setTimeout(() => target.setAttribute("aria-label", target.title), COPIED_MS);

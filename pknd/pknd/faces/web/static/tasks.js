@@ -5,7 +5,7 @@ let unsent = 0;
 function say(words) {
   document.querySelector(".task-note")?.remove();
   if (!words) return;
-  const note = Object.assign(document.createElement("p"), { className: "task-note", role: "alert", textContent: words });
+  const note = Object.assign(document.createElement("p"), { className: "task-note toast", role: "alert", textContent: words });
   // Outside the text, which is replaced when its next version comes.
   document.querySelector("main").append(note);
   document.addEventListener("click", () => note.remove(), { once: true });

@@ -157,8 +157,8 @@ class Remarks:
     ratings: tuple[tuple[AuthorId, int], ...]
 
 
-def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int) -> Remarks:
-    """Read the remarks on an item; `now` in ms since 1970."""
+def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int, comments: bool = True) -> Remarks:
+    """Read the remarks on an item, with or without its `comments`; `now` in ms since 1970."""
     values = {"item": item, "now": now, "latest": now + MOST_AHEAD_MS}
 
     def held(kind: str, condition: str = "1") -> tuple[Held, ...]:
@@ -179,7 +179,7 @@ def remarks_on(db: sqlite3.Connection, item: Cid, *, now: int) -> Remarks:
         {**values, "most": MOST_RATINGS_BY},
     ).fetchall()
     return Remarks(
-        held("comment"),
+        held("comment") if comments else (),
         held("share"),
         held("tagging", BY_KNOWN),
         (count, total),

@@ -1,0 +1,33 @@
+"""The place of one page in a long list of versions, comments or links."""
+
+from __future__ import annotations
+
+from aiohttp import web
+
+from pkn_protocol.control.items import MOST_PAGES, PAGE_LENGTH
+from pkn_protocol.values import value_class
+
+
+@value_class
+class Paging:
+    page: int
+    total: int
+
+    @property
+    def first(self) -> int:
+        return (self.page - 1) * PAGE_LENGTH + 1
+
+    @property
+    def last(self) -> int:
+        return min(self.page * PAGE_LENGTH, self.total)
+
+    @property
+    def pages(self) -> int:
+        return max(-(-self.total // PAGE_LENGTH), 1)
+
+
+def asked_page(request: web.Request) -> int:
+    """Read the parameter `page`. Anything but a number means the first."""
+    typed = request.query.get("page", "")
+    is_number = typed.isascii() and typed.isdecimal() and len(typed) < len(str(MOST_PAGES))
+    return max(int(typed), 1) if is_number else 1

@@ -1,0 +1,119 @@
+"""The links of an item in both directions. They are kept until any item or person changes."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Hashable
+from typing import Any
+
+from pkn_protocol.control.items import PAGE_LENGTH, Cutting, Linked, Reference
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
+from pkn_protocol.records.model import Item, Record
+from pkn_protocol.values import value_class
+from pknd.base.memo import Memo, Slot
+from pknd.library.links.resolved import links_in
+from pknd.library.links.tables import missing_in
+from pknd.library.links.titles import linking_by_name
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.changes import Changes, Topic
+from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.lookup import get, get_row
+from pknd.storage.store.records.overview import linking_rows, names_version
+from pknd.storage.store.records.states import current_version
+
+_TOPICS = (Topic.ITEMS, Topic.REMARKS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.OWN_STATE)
+"""All that can change where a link leads."""
+_MOST_BY_NAME = 5_000
+_LINK_CHARS = 500
+"""The memory that one resolved link takes."""
+
+
+@value_class
+class Outgoing:
+    """Fields of `ItemDetail`."""
+
+    links: tuple[str, ...]
+    linked: tuple[Linked, ...]
+    targets: dict[str, str]
+    missing: tuple[str, ...]
+
+
+@value_class
+class Incoming:
+    """One page of the `count` backlinks, and the copies that people in the user's network have made."""
+
+    backlinks: tuple[Reference, ...]
+    count: int
+    cuttings: tuple[Cutting, ...]
+
+
+class Connections:
+    """Reader of links for one request. Make it before the snapshot that it reads is taken."""
+
+    def __init__(self, memo: Memo, changes: Changes, view: PeopleView) -> None:
+        self._memo, self._since, self._view = memo, memo.clears, view
+        self._stamp = changes.count(*_TOPICS)
+
+    def outgoing(self, db: sqlite3.Connection, record: Record, text: str | None) -> Outgoing:
+        slot: Slot[Outgoing] = self._slot("outgoing", record.id, text is None)
+        if slot.value is not None:
+            return slot.value
+        linked, targets = links_in(db, record, text or "")
+        ids = tuple(map(cid_text, linked_ids(db, record)))
+        found = Outgoing(ids, linked, targets, missing_in(db, record, text or "", targets))
+        return slot.keep(found, _LINK_CHARS * (len(ids) + len(targets) + len(found.missing)))
+
+    def incoming(self, db: sqlite3.Connection, item: Cid, page: int) -> Incoming:
+        slot: Slot[Incoming] = self._slot("incoming", item, page)
+        if slot.value is not None:
+            return slot.value
+        view, rows = self._view, linking_rows(db, item)
+        cuttings = []
+        for record, body in _items(db, list(rows.values())[:PAGE_LENGTH]):
+            if _is_cut_from(db, body, item) and view.distance(record.author, record.audience) is not None:
+                cuttings.append(_cutting(record.item_id, body.title, record.author, view))
+                del rows[record.item_id]
+        cut = {one.id for one in cuttings}
+        by_name = linking_by_name(db, item, most=_MOST_BY_NAME)
+        rows |= {one.record.item_id: one.rowid for one in by_name if cid_text(one.record.item_id) not in cut}
+        backlinks = tuple(
+            Reference(
+                cid_text(record.item_id),
+                body.title,
+                stranger=view.distance(record.author, record.audience) is None,
+                author=did_key(record.author),
+            )
+            for record, body in _items(db, list(rows.values())[(page - 1) * PAGE_LENGTH :][:PAGE_LENGTH])
+        )
+        found = Incoming(backlinks, len(rows), tuple(cuttings))
+        return slot.keep(found, _LINK_CHARS * (len(backlinks) + len(cuttings)))
+
+    def _slot(self, *key: Hashable) -> Slot[Any]:
+        return self._memo.slot(key, since=self._since, stamp=self._stamp)
+
+
+def origin_of(db: sqlite3.Connection, item: Item, view: PeopleView) -> Cutting | None:
+    """Describe the item from which an excerpt was taken. Return None if no such item is stored."""
+    if item.derived_from is None:
+        return None
+    # The version that was cut may be missing; then another one names the item.
+    held = get(db, item.derived_from) or current_version(db, (*item.links, item.derived_from)[0])
+    if held is None or not isinstance(held.record.body, Item):
+        return None
+    return _cutting(held.record.item_id, held.record.body.title, held.record.author, view)
+
+
+def _items(db: sqlite3.Connection, rows: list[int]) -> list[tuple[Record, Item]]:
+    found = (get_row(db, row) for row in rows)
+    return [(one.record, one.record.body) for one in found if one and isinstance(one.record.body, Item)]
+
+
+def _is_cut_from(db: sqlite3.Connection, body: Item, origin: Cid) -> bool:
+    return body.derived_from is not None and (
+        body.links[:1] == (origin,) or names_version(db, origin, body.derived_from)
+    )
+
+
+def _cutting(item: Cid, title: str, author: AuthorId, view: PeopleView) -> Cutting:
+    name, claimed = view.name(author)
+    return Cutting(cid_text(item), title, did_key(author), name, claimed, own=author == view.me)

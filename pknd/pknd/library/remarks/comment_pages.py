@@ -1,0 +1,88 @@
+"""The comments on an item in pages, each with the other comments that its reader needs."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+
+from pkn_protocol.control.items import PAGE_LENGTH
+from pkn_protocol.records.ids import Cid, parse_cid
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.suggestions import ACCEPTED
+from pkn_protocol.values import value_class
+from pknd.library.remarks.verdicts import verdicts_on
+from pknd.library.versions.suggestions import decisions_on, mark_of
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.overview import CommentList
+from pknd.storage.store.records.remarks import name_of
+
+_MOST_ADDED = 2 * PAGE_LENGTH
+"""Comments of other pages that complete the threads of one page, in each direction."""
+_MOST_SEARCHED = 2_000
+"""Later comments that are searched for replies. No index says what a comment answers."""
+
+
+@value_class
+class CommentPage:
+    """`comments` are oldest first. `accepted` are the accepted suggestions of all pages."""
+
+    comments: tuple[Held, ...]
+    count: int
+    accepted: tuple[Record, ...]
+
+
+def comment_page(db: sqlite3.Connection, held: Held, view: PeopleView, page: int, *, now: int) -> CommentPage:
+    """Read one page of comments, counted from the newest. Page 0 has all."""
+    item = held.record.item_id
+    listed = CommentList(db, item, now=now)
+    if not (count := listed.count()):
+        return CommentPage((), 0, ())
+    found = listed.part((page - 1) * PAGE_LENGTH, PAGE_LENGTH) if page else listed.since(-(2**63), count)
+    patches = [one for one in listed.with_patches() if getattr(one.record.body, "patch", None)]
+    decided = decisions_on(db, item) if patches else {}
+    if found and len(found) < count:
+        if page == 1:
+            found += [one for one in patches if one.record.id not in decided][-PAGE_LENGTH:]
+            solutions = (one.answer for one in verdicts_on(db, held, view) if one.answer)
+            found += [one for answer in solutions for one in listed.named(parse_cid(answer))]
+        else:
+            found += _replies(listed, found)
+        found += _answered(listed, found)
+    once = {one.rowid: one for one in found}.values()
+    return CommentPage(
+        tuple(sorted(once, key=lambda one: (one.record.time, one.record.id))),
+        count,
+        tuple(one.record for one in patches if mark_of(decided.get(one.record.id)) == ACCEPTED),
+    )
+
+
+def page_with(db: sqlite3.Connection, item: Cid, comment: Cid, *, now: int) -> int:
+    """Return the number of the page that has a comment; 1 if there is no such comment."""
+    listed = CommentList(db, item, now=now)
+    return next((listed.position(one) // PAGE_LENGTH + 1 for one in listed.named(comment)), 1)
+
+
+def _subjects(comments: Iterable[Held]) -> set[Cid]:
+    """Collect the versions and comments that some comments are about."""
+    return {one.record.body.about for one in comments if isinstance(one.record.body, Comment)}
+
+
+def _answered(listed: CommentList, comments: list[Held]) -> list[Held]:
+    added, asked = list[Held](), set[Cid]()
+    while comments and len(added) < _MOST_ADDED:
+        asked.update(name_of(one.record) for one in comments)
+        wanted = _subjects(comments) - asked
+        asked |= wanted
+        comments = [one for cid in sorted(wanted) for one in listed.named(cid)]
+        added += comments
+    return added[:_MOST_ADDED]
+
+
+def _replies(listed: CommentList, comments: list[Held]) -> list[Held]:
+    names, added = {name_of(one.record) for one in comments}, []
+    for one in listed.since(min(one.record.time for one in comments), _MOST_SEARCHED):
+        if name_of(one.record) not in names and _subjects([one]) <= names:
+            names.add(name_of(one.record))
+            added.append(one)
+    return added[:_MOST_ADDED]

@@ -1,0 +1,92 @@
+"""Counts and pages of an item's comments and backlinks. Only a page's records are decoded."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterator
+
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.records.ids import Cid, short_id
+from pknd.storage.store.records.audience_changes import earlier_items
+from pknd.storage.store.records.links import LINKING
+from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, ITEM_KIND_LIST, VISIBLE, Held, held_of_row
+from pknd.storage.store.records.version_list import VersionIds
+
+_COMMENTS = (
+    "item = :item AND kind = 'comment' AND shown AND time <= :latest AND (expires IS NULL OR expires > :now)"
+    " AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
+)
+
+
+def names_version(db: sqlite3.Connection, item: Cid, cid: Cid) -> bool:
+    """Tell whether an id is that of a version of an item, held or replaced by a held one."""
+    query = (
+        "SELECT 1 FROM replaced CROSS JOIN record ON record.rowid = replaced.record"  # noqa: S608
+        f" WHERE old = ?2 AND +item = ?1 AND +kind IN ({ITEM_KIND_LIST})"
+    )
+    return cid == item or cid in VersionIds(db, item) or bool(db.execute(query, (item, cid)).fetchone())
+
+
+def linking_rows(db: sqlite3.Connection, item: Cid) -> dict[Cid, int]:
+    """Map the shown items that link to an item by its id to their rows: near authors first, newest first."""
+    query = (
+        f"SELECT item, rowid FROM record NOT INDEXED WHERE {LINKING} AND {VISIBLE}"  # noqa: S608
+        f" ORDER BY {BY_KNOWN} DESC, record.time DESC"
+    )
+    found: dict[Cid, int] = {}
+    for name in (item, *(one for old in earlier_items(db, item) for one in (old, short_id(old)))):
+        for linking, row in db.execute(query, (name,)):
+            found.setdefault(linking, row)
+    return found
+
+
+class CommentList:
+    """The comments on an item, newest first. Those of strangers come last, so that spam hides nothing."""
+
+    def __init__(self, db: sqlite3.Connection, item: Cid, *, now: int) -> None:
+        self._db = db
+        self._values = {"item": item, "now": now, "latest": now + MOST_AHEAD_MS}
+
+    def count(self) -> int:
+        return self._count("1")
+
+    def part(self, skip: int, most: int) -> list[Held]:
+        rest = "ORDER BY time DESC, id DESC LIMIT :most OFFSET :skip"
+        found = list(self._held("record_comment", f"{BY_KNOWN} {rest}", most=most, skip=skip))
+        if len(found) < most:
+            skip = 0 if found else max(skip - self._count(BY_KNOWN), 0)
+            # The owner's setting may be missing, which makes the condition null.
+            far = f"{BY_KNOWN} IS NOT 1 {rest}"
+            found += self._held("record_comment", far, most=most - len(found), skip=skip)
+        return found
+
+    def position(self, comment: Held) -> int:
+        """Count the comments that are listed before one."""
+        newer = "(time, id) > (:time, :id)"
+        query = f"SELECT {BY_KNOWN} FROM record WHERE rowid = ?"  # noqa: S608
+        [is_known] = self._db.execute(query, (comment.rowid,)).fetchone()
+        before = f"{BY_KNOWN} {'AND' if is_known else 'OR'} {newer}"
+        return self._count(before, time=comment.record.time, id=comment.record.id)
+
+    def named(self, cid: Cid) -> list[Held]:
+        """Find the current wording of a comment by the id of any of its versions."""
+        rows = "SELECT rowid FROM record WHERE id = :id UNION ALL SELECT record FROM replaced WHERE old = :id"
+        return list(self._held(None, f"rowid IN ({rows})", id=cid))
+
+    def since(self, time: int, most: int) -> list[Held]:
+        """List comments from a time on, oldest first."""
+        later = "time >= :time ORDER BY time, id LIMIT :most"
+        return list(self._held("record_comment", later, time=time, most=most))
+
+    def with_patches(self) -> list[Held]:
+        """List the comments that may suggest a change, oldest first. They have the key `patch`."""
+        return list(self._held("record_patch", "instr(block, CAST('epatch' AS BLOB)) ORDER BY time, id"))
+
+    def _count(self, condition: str, **values: object) -> int:
+        query = f"SELECT count(*) FROM record INDEXED BY record_comment WHERE {_COMMENTS} AND ({condition})"  # noqa: S608
+        return int(self._db.execute(query, self._values | values).fetchone()[0])
+
+    def _held(self, index: str | None, rest: str, **values: object) -> Iterator[Held]:
+        way = "NOT INDEXED" if index is None else f"INDEXED BY {index}"
+        query = f"SELECT {COLUMNS} FROM record {way} WHERE {_COMMENTS} AND {rest}"  # noqa: S608
+        return map(held_of_row, self._db.execute(query, self._values | values).fetchall())
