@@ -42,7 +42,7 @@ def test_two_people_write_read_comment_and_rate(chromium: Browser, friends: Frie
     anna, bruno = friends
     with closing(Visit(chromium, anna)) as hers, closing(Visit(chromium, bruno)) as his:
         page = hers.page
-        page.get_by_role("link", name="Write").click()
+        page.get_by_role("link", name="New page").click()
         page.get_by_label("Title").fill("Starlings before the rain")
         page.get_by_label("Text, in Markdown").fill("Each bird minds its *seven* neighbours.")
         expect(page.locator("[data-shown] em")).to_have_text("seven")
@@ -80,7 +80,7 @@ def test_a_pasted_picture_travels_with_its_note_and_appears_by_itself(
     anna, bruno = friends
     with closing(Visit(chromium, anna)) as hers, closing(Visit(chromium, bruno)) as his:
         page = hers.page
-        page.get_by_role("link", name="Write").click()
+        page.get_by_role("link", name="New page").click()
         page.get_by_label("Title").fill("A flock over the reeds")
         # The toolbar appears with the script that takes pasted files.
         expect(page.get_by_role("toolbar")).to_be_visible()
@@ -96,7 +96,7 @@ def test_an_answer_appears_while_the_asker_types(chromium: Browser, friends: Fri
     anna, bruno = friends
     with closing(Visit(chromium, anna)) as hers, closing(Visit(chromium, bruno)) as his:
         home = his.page.url
-        hers.page.get_by_role("link", name="Write").click()
+        hers.page.get_by_role("link", name="New page").click()
         hers.page.get_by_label("Title").fill("Where do swifts sleep?")
         hers.page.get_by_label("What it is").select_option("question")
         hers.page.get_by_role("button", name="Publish for Bruno").click()
@@ -164,15 +164,15 @@ def test_everything_that_matters_works_without_scripts(chromium: Browser, friend
     anna, _ = friends
     with closing(Visit(chromium, anna, java_script_enabled=False)) as visit:
         page = visit.page
-        page.get_by_role("link", name="Write").click()
+        page.get_by_role("link", name="New page").click()
         page.get_by_label("Title").fill("Rye bread")
         page.get_by_label("Text, in Markdown").fill("Rye needs more water than wheat.")
         page.get_by_text("Only me").click()
         page.get_by_role("button", name="Keep it for myself").click()
         expect(page.get_by_text("Only you can read this.")).to_be_visible()
         page.get_by_label("Search").fill("rye")
-        page.get_by_role("button", name="Search").click()
-        expect(page.get_by_role("link", name="Rye bread")).to_be_visible()
+        page.keyboard.press("Enter")
+        expect(page.locator(".results").get_by_role("link", name="Rye bread")).to_be_visible()
 
 
 def test_a_note_is_passed_on(chromium: Browser, friends: Friends) -> None:
@@ -228,6 +228,7 @@ def test_every_page_fits_and_can_be_read_by_all(
         "/folders",
         "/circles",
         "/devices",
+        "/viewed",
     ]
     # The checker is a script that the page's own policy would refuse.
     with closing(Visit(chromium, anna, bypass_csp=True, viewport=viewport, color_scheme=scheme)) as visit:
@@ -242,7 +243,7 @@ def test_results_follow_the_typed_words(chromium: Browser, friends: Friends) -> 
     anna, _ = friends
     anna.publish("# Nightjars\n\nThey hunt at dusk.")
     with closing(Visit(chromium, anna)) as visit:
-        field, results = visit.page.locator("[data-live]"), visit.page.locator(".found.live")
+        field, results = visit.page.locator("#q"), visit.page.locator(".found.live")
         field.press_sequentially("nightjars")
         results.get_by_role("link", name="Nightjars").wait_for()
         field.fill("")
@@ -254,7 +255,7 @@ def test_the_arrow_waits_for_the_results_of_the_typed_words(chromium: Browser, f
     for title in ("Owls", "Larks"):
         anna.publish(f"# {title}")
     with closing(Visit(chromium, anna)) as visit:
-        field, results = visit.page.locator("[data-live]"), visit.page.locator(".found.live")
+        field, results = visit.page.locator("#q"), visit.page.locator(".found.live")
         field.fill("owls")
         expect(results).to_contain_text("Owls")
         with slow_daemon(visit.page):

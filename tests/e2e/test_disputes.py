@@ -77,7 +77,7 @@ async def test_witnesses_who_are_out_tell_the_member_who_was_away(office: Office
         assert "aero has no admin left" in said and "pkn circle continue aero" in said
         assert "Anna removed Bruno" in said and "Bruno removed Anna" in said
     page = await start_page(dario)
-    assert "Anna removed Bruno" in page and "Continue the circle" in page
+    assert "Anna removed Bruno" in page and "Continue the team" in page
     await office.start(bruno)
     await meet(bruno, dario)
     await write(dario, "Afterwards", "aero")

@@ -1,4 +1,4 @@
-"""Dragging pages and folders in a real browser."""
+"""Moving pages and folders by mouse and keyboard in a real browser."""
 
 from __future__ import annotations
 
@@ -26,16 +26,31 @@ def test_pages_and_folders_are_dragged_to_a_position_and_into_a_folder(chromium:
         page = visit.page
         go(page, urljoin(page.url, "/circle?name=team"))
 
-        def drag(name: str, onto: str, y: int, *rows: str) -> None:
-            source, target = (page.locator(".tree").get_by_text(one, exact=True) for one in (name, onto))
+        tree = page.locator("#places [data-tree='circle=team']")
+        rows = tree.locator("[data-key]:not([data-key='/']):visible")
+
+        def drag(name: str, onto: str, y: int, *expected: str) -> None:
+            source, target = (tree.get_by_role("link", name=one, exact=True) for one in (name, onto))
             source.drag_to(target, target_position={"x": 40, "y": y})
-            expect(page.locator(".tree li > a")).to_have_text(list(rows))
-            page.wait_for_load_state()
+            expect(rows).to_have_text(list(expected))
+            expect(source).to_be_focused()
+
+        def press(key: str, *expected: str) -> None:
+            page.keyboard.press(key)
+            expect(rows).to_have_text(list(expected))
 
         drag("Zoo", "Bikes", 2, "Zoo", "Bikes", "hr", "it")
         drag("it", "Zoo", 24, "Zoo", "it", "Bikes", "hr")
-        drag("Zoo", "hr", 14, "it", "Bikes", "hr")
-        drag("hr", "it", 14, "it", "Bikes")
+        press("ArrowRight", "Zoo", "it", "VPN", "Bikes", "hr")
+        press("ArrowLeft", "Zoo", "it", "Bikes", "hr")
+        press("Control+Shift+ArrowDown", "Zoo", "Bikes", "it", "hr")
+        page.keyboard.press("ArrowDown")
+        press("Control+Shift+ArrowRight", "Zoo", "Bikes", "it", "hr", "VPN")
+        press("Control+Shift+ArrowLeft", "Zoo", "Bikes", "it", "VPN", "hr")
+        expect(page.locator(".toast")).to_have_text("Moved “hr” after “it”.")
+        expect(page.locator("#pages span[dir]")).to_have_text(["Zoo", "Bikes", "it", "hr"])
+        drag("Zoo", "hr", 14, "Bikes", "it", "VPN", "hr", "Leave", "Zoo")
+        drag("hr", "it", 14, "Bikes", "it", "hr", "VPN")
         entries = anna.pkn("list", "--tree", "--circle", "team")["entries"]
         assert [one["title"] for one in entries if one["folder"] == "/it/hr"] == ["Leave", "Zoo"]
         visit.close()

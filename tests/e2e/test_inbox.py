@@ -155,7 +155,7 @@ async def test_a_verdict_stays_with_its_version(office: Office, page: Browser) -
     tunnel = await reaches(await write(anna, "# Tunnel\n\nIt is in hall 2."), bruno, chiara)
     await reaches(await say(bruno, tunnel, mark="still-true"), anna, chiara)
     assert (await say(bruno, tunnel, mark="still-true")).unchanged
-    assert "Still true</strong>: Bruno" in (await page.get("/search?q=hall&only=here"))[1]
+    assert ">Still true<" in (await page.get("/search?q=hall&only=here"))[1]
     await page.send(f"/items/{tunnel}/verdict", mark="out-of-date", base=tunnel, text="It moved.")
     await settle()
     assert await inbox(anna) == [("Chiara", "out-of-date", 1), ("Bruno", "still-true", 1)]

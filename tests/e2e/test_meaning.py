@@ -115,7 +115,7 @@ async def test_a_friends_notes_are_found_in_other_words(
         [hit] = (await ask(anna, "Where can I park my car at the office?")).hits
         assert hit.passage and "may leave their vehicles" in hit.passage
         assert not hit.by_meaning
-        assert "found by meaning" in (await browser.get(f"/search?q={DAYS_OFF}"))[1]
+        assert "Similar meaning" in (await browser.get(f"/search?q={DAYS_OFF}"))[1]
         assert "Vacation" not in (await browser.get(f"/search?part=list&q={DAYS_OFF}"))[1]
         experts = await anna.daemon.library.discovering.who(WhoRequest(DAYS_OFF))
         assert [one.author_name for one in experts.people] == ["Bruno"]

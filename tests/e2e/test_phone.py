@@ -93,7 +93,8 @@ def work(phone):
     phone.locator("#comment").fill("And ridge lift.")
     phone.get_by_role("button", name="Comment", exact=True).tap()
     phone.locator("p", has_text="And ridge lift.").wait_for()
-    phone.get_by_role("link", name="Write", exact=True).tap()
+    phone.get_by_role("button", name="Menu").tap()
+    phone.get_by_role("link", name="New page", exact=True).tap()
     phone.wait_for_url("**/write*")
     phone.locator("#title").fill("Hangar")
     phone.locator("#files").set_input_files(

@@ -190,10 +190,11 @@ async def test_a_refused_removal_is_forgotten_in_the_section_too(team: list[Memb
 async def test_a_section_is_made_and_changed_in_the_browser(team: list[Member]) -> None:
     anna, _, chiara, dario, _ = team
     async with browser_of(anna.daemon) as browser:
-        assert "Make a restricted section" in (await browser.get("/circle?name=aero"))[1]
+        assert "Make a restricted section" in (await browser.get("/circle/people?name=aero"))[1]
         _, page = await browser.send("/circles/new", name="<board>", team="aero", person=key(chiara))
-        assert "A restricted section of" in page and "<board>" not in page
-        assert "Add a member of aero" in page and key(dario) in page and "Make a link" not in page
+        assert "restricted section of" in page and "<board>" not in page
+        _, page = await browser.get("/circle/people?name=<board>")
+        assert "Add members of aero" in page and key(dario) in page and "Make a link" not in page
         assert "section of aero" in (await browser.get("/circles"))[1]
         _, page = await browser.send("/circles/remove", name="aero", person=key(chiara), sure="yes")
         assert "also out of its section &lt;board&gt;" in page

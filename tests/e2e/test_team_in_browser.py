@@ -14,7 +14,7 @@ from tests.support.harness import Node, running, wait_for
 __all__ = ["chromium"]
 
 pytestmark = [pytest.mark.needs("chromium"), pytest.mark.long]
-AERO = "/circle?name=aero"
+AERO, PEOPLE = "/circle?name=aero", "/circle/people?name=aero"
 
 
 def press(page: Page, button: str) -> None:
@@ -30,12 +30,14 @@ def visit(page: Page, path: str, words: str) -> None:
     wait_for(words, is_there)
 
 
-def change(page: Page, summary: str, button: str, person: str | None = None) -> None:
-    visit(page, AERO, summary)
-    page.locator("summary", has_text=summary).click()
-    if person is not None:
-        page.locator("details[open] select").select_option(label=person)
-    press(page, button)
+def change(page: Page, *buttons: str) -> None:
+    def is_offered() -> bool:
+        go(page, urljoin(page.url, PEOPLE))
+        return page.get_by_role("button", name=buttons[0], exact=True).count() > 0
+
+    wait_for(buttons[0], is_offered)
+    for one in buttons:
+        press(page, one)
 
 
 def test_a_team_is_founded_handed_over_and_continued(chromium: Browser, tmp_path: Path) -> None:
@@ -44,34 +46,36 @@ def test_a_team_is_founded_handed_over_and_continued(chromium: Browser, tmp_path
         narrow, allowed = {"width": 390, "height": 800}, ["clipboard-read", "clipboard-write"]
         visits = [Visit(chromium, one, viewport=narrow, permissions=allowed) for one in nodes]
         anna, bruno, chiara, dario = (one.page for one in visits)
-        visit(anna, "/circles", "Make a circle")
+        visit(anna, "/circles", "Start a team")
         anna.fill("#name", "aero")
-        press(anna, "Make the circle")
+        press(anna, "Start the team")
         nodes[0].publish("# The wind tunnel\n\nBook it a day ahead.", "--to", "aero")
-        visit(anna, AERO, "On one machine only")
+        visit(anna, PEOPLE, "On one machine only")
+        press(anna, "New link")
         press(anna, "Make a link")
         press(anna, "Copy")
         link = anna.evaluate("navigator.clipboard.readText()")
         for guest in (bruno, chiara, dario):
-            visit(guest, "/circles", "Join with a link")
+            visit(guest, "/circles", "Join with an invitation link")
             guest.fill("#link", link)
             press(guest, "Join")
             visit(guest, AERO, "The wind tunnel")
-        change(anna, "Name an admin", "Make them an admin", "Bruno")
+        visit(anna, PEOPLE, "4 members")
+        anna.get_by_label("Role of Bruno").select_option("admin")
         press(anna, "Yes, go ahead")
-        expect(anna.get_by_role("status")).to_contain_text("Admins are equal")
-        change(bruno, "End 1 open link", "End all links")
-        change(anna, "Leave the circle", "Leave it")
+        expect(anna.locator("main [role=status]")).to_contain_text("Admins are equal")
+        change(bruno, "End all links")
+        change(anna, "Leave the team…", "Leave it")
         visit(chiara, AERO, "3 people")
-        change(chiara, "If all admins have gone for good", "Continue the circle")
+        change(chiara, "If all admins have gone for good…", "Continue the team")
         press(chiara, "Yes, go ahead")
         visit(dario, "/", "asks you to come along")
-        visit(dario, AERO, "Chiara continues this circle")
+        visit(dario, AERO, "Chiara continues this team")
         press(dario, "Come along")
         press(dario, "Yes, go ahead")
         visit(dario, AERO, "2 people")
-        change(chiara, "Remove a person", "Remove them", "Dario")
-        visit(dario, "/circles", "You are in no circle")
+        change(chiara, "Remove Dario…", "Remove Dario")
+        visit(dario, "/circles", "You are in no team")
         visit(chiara, AERO, "The wind tunnel")
         for one in visits:
             one.close()

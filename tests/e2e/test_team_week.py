@@ -50,7 +50,7 @@ def test_a_team_keeps_its_handbook(chromium: Browser, tmp_path: Path) -> None:
         assert "Rename" not in dario.inner_text("main"), "naming a colleague would trust them"
 
         anna.pkn("circle", "remove", "aero", "Chiara")
-        visit(dario, "/", "is no longer in the circle")
+        visit(dario, "/", "is no longer in the team")
         visit(dario, "/folder?circle=aero&path=/Workshop", "Wing repair")
         follow(dario, "Wing repair")
         assert "stranger" not in dario.inner_text("main"), "Chiara wrote it as a member"
@@ -65,6 +65,7 @@ def test_a_team_keeps_its_handbook(chromium: Browser, tmp_path: Path) -> None:
 
 def edit_at_once(chiara: Page, dario: Page, anna: InsideNode) -> None:
     for page, old, new in ((chiara, "9:30", "10:00"), (dario, "Sweep", "Vacuum")):
+        visit(page, "/search?q=wind+tunnel")
         follow(page, "Wind tunnel")
         expect(page.get_by_role("link", name="Edit", exact=True)).to_be_in_viewport()
         follow(page, "Edit")
@@ -122,7 +123,7 @@ def suggest_and_ask(dario: Page, bruno: InsideNode) -> None:
     visit(dario, dario.url, "The password is")
 
     visit(dario, AERO)
-    follow(dario, "Ask a question")
+    follow(dario, "Ask")
     dario.fill("#title", "Who takes receipts?")
     read(dario, "Submit your receipts")
     press(dario, "Publish for aero")

@@ -24,7 +24,7 @@ async def test_a_circle_is_made_written_for_changed_and_deleted(anna: Inside, br
     status, page = await browser.send("/circles/new", name=name, person=bruno)
     assert status == 200
     assert name not in page
-    assert "already have a circle" in (await browser.send("/circles/new", name=name))[1]
+    assert "already have a team" in (await browser.send("/circles/new", name=name))[1]
     assert 'value="&lt;b&gt; &amp; c?" checked' in (await browser.get("/write?to=%3Cb%3E+%26+c%3F"))[1]
     assert 'id="to-all" checked' not in (await browser.get("/write?to=public"))[1]
 
@@ -35,10 +35,10 @@ async def test_a_circle_is_made_written_for_changed_and_deleted(anna: Inside, br
     assert "Sowing" in page
     assert "reads what came after joining" in page
     await browser.send("/circles/remove", name=name, person=bruno)
-    assert "Chiara; 1 note" in (await browser.get("/circles"))[1]
+    assert "Chiara; 1 page" in (await browser.get("/circles"))[1]
     assert "Chiara reads all of" in (await browser.send("/circles/admin", name=name, person=chiara))[1]
     assert "cannot be undone" in (await browser.send("/circles/delete", name=name))[1]
-    assert "in no circle" in (await browser.send("/circles/delete", name=name, sure="yes"))[1]
+    assert "in no team" in (await browser.send("/circles/delete", name=name, sure="yes"))[1]
     status, page = await browser.send("/write", title="Late", text="It stays in the form.", to=name)
     assert status == 422
     assert "It stays in the form." in page
@@ -66,7 +66,7 @@ async def test_links_are_made_and_pasted_and_a_circle_becomes_the_default(
         await published(anna, "# Handbook", "aero")
         _, page = await browser.send("/invitations", circle="aero", lasts="month")
         await b.network.joins.join(JoinRequest(page))
-        assert "joined the circle <bdi>aero" in (await browser.get("/"))[1]
+        assert "joined the team <bdi>aero" in (await browser.get("/"))[1]
         _, page = await browser.send("/circles/add", name="aero", person="Bruno", called="Bruno B")
         assert "Bruno B</a>" in page
         await reaches(
@@ -79,10 +79,11 @@ async def test_links_are_made_and_pasted_and_a_circle_becomes_the_default(
         _, page = await browser.send("/invitations", circle="aero", lasts="day")
         await b.network.joins.join(JoinRequest(page))
         assert "asks to come back" in (await browser.get("/circle?name=aero"))[1]
+        assert "Decline" in (await browser.get("/circle/people?name=aero"))[1]
 
         await b.social.circles.new("sales", CircleRequest())
         link = await b.network.invitations.invite(InviteRequest(circle="sales"))
-        assert "by default" in (await browser.send("/connect", address=link.invitation))[1]
+        assert "Welcome to <bdi>sales" in (await browser.send("/connect", address=link.invitation))[1]
         await browser.send("/circles/default", name="sales")
         assert 'value="sales" checked' in (await browser.get("/write"))[1]
         assert 'value="sales" selected' in (await browser.get("/machine"))[1]

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import json
 import re
 
 from tests.support.folders import imported, write
-from tests.support.page import anna, browser
+from tests.support.page import anna, browser, part_of
 
 __all__ = ["anna", "browser"]
 
@@ -21,11 +22,11 @@ async def test_a_handbook_is_browsed_written_into_and_rearranged(anna, browser, 
     await browser.send("/circles/new", name="team")
     await imported(anna, write(tmp_path / "book", FILES), audience="team")
     assert 'href="/circle?name=team"' in (await browser.get("/tags"))[1]
-    assert "3 notes" in (await browser.get("/"))[1]
+    assert "3 pages" in (await browser.get("/"))[1]
     for address in ("/circle?name=team", "/mine", "/recent?circle=team"):
         _, page = await browser.get(address)
         assert "Welcome" in page
-        assert "calendar" not in page.partition("On one machine only")[0]
+        assert "calendar" not in page
         assert "path=/img" not in page
     assert "All about staff." in (await browser.get("/folder?circle=team&path=/hr"))[1]
 
@@ -45,19 +46,20 @@ async def test_a_handbook_is_browsed_written_into_and_rearranged(anna, browser, 
     _, page = await browser.send("/move?circle=team&path=/staff", **form)
     assert re.findall(r"<h[12][^>]*>(?:<a[^>]*>)?(Our.*?|People)<", page) == ["Our &lt;staff&gt;"]
     assert 'value="after:/staff/us/">After us<' in (await browser.get(f"/move?item={note[1]}"))[1]
-    drag = {"position": "after:/staff/us/", "viewed_folder": "/staff"}
-    _, page = await browser.send(f"/move?circle=team&item={note[1]}", **drag)
-    assert re.findall(r'data-key="(.*?)"', page) == [
-        "/staff/us/",
-        note[1],
-        "/",
-        "/staff/",
-        "/staff/us/",
-        note[1],
-    ]
+    drag = {"position": "after:/staff/us/", "viewed": "/folder?circle=team&path=/staff"}
+    assert json.loads((await browser.send(f"/move?circle=team&item={note[1]}", **drag))[1])["onward"] is None
+    _, page = await browser.get(drag["viewed"])
+    assert part_of(page, "pages").xpath(".//@data-key") == ["/staff/us/", note[1]]
+    assert part_of(page, "places").xpath(".//@data-key") == ["/", "/", "/staff/", "/staff/us/", note[1]]
+    # The view of a folder follows it, and a refusal comes in words.
+    drag = {"folder": "/us", "viewed": "/folder?circle=team&path=/staff/us"}
+    _, answer = await browser.send("/move?circle=team&path=/staff/us/", **drag)
+    assert json.loads(answer)["onward"] == "/folder?circle=team&path=/us"
+    assert json.loads((await browser.send("/move?circle=team&path=/staff/us/", **drag))[1])["warnings"]
     assert "Stay home." in (await browser.send(f"/move?item={note[1]}", folder=""))[1]
     assert (
-        "Leave" not in (await browser.get("/folder?circle=team&path=/staff"))[1].partition('class="tree"')[0]
+        "Leave"
+        not in part_of((await browser.get("/folder?circle=team&path=/staff"))[1], "main").text_content()
     )
     for address in ("/write", f"/move?item={note[1]}"):
         status, page = await browser.send(address, text="Odd", to="team", folder="../x")

@@ -8,7 +8,6 @@ from pathlib import Path
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.summaries import ListFilter
-from pkn_protocol.records.ids import did_key
 from pknd.daemon import Daemon
 from tests.support.authoring import TEXT, friends, has_states, reads, seen, text_of
 from tests.support.folders import write
@@ -116,11 +115,9 @@ async def test_a_page_counts_for_its_first_author_after_a_colleague_has_edited_i
         await anns.send("/write", title="Who has the key?", text="", to="team", kind="question")
         page, _ = await arrived(ben, "List"), await arrived(ben, "Who has the key?")
         await bens.send(f"/items/{page}/edit", title="List", text="- milk", base=page)
-        _, people = await bens.get("/people")
-        assert f'has written <a href="/people/{did_key(ann.social.people.view.me)}">2 notes' in people
+        assert "Ann friend 2 pages" in await words(bens, "/people")
         assert [one.items for one in (await ben.network.directory.peers()).peers] == [2]
-        assert "Ann trusted List" in (found := await words(bens, "/search?q=milk&only=here"))
-        assert "changed by you" in found
+        assert "Ann, changed by you" in await words(bens, "/search?q=milk&only=here")
         assert "By Ann; last changed by you" in await words(bens, f"/items/{page}")
 
 

@@ -194,7 +194,7 @@ async def test_the_browser_changes_roles_and_offers_a_reader_no_edit(tmp_path: P
         _, shown = await admin.send("/circles/role", name=CIRCLE, person="Dario", role="admin")
         assert "Go ahead?" in shown
         _, shown = await admin.send("/circles/role", name=CIRCLE, person="Dario", role="reader")
-        assert "<small>reader</small>" in shown and "for readers" in shown
+        assert '"reader" selected' in shown and '"Joins as">Reader' in shown
         await settle()
 
         circle, item = (
@@ -202,6 +202,8 @@ async def test_the_browser_changes_roles_and_offers_a_reader_no_edit(tmp_path: P
             (await reader.get(f"/items/{rota}"))[1],
         )
         assert "You are a reader here" in circle and "Suggest a change" in item
+        # The sidebar's "New page" leads to the reader's own notes.
+        circle, item = (one.partition('<header class="bar">')[2] for one in (circle, item))
         for act in ("New page", "Ask a question", '/edit"', "/move", "/retract", "/erase", "/readers"):
             assert act not in circle + item, act
         assert "to-circle" not in (await reader.get(f"/write?to={CIRCLE}"))[1]

@@ -38,7 +38,9 @@ for (const choice of document.querySelectorAll("select[data-sends]")) {
   });
   choice.addEventListener("change", () => {
     if (!byArrows) choice.form?.requestSubmit();
-    else for (const button of document.querySelectorAll(`[data-fallback="${choice.form?.id}"]`)) button.removeAttribute("hidden");
+    else
+      for (const button of document.querySelectorAll(`[data-fallback="${choice.form?.id}"]`))
+        button.removeAttribute("hidden");
   });
 }
 for (const button of document.querySelectorAll("[data-fallback]")) button.setAttribute("hidden", "");

@@ -97,7 +97,8 @@ async function move(row, side, target) {
  */
 function sideOf(row, target, y) {
   const key = keyOf(target);
-  if (treeOf(row) !== treeOf(target) || key === keyOf(row) || (isFolder(row) && key.startsWith(keyOf(row)))) return null;
+  if (treeOf(row) !== treeOf(target) || key === keyOf(row) || (isFolder(row) && key.startsWith(keyOf(row))))
+    return null;
   if (key === "/") return "into";
   const { top, height } = target.getBoundingClientRect();
   const part = (y - top) / height;

@@ -22,7 +22,8 @@ export async function unfold(folder, open) {
   if (!open) query.set("closed", "1");
   const answer = await fetch(`/tree?${query}`).catch(() => null);
   // After a failure the link to the folder's own view stays.
-  if (open && answer?.ok && list.querySelector(":scope > [data-unloaded]")) list.innerHTML = await answer.text();
+  if (open && answer?.ok && list.querySelector(":scope > [data-unloaded]"))
+    list.innerHTML = await answer.text();
 }
 
 scroller?.addEventListener("click", ({ target }) => {
@@ -34,7 +35,9 @@ scroller?.addEventListener("keydown", (event) => {
   const row = event.target;
   if (event.ctrlKey || event.metaKey || event.altKey || event.shiftKey) return;
   if (!(row instanceof HTMLElement && row.matches(".entry"))) return;
-  const rows = [...scroller.querySelectorAll("a")].filter((one) => one.matches(".entry") && one.checkVisibility());
+  const rows = [...scroller.querySelectorAll("a")].filter(
+    (one) => one.matches(".entry") && one.checkVisibility(),
+  );
   const at = rows.findIndex((one) => one === row);
   const folder = folderOf(row);
   const opens = event.key === "ArrowRight";
@@ -67,5 +70,6 @@ scroller?.addEventListener("scroll", () => sessionStorage.setItem("sidebar", Str
 });
 
 for (const list of document.querySelectorAll("details[open] > [data-rows]:has(> [data-unloaded])")) {
-  if (list.parentElement instanceof HTMLDetailsElement && list.checkVisibility()) unfold(list.parentElement, true);
+  if (list.parentElement instanceof HTMLDetailsElement && list.checkVisibility())
+    unfold(list.parentElement, true);
 }
