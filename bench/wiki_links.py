@@ -13,7 +13,7 @@ import os
 import re
 import tempfile
 import zipfile
-from collections import Counter, defaultdict
+from collections import Counter, defaultdict, deque
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache
 from itertools import pairwise
@@ -146,8 +146,9 @@ def measure(wiki: Path, addresses: Sequence[str]) -> bool:
             trust_each_other(author, colleague)
             colleague.connect(author)
             author.pkn("circle", "new", "team", "Bruno")
-            former = [word for address in addresses for word in ("--former-address", address)]
-            author.pkn("import", str(wiki), "--to", "team", "--kind", "page", "--yes", *former)
+            request = {"paths": [str(wiki)], "audience": "team", "pages": True, "former_addresses": addresses}
+            # The harness gives a command only a minute.
+            deque(author.control.stream("POST", "/v1/import", body=request), maxlen=0)
             held = "SELECT id FROM record WHERE audience IS NOT 'private' AND audience NOT NULL"
             sent = set(author.asked_of_disk(held + " AND kind IN ('note', 'page', 'file', 'place')"))
             wait_for(

@@ -5,12 +5,12 @@ from __future__ import annotations
 import html
 import re
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Container, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import TITLE_BYTES
-from pkn_protocol.records.paths import TOP, trail
+from pkn_protocol.records.paths import TOP, UNFIT, path_problem, trail, typed_path
 from pknd.library.editing.ranks import Key
 
 _MOST_LINE_CHARS = 2000
@@ -86,6 +86,40 @@ def titles(chapters: Sequence[Chapter], spots: Mapping[Cid, Spot]) -> dict[str, 
         elif free := [path for path in whole if path != TOP and path not in found]:
             found[free[0]] = one.label
     return {path: label for path, label in found.items() if path != TOP and label}
+
+
+def section_folders(
+    chapters: Sequence[Chapter], spots: Mapping[Cid, Spot], new: Container[Cid]
+) -> dict[Cid, str]:
+    """Choose folders for the `new` pages of a wiki whose files lie in one folder, by the lines above them.
+
+    A section that has pages already keeps their folder, wherever people have put it.
+    """
+    own = [None if one.item is None else spots.get(one.item) for one in chapters]
+    listed = sum(spot is not None and not spot.is_front for spot in own)
+    found: dict[Cid, str] = {}
+    above: list[tuple[int, str]] = []  # The end of each open section, and its folder.
+    top = next(
+        (spot.folder for one, spot in zip(chapters, own, strict=True) if spot and one.item in new), TOP
+    )
+    for at, (one, spot) in enumerate(zip(chapters, own, strict=True)):
+        above = [section for section in above if section[0] > at]
+        end = next((to for to in range(at + 1, len(own)) if chapters[to].depth <= one.depth), len(own))
+        inner = [
+            (chapters[to].item, page) for to in range(at, end) if (page := own[to]) and not page.is_front
+        ]
+        if one.label and (2 if spot else 0) < len(inner) < listed:
+            earlier = [page.folder for item, page in inner if item not in new]
+            path = typed_path(
+                f"{above[-1][1] if above else top}/{UNFIT.sub('-', one.label.replace('/', '-'))}"
+            )
+            if earlier:
+                above.append((end, min(earlier, key=len)))
+            elif path_problem(path) is None:
+                above.append((end, path))
+        if above and spot and not spot.is_front and one.item is not None and one.item in new:
+            found[one.item] = above[-1][1]
+    return {item: path for item, path in found.items() if path != spots[item].folder}
 
 
 def plain_label(label: str) -> str:

@@ -246,7 +246,9 @@ class Importer:
             async for progress in leave_notices(self._env.store, self._publisher, pairs):
                 yield progress
             books = [] if done.is_volume_full else [*named, *(ZIPPED_FOLDERS if unfolded.exports else ())]
-            async with aclosing(order_tree(self._env, self._publisher, survey, books, since)) as ordering:
+            is_named = request.pages and not planned.placing.nameless
+            ordering = order_tree(self._env, self._publisher, survey, books, since, makes_folders=is_named)
+            async with aclosing(ordering):
                 async for said in ordering:
                     if isinstance(said, Progress):
                         yield said

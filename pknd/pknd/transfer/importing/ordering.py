@@ -11,7 +11,7 @@ import asyncio
 import json
 import os
 import sqlite3
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, Container, Sequence
 from contextlib import aclosing
 from difflib import SequenceMatcher
 from functools import cache, partial
@@ -26,7 +26,7 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.targets import name_key
 from pknd.formats.capture.sites.navigation import Entry
-from pknd.library.editing.filing import Filing, obstacle, place_items, set_folders
+from pknd.library.editing.filing import Filing, file_items, obstacle, place_items, set_folders
 from pknd.library.editing.ranks import Key, new_ranks
 from pknd.library.links.tables import targets_in
 from pknd.library.publishing.publisher import Publisher
@@ -42,17 +42,36 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader, whole_tree
 from pknd.storage.store.settings import get_setting, put_setting
 from pknd.storage.store.sources.source_files import path_of, source_at
-from pknd.transfer.importing.book_outline import Chapter, Spot, orders, plain_label, read_chapters, titles
+from pknd.transfer.importing.book_outline import (
+    Chapter,
+    Spot,
+    orders,
+    plain_label,
+    read_chapters,
+    section_folders,
+    titles,
+)
 from pknd.transfer.importing.survey import Survey
 
 _CONTENTS = "SUMMARY.md"
 _NAVIGATION = "the navigation"
+_MOST_UNFILED = 15
+"""So few pages are taken in at a glance, and folders would only hide them."""
 
 
 async def order_tree(
-    env: Environment, publisher: Publisher, survey: Survey, roots: Sequence[Path], since: int
+    env: Environment,
+    publisher: Publisher,
+    survey: Survey,
+    roots: Sequence[Path],
+    since: int,
+    *,
+    makes_folders: bool,
 ) -> AsyncGenerator[Progress | FileNote, None]:
-    """Apply the navigations that an import has met below `roots`, after an import that began at `since`."""
+    """Apply the navigations that an import has met below `roots`, after an import that began at `since`.
+
+    With `makes_folders`, the sections of a wiki without folders become folders.
+    """
     store, people = env.store, publisher.people
 
     def is_new(db: sqlite3.Connection, item: Cid | None) -> bool:
@@ -76,10 +95,23 @@ async def order_tree(
         old = None if noted is None else _unpacked(noted)
         return _Planner(db, people, env.now(), hides_labels=True).plan(None, old, new), packed
 
+    def sections(db: sqlite3.Connection, entries: Sequence[Entry]) -> dict[Cid, str]:
+        chapters = [_chapter(db, survey, one) for one in entries]
+        new = {one.item for one in chapters if one.item and is_new(db, one.item)}
+        return _Planner(db, people, env.now()).sections(chapters, new) if new else {}
+
     plans = {}
     for place, entries in await asyncio.to_thread(_navigations, survey) if roots else ():
         key = f"navigation:{_hash(str(place))}"
         plans[key] = partial(plan_site, entries=entries, key=key)
+        pages = [one.page for one in entries if one.page]
+        if makes_folders and len(pages) > _MOST_UNFILED and len({page.parent for page in pages}) == 1:
+            async with aclosing(
+                file_items(store, publisher, await store.read(partial(sections, entries=entries)))
+            ) as moves:
+                async for move in moves:
+                    if isinstance(move, Progress):
+                        yield move
     for file, held in await store.read(partial(_contents_in, roots=roots)):
         key = f"contents:{held.record.item_id.hex()}"
         plans[key] = partial(plan, file=file, held=held, key=key)
@@ -121,10 +153,7 @@ class _Planner:
             if tree != OWN_TREE and audience not in (None, tree):
                 continue
             hashes = titles(kept, spots)
-            told = [
-                one._replace(label="") if self._hides_labels and one.href and one.item not in spots else one
-                for one in new
-            ]
+            told = _told(new, spots) if self._hides_labels else new
             for path, title in titles(told, spots).items():
                 is_changed = path in hashes and hashes[path] != _hash(title)
                 setting = setting_of(self._db, tree, path)
@@ -135,6 +164,12 @@ class _Planner:
                 ):
                     self._filing.set_folder(tree, path, title=title)
         return self._filing
+
+    def sections(self, chapters: Sequence[Chapter], new: Container[Cid]) -> dict[Cid, str]:
+        found: dict[Cid, str] = {}
+        for spots in self._spots(chapters).values():
+            found |= section_folders(_told(chapters, spots), spots, new)
+        return found
 
     def _spots(self, chapters: Sequence[Chapter]) -> dict[str, dict[Cid, Spot]]:
         """Find the listed items in the trees of their circles, or else in the user's own."""
@@ -181,6 +216,11 @@ class _Planner:
 
     def _reader(self, tree: str) -> TreeReader:
         return whole_tree(self._db, tree, self._view.me, self._now)
+
+
+def _told(chapters: Sequence[Chapter], spots: Container[Cid | None]) -> list[Chapter]:
+    """Blank the labels of the pages that a tree lacks, which may be private."""
+    return [one._replace(label="") if one.href and one.item not in spots else one for one in chapters]
 
 
 def _navigations(survey: Survey) -> list[tuple[Path, list[Entry]]]:

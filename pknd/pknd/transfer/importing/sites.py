@@ -29,7 +29,7 @@ SCAFFOLDING = OmissionKind(
     "file of the site's scaffolding",
     "files of the site's scaffolding",
     "left out, since they are no pages",
-    "take one with --also PATH",
+    "import one by its name if you need it",
 )
 _MEDIA = (*PICTURES, ".mp4", ".webm", ".mov", ".mp3")
 _UPLOADS = re.compile(r"/\.(?:gitbook/assets|attachments|assets)/")

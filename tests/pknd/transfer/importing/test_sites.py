@@ -129,6 +129,22 @@ async def test_a_followed_github_wiki_keeps_the_order_of_its_sidebar(team, tmp_p
     assert (wiki / "Home.md").read_text() == files["Home.md"]
 
 
+async def test_the_sections_of_a_large_wiki_become_folders(team, tmp_path):
+    days, rooms = [f"Day {n}" for n in range(14, 0, -1)], ["Shed", "Hall", "Attic"]
+    lines = ["# Wiki", "[[Home]]", "### Days/nights", *(f"* [[{day}]]" for day in days), "**Rooms**"]
+    lines[-1:] = ["### House", "* [[Rooms]]", *(f"  * [[{room}]]" for room in rooms), "* [[Keys]]"]
+    files = {
+        f"{name.replace(' ', '-')}.md": name for name in (*days, *rooms, "Home", "Rooms", "Keys", "Other")
+    }
+    wiki = write(tmp_path / "wiki", files | {"_Sidebar.md": "\n".join(lines)})
+    await brought(team, wiki)
+    tree = f"Home, Days/nights[{', '.join(days)}], House[Rooms[Rooms, Shed, Hall, Attic], Keys], Other"
+    assert await outline(team) == tree
+    sidebar = "\n".join(lines).replace("[[Hall]]", "[[Hall]]\n  * [[Yard]]")
+    await brought(team, write(wiki, {"_Sidebar.md": sidebar, "Yard.md": "New", "Shed.md": "Changed"}))
+    assert await outline(team) == tree.replace("Hall", "Hall, Yard")
+
+
 PAGES = {f"docs/{name}.md": f"# {name[-1].upper()}" for name in ("index", "a", "b", "sub/c", "sub/d")}
 SIDEBARS = """// It's run by nobody.
 const inner: string[] = ['sub/dee', {type: 'doc', id: 'sub/c'}];

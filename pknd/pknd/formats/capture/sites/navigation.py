@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from fnmatch import fnmatchcase
 from functools import cached_property
@@ -12,10 +12,11 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import unquote
 
+from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.fields.parsing import Value
 from pknd.formats.capture.sites.generators import Generator
 from pknd.formats.capture.sites.scripts import exported_value
-from pknd.formats.capture.sites.site import NUMBER_PREFIX, Site, bare_address
+from pknd.formats.capture.sites.site import NUMBER_PREFIX, Site, bare_address, spaced_name
 from pknd.formats.capture.sites.sources import (
     Page,
     as_list,
@@ -27,6 +28,7 @@ from pknd.formats.capture.sites.sources import (
     text_at,
 )
 from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.headings import plain_title
 
 CATEGORIES = ("_category_.json", "_category_.yml", "_category_.yaml")
 _LISTS = (".pages", ".pages.yml", ".nav.yml")
@@ -43,6 +45,10 @@ _TOCTREE = re.compile(
 _SIDEBAR_LINK = re.compile(
     r"\[\[([^\[\]\n]{1,999})\]\]|\]\(<?((?>[^()\s<>]|\([^()\s]*\)){1,999})|href=[\"']([^\"'\n]{1,999})"
 )
+_LINE_START = re.compile(r"( *)(?:(#{1,6}) |([-*+] |[0-9]+[.)] |<li>))?")
+_WIKI_ADDRESS = re.compile(r"(https?://[\w./-]{1,200}?)/wiki/")
+_LABEL_CHARS = 60
+"""A longer line of a sidebar is prose."""
 _MOST_LEVELS = 40
 _MOST_STEPS = 200_000
 """YAML's aliases can repeat a list any number of times."""
@@ -115,19 +121,43 @@ class _Reader:
             yield Entry(depth, label, page)
 
     def _sidebar(self, file: Path) -> Iterator[Entry]:
-        """Read a wiki's sidebar, which is free Markdown or HTML. Its pages mostly lie in one folder."""
-        site = self._site
-        for link in _SIDEBAR_LINK.finditer(without_comments(text_at(file))):
-            target = link[1].rpartition("|")[2].strip() if link[1] else link[2] or link[3]
-            if bare_address(target) == target:
-                page = site.find(unquote(target.partition("#")[0]), file)
-            else:
-                # Even without the former address, a link to a wiki's page of this name tells the order.
-                route = site.route_in(target) or unquote(target.partition("#")[0]).partition("/wiki/")[2]
-                page = (
-                    site.at_route(route) if route and (site.route_in(target) or not site.addresses) else None
+        """Read a wiki's sidebar, which is free Markdown or HTML. A line without a link names a section."""
+        is_quoted = Page(file).title is not None
+        for line in without_comments(read_front_matter(text_at(file)).body).expandtabs(4).split("\n"):
+            start = _LINE_START.match(line)
+            margin, marks, bullet = start.groups() if start else ("", "", "")
+            depth = len(marks) - 8 if marks else len(margin) if bullet else -1
+            links = list(_SIDEBAR_LINK.finditer(line))
+            words = plain_title(line[start.end() if start else 0 :]).rstrip(":") if is_quoted else ""
+            if not links and re.search(r"\w", words) and len(words) <= _LABEL_CHARS:
+                yield Entry(depth, words)
+            for link in links:
+                page = self._linked(
+                    link[1].rpartition("|")[2].strip() if link[1] else link[2] or link[3], file
                 )
-            yield from self._page(page if page in site.pages else None, "", 0)
+                # A link without a bullet belongs to the section above it.
+                own = depth if marks else max(depth, 0)
+                if page in self._site.pages and page and page not in self._seen:
+                    yield from self._page(page, spaced_name(page), own)
+                else:
+                    yield Entry(own, "")
+
+    def _linked(self, target: str, file: Path) -> Path | None:
+        site, name = self._site, unquote(target.partition("#")[0])
+        if bare_address(target) == target:
+            return site.find(name, file) if name else None
+        route = site.route_in(target)
+        if not site.addresses:
+            # The wiki's own address is the one that the sidebar names most.
+            wiki, _, rest = name.partition("/wiki/")
+            route = rest if rest and wiki == self._own_wiki else None
+        return None if route is None else site.at_route(route)
+
+    @cached_property
+    def _own_wiki(self) -> str:
+        file = self._site.layout.navigation
+        named = Counter(_WIKI_ADDRESS.findall(text_at(file) if file else ""))
+        return next((wiki for wiki, count in named.most_common(1) if count > 1), "")
 
     def _nav(self, value: Value, folder: Path, depth: int, label: str = "") -> Iterator[Entry]:
         """Read the `nav` of mkdocs.yml or of a `.pages` file."""

@@ -77,6 +77,14 @@ def leading_heading(body: str) -> tuple[int, str]:
     return 0, ""
 
 
+def retitled(body: str, old: str, new: str) -> str:
+    """Put a new title into the heading that a text begins with, if that says the old one and no more."""
+    if old == new or leading_heading(body)[1] != old or plain_title(new) != new:
+        return body
+    line = re.compile(rf"^( {{0,3}}#{{1,6}}[ \t]+){re.escape(old)}(?=[ \t\r]*$)", re.MULTILINE)
+    return line.sub(lambda found: found[1] + new, body, count=1)
+
+
 def plain_title(text: str) -> str:
     """Strip the Markdown syntax from a title."""
     text = _CLOSING.sub("", text.strip()) if "#" in text else text.strip()
