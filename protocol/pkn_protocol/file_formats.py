@@ -43,9 +43,9 @@ DATA = (
 """Texts that are searched as they are."""
 DOCUMENTS = (
     FileFormat(PDF, (".pdf",), "pdf:read_pdf", rb"(?s).{0,1024}%PDF-"),
-    FileFormat(_OFFICE + "wordprocessingml.document", (".docx",), "office:read_docx", _ZIP_OR_LOCKED),
-    FileFormat(_OFFICE + "presentationml.presentation", (".pptx",), "office:read_pptx", _ZIP_OR_LOCKED),
-    FileFormat(_OFFICE + "spreadsheetml.sheet", (".xlsx",), "office:read_xlsx", _ZIP_OR_LOCKED),
+    FileFormat(_OFFICE + "wordprocessingml.document", (".docx",), "word:read_docx", _ZIP_OR_LOCKED),
+    FileFormat(_OFFICE + "presentationml.presentation", (".pptx",), "slides:read_pptx", _ZIP_OR_LOCKED),
+    FileFormat(_OFFICE + "spreadsheetml.sheet", (".xlsx",), "workbook:read_xlsx", _ZIP_OR_LOCKED),
     FileFormat(_OPEN + "text", (".odt",), "open_document:read_open_document", _ZIP),
     FileFormat(_OPEN + "presentation", (".odp",), "open_document:read_open_document", _ZIP),
     FileFormat(_OPEN + "spreadsheet", (".ods",), "open_document:read_open_document", _ZIP),
@@ -56,6 +56,10 @@ DOCUMENTS = (
 )
 """Files whose text must be extracted. The reader is a function in `pknd.formats.media.documents`. No type
 here may be that of a text, since peers compare the sketch of a text with its bytes."""
+WRITTEN = (".docx", ".odt", ".rtf")
+"""Documents that can become a page."""
+LAID_OUT = (*WRITTEN, ".pptx", ".odp", ".xlsx", ".ods")
+"""Documents whose readers also give their headings, lists, tables and pictures."""
 ONCE_PLAIN_TEXT = ("message/rfc822", "application/x-ipynb+json")
 """Documents that earlier releases published as notes in plain text."""
 UNREAD_SUFFIXES = (".doc", ".xls", ".ppt", ".docm", ".xlsm", ".pptm", ".msg", ".pages", ".numbers", ".mobi")

@@ -9,6 +9,17 @@ from enum import StrEnum
 from pkn_protocol.control.work import NO_TEXT, PART_OF_TEXT
 from pkn_protocol.values import value_class
 
+PICTURE_TYPES = {
+    ".png": "image/png",
+    ".jpg": "image/jpeg",
+    ".jpeg": "image/jpeg",
+    ".gif": "image/gif",
+    ".webp": "image/webp",
+    ".bmp": "image/bmp",
+    ".svg": "image/svg+xml",
+}
+"""The pictures in documents that browsers show."""
+
 
 class Problem(StrEnum):
     """Reason why the text of a document is missing, wholly or in part."""
@@ -22,10 +33,23 @@ class Problem(StrEnum):
     READER = "the reader failed on it"
 
 
+class Hidden(StrEnum):
+    """Part of a document that its program does not show."""
+
+    SHEETS = "hidden sheets"
+    ROWS = "hidden rows"
+    COLUMNS = "hidden columns"
+    CELLS = "hidden cells"
+    SLIDES = "hidden slides"
+    TEXT = "hidden text"
+    DELETIONS = "deleted text hidden in tracked changes"
+
+
 @value_class
 class Facts:
     """`width` and `height` in pixels, as it is shown; `text` is all that can be read in it; `cover`: a
-    recording has a picture. `dated` in ms since 1970."""
+    recording has a picture. `dated` in ms since 1970. `html` is a document's layout, if that was asked for;
+    it is not clean, and shows each of the `pictures` by its number."""
 
     title: str = ""
     width: int | None = None
@@ -36,6 +60,19 @@ class Facts:
     cover: bool = False
     dated: int | None = None
     problem: Problem | None = None
+    hidden: tuple[Hidden, ...] = ()
+    html: str = ""
+    pictures: tuple[str, ...] = ()
+
+    @property
+    def warnings(self) -> tuple[str, ...]:
+        """Warn the user of the parts that anybody with the file can uncover."""
+        if not self.hidden:
+            return ()
+        return (
+            f"the file still holds {', '.join(self.hidden)}; pkn leaves that out of pages and search,"
+            " but each reader can save the file and see it",
+        )
 
     @property
     def missing_text(self) -> str | None:
@@ -61,14 +98,14 @@ def unpacked(data: bytes) -> Facts:
     for number in numbers:
         if number is not None and (type(number) is not int or not 0 <= number < 2**48):
             raise ValueError(f"{number!r} is no size or duration")
-    if (
-        not isinstance(given["title"], str)
-        or not isinstance(given["text"], str)
-        or type(given["cover"]) is not bool
-    ):
+    if not isinstance(given["hidden"], list) or not isinstance(given["pictures"], list):
+        raise ValueError("hidden parts and pictures are lists")
+    texts = (given["title"], given["text"], given["html"], *given["pictures"])
+    if not all(isinstance(one, str) for one in texts) or type(given["cover"]) is not bool:
         raise ValueError("title and text are texts, and cover is true or false")
     # Lone surrogates raise a ValueError here, and not later in the store.
-    (given["title"] + given["text"]).encode()
+    "".join(texts).encode()
+    given["hidden"], given["pictures"] = tuple(map(Hidden, given["hidden"])), tuple(given["pictures"])
     if given["problem"] is not None:
         given["problem"] = Problem(given["problem"])
     return Facts(**given)

@@ -15,6 +15,7 @@ from pkn_protocol.file_formats import DOCUMENT_BY_TYPE, DOCUMENTS, PDF
 from pknd.formats.capture.traces.boxes import Box, boxes, is_boxes
 from pknd.formats.capture.traces.changes import BadFormat, Read
 from pknd.formats.media.documents.extraction import document_facts, reader_of
+from pknd.formats.media.documents.layouts import layout_facts
 from pknd.formats.media.documents.pdf import page_count
 from pknd.formats.media.facts import Facts, packed
 from pknd.formats.media.matroska import matroska_facts
@@ -41,6 +42,11 @@ def facts_of(file: BinaryIO, media_type: str, size: int, *, text: bool) -> bytes
     if media_type.startswith("image/"):
         return packed(_picture(file, size))
     return packed(_recording(file, size))
+
+
+def layout_of(file: BinaryIO, media_type: str) -> bytes:
+    """Read a document as HTML."""
+    return packed(layout_facts(DOCUMENT_BY_TYPE[media_type], file))
 
 
 def small_picture(file: BinaryIO, media_type: str, most: int) -> bytes:

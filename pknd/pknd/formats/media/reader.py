@@ -55,17 +55,20 @@ class MediaReader:
     def facts(self, media_type: str, read: Read, size: int, *, text: bool = True) -> Facts | None:
         """Read what a file says of itself; None where it cannot be read. Blocking, for a thread. `text`: also
         all that one can read in it, which may take seconds."""
-        answer = self.ask({"do": "facts", "type": media_type, "size": size, "text": text}, read, size)
-        if not answer:
-            return None
-        try:
-            return unpacked(answer)
-        except ValueError:
-            return None
+        return _facts(self.ask({"do": "facts", "type": media_type, "size": size, "text": text}, read, size))
 
     def document(self, kind: FileFormat, read: Read, size: int) -> Facts:
         """Read the text, title and date of a document, or why that fails. Blocking, for a thread."""
         return self.facts(kind.media_type, read, size) or Facts(problem=Problem.READER)
+
+    def layout(self, kind: FileFormat, read: Read, size: int) -> Facts:
+        """Read a document as HTML, in place of its text. Blocking, for a thread."""
+        answer = self.ask({"do": "layout", "type": kind.media_type, "size": size}, read, size)
+        return _facts(answer) or Facts(problem=Problem.READER)
+
+    def picture(self, name: str, read: Read, size: int) -> bytes | None:
+        """Unpack one of the `pictures` of a layout. Blocking, for a thread."""
+        return self.ask({"do": "picture", "name": name, "size": size}, read, size) or None
 
     def small_picture(self, media_type: str, read: Read, size: int, *, most: int) -> bytes | None:
         """Make a small JPEG of a picture or a cover; None where there is none. Blocking, for a thread."""
@@ -98,3 +101,10 @@ class MediaReader:
         except WorkerFailed as error:
             log.event("media.not_read", LogLevel.INFO, type=media_type, size=size, why=str(error))
             return None
+
+
+def _facts(answer: bytes | None) -> Facts | None:
+    try:
+        return unpacked(answer) if answer else None
+    except ValueError:
+        return None

@@ -9,7 +9,8 @@ from importlib import import_module
 from typing import BinaryIO
 
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, UNREAD_SUFFIXES, FileFormat, suffix_of
-from pknd.formats.media.facts import Facts, Problem
+from pknd.formats.media.documents.blocks import Element, element, paragraphs
+from pknd.formats.media.facts import Facts, Hidden, Problem
 
 TEXT_CHARS = 4 * 1024 * 1024
 """Some 1,500 printed pages."""
@@ -55,12 +56,15 @@ class Unreadable(Exception):
 class Extraction:
     """The findings of a reader so far. They count even if the reader then fails."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, has_layout: bool = False) -> None:
         self.title = ""
         self.dated: int | None = None
         self.pages: int | None = None
         self.problem: Problem | None = None
         self.lines: list[str] = []
+        self.hidden: set[Hidden] = set()
+        self.layout = element("div") if has_layout else None
+        """The blocks as HTML, if they are wanted. A picture's `src` names its part of the file."""
         self._chars = 0
         self._until = time.perf_counter() + _SECONDS
 
@@ -82,7 +86,19 @@ class Extraction:
         if text := _UNSEEN.sub("", text[: TEXT_CHARS + 1]).strip():
             self.lines.append("\n".join(text.splitlines()))
             self._chars += len(text) + 2
-        if self._chars > TEXT_CHARS or time.perf_counter() > self._until:
+        if self._chars > TEXT_CHARS:
+            raise Unreadable(Problem.TOO_LARGE)
+        self.check_time()
+
+    def show(self, block: Element) -> None:
+        """Add a block to the text and to the layout. Raises Unreadable at a limit."""
+        if self.layout is not None:
+            self.layout.append(block)
+        for text in paragraphs(block):
+            self.add(text)
+
+    def check_time(self) -> None:
+        if time.perf_counter() > self._until:
             raise Unreadable(Problem.TOO_LARGE)
 
     def read(self, kind: FileFormat, file: BinaryIO) -> None:
@@ -111,7 +127,8 @@ def document_facts(kind: FileFormat, file: BinaryIO) -> Facts:
     found.read(kind, file)
     text = "\n\n".join(found.lines)[:TEXT_CHARS]
     problem = found.problem or (None if text else Problem.EMPTY)
-    return Facts(found.title, pages=found.pages, text=text, dated=found.dated, problem=problem)
+    hidden = tuple(one for one in Hidden if one in found.hidden)
+    return Facts(found.title, pages=found.pages, text=text, dated=found.dated, problem=problem, hidden=hidden)
 
 
 def whole(file: BinaryIO) -> bytes:

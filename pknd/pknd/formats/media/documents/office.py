@@ -1,95 +1,34 @@
-"""Readers of Word, PowerPoint and Excel files (Office Open XML, ECMA-376)."""
+"""Parts, paragraphs and tables that Word, PowerPoint and Excel files share (Office Open XML, ECMA-376)."""
 
 from __future__ import annotations
 
 import posixpath
-import re
-from collections.abc import Container, Sequence
-from datetime import datetime, timedelta
-from functools import partial
+from collections.abc import Callable, Iterator
 from typing import BinaryIO
 
+from pknd.formats.media.documents.blocks import COVERED, MOST_SPAN, Element, cell, element, write
 from pknd.formats.media.documents.extraction import Extraction
-from pknd.formats.media.documents.package import (
-    BETWEEN_CELLS,
-    Element,
-    Package,
-    attribute,
-    is_within,
-    name_of,
-    resolved,
-)
+from pknd.formats.media.documents.package import Package, attribute, integer, name_of, resolved
+from pknd.formats.media.facts import Hidden
 
+TRUE = ("1", "true", "on")
 _CHARACTERS = {"tab": "\t", "ptab": "\t", "br": "\n", "cr": "\n", "noBreakHyphen": "-"}
-_TEXTS = tuple(f"{{*}}{name}" for name in ("t", *_CHARACTERS))
-_BESIDE = (
-    "footnotes",
-    "endnotes",
-    "comments",
-    "header",
-    "footer",
-    "notesSlide",
-    "diagramData",
-    "chart",
-    "drawing",
-)
-"""Parts with more text of a document, slide or sheet."""
-_DATE_FORMATS = frozenset({"14", "15", "16", "17", "22"})
-_LITERALS = re.compile(r'"[^"]*"|\[[^\]]*\]|\\.')
-_ESCAPED = re.compile(r"_x([0-9A-F]{4})_")
+_NO_TEXT = frozenset({"p", "pPr", "rPh", "rt", "Fallback"})
+"""Inner paragraphs are read by themselves. The others are tab stops, reading aids and second copies."""
 
 
-def read_docx(file: BinaryIO, found: Extraction) -> None:
-    package, main = _opened(file, found, "word/document.xml")
-    package.add_paragraphs(main, found, partial(_paragraph, found))
-    _add_beside(package, main, found)
-
-
-def read_pptx(file: BinaryIO, found: Extraction) -> None:
-    package, main = _opened(file, found, "ppt/presentation.xml")
-    slides = _related(package, main, "slide")
-    order = [attribute(one, "id") for one in package.elements(main, "sldId")] if slides else []
-    parts = [slides[key] for key in order if key in slides] or package.numbered("ppt/slides/slide")
-    for shape in package.elements(parts[0] if parts else main, "sp"):
-        if any(one.get("type") in ("title", "ctrTitle") for one in shape.iter("{*}ph")):
-            found.offer_title(" ".join(map(_text, shape.iter("{*}p"))))
-    for part in parts:
-        package.add_paragraphs(part, found, _text)
-        _add_beside(package, part, found)
-
-
-def read_xlsx(file: BinaryIO, found: Extraction) -> None:
-    package, main = _opened(file, found, "xl/workbook.xml")
-    shared = _part(package, main, "sharedStrings", "xl/sharedStrings.xml")
-    strings = [_text(one) for one in package.elements(shared, "si")] if shared in package else []
-    dates = _date_styles(package, _part(package, main, "styles", "xl/styles.xml"))
-    related, names, day_zero = _related(package, main, "worksheet"), {}, datetime(1899, 12, 30)
-    for one in package.elements(main, "sheet", "workbookPr"):
-        if one.get("date1904") in ("1", "true"):
-            day_zero = datetime(1904, 1, 1)
-        elif (key := attribute(one, "id")) in related:
-            names[related[key]] = one.get("name", "")
-    for part in names or package.numbered("xl/worksheets/sheet"):
-        found.add(names.get(part, ""))
-        for row in package.elements(part, "row"):
-            cells = (_cell(one, strings, dates, day_zero) for one in row)
-            line = BETWEEN_CELLS.join(filter(str.strip, cells))
-            found.add(_ESCAPED.sub(lambda match: chr(int(match[1], 16)), line))
-        _add_beside(package, part, found)
-
-
-def _opened(file: BinaryIO, found: Extraction, usual: str) -> tuple[Package, str]:
+def opened(file: BinaryIO, found: Extraction, usual: str) -> tuple[Package, str]:
     """Open a package, take its title and date, and name its main part."""
     package = Package(file)
-    package.describe(_part(package, "", "core-properties", "docProps/core.xml"), found, "created", "modified")
-    return package, _part(package, "", "officeDocument", usual)
+    package.describe(part_of(package, "", "core-properties", "docProps/core.xml"), found, "created", "modified")
+    return package, part_of(package, "", "officeDocument", usual)
 
 
-def _part(package: Package, source: str, kind: str, usual: str) -> str:
-    return next(iter(_related(package, source, kind).values()), usual)
+def part_of(package: Package, source: str, kind: str, usual: str) -> str:
+    return next(iter(related(package, source, kind).values()), usual)
 
 
-def _related(package: Package, source: str, *kinds: str) -> dict[str, str]:
+def related(package: Package, source: str, *kinds: str) -> dict[str, str]:
     """List the parts of some kinds that a part refers to, by id."""
     folder, name = posixpath.split(source)
     listing = posixpath.join(folder, "_rels", name + ".rels")
@@ -101,57 +40,89 @@ def _related(package: Package, source: str, *kinds: str) -> dict[str, str]:
     }
 
 
-def _add_beside(package: Package, source: str, found: Extraction) -> None:
-    for part in sorted(set(_related(package, source, *_BESIDE).values())):
-        package.add_paragraphs(part, found, _text)
-        # Comments on cells and slides have no paragraphs.
-        for comment in package.elements(part, "text"):
-            found.add(_text(comment) or comment.text or "")
+def is_on(switch: Element | None) -> bool:
+    """Read one of Word's properties, which are on unless their value denies it."""
+    return switch is not None and attribute(switch, "val") in ("", *TRUE)
 
 
-def _paragraph(found: Extraction, paragraph: Element) -> str:
-    """Read a paragraph of Word. A heading at the very top may be the title."""
-    text = _text(paragraph)
-    style = None if found.lines else paragraph.find("{*}pPr/{*}pStyle")
-    if style is not None and attribute(style, "val") in ("Title", "Titel", "Titre"):
-        found.offer_title(text)
-    return text
+def text_of(source: Element) -> str:
+    """Join the runs of a text. One word may span several."""
+    return "".join(text for text, _ in _runs(source))
 
 
-def _text(element: Element) -> str:
-    """Join the runs of a text, without moved text and reading aids. One word may span several runs."""
-    return "".join(
-        _CHARACTERS.get(name_of(one), one.text or "")
-        for one in element.iter(*_TEXTS)
-        if not is_within(one, "{*}moveFrom", "{*}rPh", "{*}rt", "{*}pPr")
-    )
+def _runs(source: Element, *, is_struck: bool = False) -> Iterator[tuple[str, bool]]:
+    for one in source:
+        name = name_of(one)
+        if name == "t" or name in _CHARACTERS:
+            yield _CHARACTERS.get(name, one.text or ""), is_struck
+        elif name == "rPr":
+            is_struck = one.get("strike", "noStrike") != "noStrike" or is_on(one.find("{*}strike"))
+        elif name not in _NO_TEXT:
+            yield from _runs(one, is_struck=is_struck)
 
 
-def _date_styles(package: Package, part: str) -> set[str]:
-    """Find the numbers of the cell styles that show a number as a date."""
-    formats, styles = set(_DATE_FORMATS), set()
-    for one in package.elements(part, "numFmt", "cellXfs") if part in package else ():
-        if name_of(one) == "cellXfs":
-            styles = {str(number) for number, style in enumerate(one) if style.get("numFmtId") in formats}
-        elif re.search("(?i)yy|dd", _LITERALS.sub("", one.get("formatCode", ""))):
-            formats.add(one.get("numFmtId"))
-    return styles
+class Blocks:
+    """Converter of one part's paragraphs, tables and pictures. `begun` may prepare each paragraph."""
+
+    def __init__(
+        self,
+        package: Package,
+        part: str,
+        found: Extraction,
+        begun: Callable[[Element, Element], None] = lambda source, made: None,
+    ) -> None:
+        self._package = package
+        self._part = part
+        self._found = found
+        self._begun = begun
+        self._pictures = {} if found.layout is None else related(package, part, "image")
+
+    def of(self, source: Element | None = None) -> Element:
+        root = element("div")
+        self._add(self._package.tree(self._part, self._found) if source is None else source, root)
+        return root
+
+    def _add(self, source: Element, into: Element) -> None:
+        for one in source:
+            match name_of(one):
+                case "Fallback" | "rPr" | "pPr":
+                    pass
+                case "sp" | "pic" | "grpSp" | "graphicFrame" if _is_hidden(one):
+                    self._found.hidden.add(Hidden.TEXT)
+                case "p":
+                    self._begun(one, paragraph := element("p", into))
+                    for text, is_struck in _runs(one):
+                        write(element("s", paragraph) if is_struck else paragraph, text)
+                    self._add(one, into)
+                case "text":
+                    # Comments on slides have no paragraphs.
+                    element("p", into, text_of(one) or one.text or "")
+                case "blip" if (picture := self._pictures.get(attribute(one, "embed"))) is not None:
+                    element("img", element("p", into), src=picture, alt="")
+                case "tbl" | "tr" as name:
+                    self._add(one, element("table" if name == "tbl" else "tr", into))
+                case "tc":
+                    self._add_cell(one, into)
+                case _:
+                    self._add(one, into)
+
+    def _add_cell(self, source: Element, row: Element) -> None:
+        if source.get("hMerge") in TRUE or source.get("vMerge") in TRUE:
+            element(COVERED, row)
+        elif (span := source.find("{*}tcPr/{*}gridSpan")) is None:
+            self._add(source, cell(row, integer(source.get("gridSpan")), integer(source.get("rowSpan"))))
+        else:
+            # Word, unlike PowerPoint, has no elements for the covered cells.
+            columns = min(integer(attribute(span, "val")), MOST_SPAN)
+            self._add(source, cell(row, columns))
+            row.extend(element(COVERED) for _ in range(columns - 1))
 
 
-def _cell(cell: Element, strings: Sequence[str], dates: Container[str], day_zero: datetime) -> str:
-    kind = cell.get("t", "n")
-    if kind == "inlineStr":
-        return _text(cell)
-    value: str = next((one.text or "" for one in cell.iter("{*}v")), "")
-    if value and kind == "s":
-        return strings[int(value)]
-    if not value or kind != "n":
-        return value
-    try:
-        if cell.get("s") in dates:
-            moment = day_zero + timedelta(minutes=round(float(value) * 24 * 60))
-            return moment.isoformat(" ", "minutes").removesuffix(" 00:00")
-        # Excel shows 15 digits and stores 17.
-        return f"{float(value):.15g}" if "." in value else value
-    except (ValueError, OverflowError):
-        return value
+def _is_hidden(shape: Element) -> bool:
+    return any(one.get("hidden") in TRUE for one in shape.iterfind("*/{*}cNvPr"))
+
+
+def show_related(package: Package, source: str, found: Extraction, *kinds: str) -> None:
+    """Add the parts with more text of a slide or sheet."""
+    for part in sorted(set(related(package, source, *kinds).values())):
+        found.show(Blocks(package, part, found).of())

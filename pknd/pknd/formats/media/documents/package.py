@@ -3,27 +3,26 @@
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Callable, Iterator
-from typing import Any, BinaryIO, TypeAlias
+from collections.abc import Iterator
+from typing import BinaryIO
 from urllib.parse import unquote
 from zipfile import ZipFile
 
 from lxml import etree
 
 from pknd.formats.capture.fields.dates import moment_of
+from pknd.formats.media.documents.blocks import Element
 from pknd.formats.media.documents.extraction import Extraction, Unreadable
 from pknd.formats.media.facts import Problem
 
-Element: TypeAlias = Any
 UNPACKED_BYTES = 256 * 1024 * 1024
-"""Of all parts that are read, together. Pictures and films are never unpacked."""
-BETWEEN_CELLS = " | "
+"""Of all parts that are read, together."""
+_TREE_BYTES = 32 * 1024 * 1024
+"""Of a part that is parsed whole, which takes some eight times its size in memory."""
+_PARSING = {"resolve_entities": False, "remove_comments": True, "remove_pis": True, "huge_tree": True}
 _STEP_BYTES = 64 * 1024
 _COMPOUND_FILE = b"\xd0\xcf\x11\xe0"
 """Office wraps a document with a password in its older container."""
-_CELLS, _ROWS = ("{*}tc", "{*}table-cell"), ("tr", "table-row")
-_NOT_SHOWN = ("{*}Fallback", "{*}tracked-changes")
-"""Second copies for older programs, and deleted text."""
 
 
 class Package:
@@ -38,6 +37,9 @@ class Package:
 
     def __contains__(self, part: str) -> bool:
         return part.lower() in self._parts
+
+    def names(self) -> list[str]:
+        return [one.filename.replace("\\", "/") for one in self._parts.values()]
 
     def numbered(self, prefix: str) -> list[str]:
         """List parts such as `slide1.xml` in order, for a package that does not list them itself."""
@@ -56,19 +58,27 @@ class Package:
 
     def elements(self, part: str, *names: str) -> Iterator[Element]:
         """Yield elements as they end. Each is emptied afterwards, so a long part takes little memory."""
-        parser = etree.XMLPullParser(
-            tag=[f"{{*}}{name}" for name in names],
-            resolve_entities=False,
-            remove_comments=True,
-            remove_pis=True,
-            huge_tree=True,
-        )
+        parser = etree.XMLPullParser(tag=[f"{{*}}{name}" for name in names], **_PARSING)
         for data in self.chunks(part):
             parser.feed(data)
             for _, element in parser.read_events():
                 yield element
                 element.clear(keep_tail=True)
         parser.close()
+
+    def tree(self, part: str, found: Extraction) -> Element:
+        """Parse a part. Of a large or damaged one the beginning is kept, and the problem noted."""
+        data = bytearray()
+        for chunk in self.chunks(part):
+            data += chunk
+            if len(data) > _TREE_BYTES:
+                found.problem = Problem.TOO_LARGE
+                break
+        try:
+            return etree.fromstring(bytes(data), etree.XMLParser(**_PARSING))
+        except etree.XMLSyntaxError:
+            found.problem = found.problem or Problem.DAMAGED
+            return etree.fromstring(bytes(data), etree.XMLParser(recover=True, **_PARSING))
 
     def describe(self, part: str, found: Extraction, *dates: str) -> None:
         """Take title and date from a part with metadata. `dates` name elements, the best first."""
@@ -83,24 +93,19 @@ class Package:
         for name in dates:
             found.offer_date(moment_of(stated.get(name, "")))
 
-    def add_paragraphs(self, part: str, found: Extraction, text_of: Callable[[Element], str]) -> None:
-        """Add the paragraphs of a part. A row of a table becomes one paragraph."""
-        cells: list[str] = []
-        for one in self.elements(part, "p", "h", *_ROWS):
-            if name_of(one) in _ROWS:
-                found.add(BETWEEN_CELLS.join(filter(str.strip, cells)))
-                cells.clear()
-            elif not is_within(one, *_NOT_SHOWN):
-                (cells.append if is_within(one, *_CELLS) else found.add)(text_of(one))
-
 
 def name_of(element: Element) -> str:
     return str(element.tag).rpartition("}")[2]
 
 
 def attribute(element: Element, name: str) -> str:
-    """Return an attribute that has some namespace; empty if it is missing."""
-    return next((value for key, value in element.items() if key.endswith("}" + name)), "")
+    """Return an attribute, rather one that has some namespace; empty if it is missing."""
+    found = (value for key, value in element.items() if key.endswith("}" + name))
+    return next(found, None) or element.get(name) or ""
+
+
+def integer(text: str | None, default: int = 1) -> int:
+    return int(text) if text and text.isdecimal() and len(text) < 10 else default
 
 
 def is_within(element: Element, *tags: str) -> bool:

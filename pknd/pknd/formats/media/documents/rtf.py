@@ -1,19 +1,50 @@
-"""Reader of Rich Text Format."""
+"""Reader of Rich Text Format.
+
+striprtf decodes the text, and drops all formatting. So marks are first put into the source, as characters
+that no text may have. They tell afterwards what is hidden or struck out, and where cells and pictures are.
+"""
 
 from __future__ import annotations
 
 import codecs
 import re
+from collections.abc import Iterator
+from dataclasses import replace
+from itertools import islice
 from typing import BinaryIO
 
-from striprtf.striprtf import rtf_to_text
+from striprtf.striprtf import remove_pict_groups, rtf_to_text
 
 from pknd.formats.capture.fields.dates import moment_of
+from pkn_protocol.values import value_class
+from pknd.formats.media.documents.blocks import BULLET, COVERED, Element, element, entry_mark, write
 from pknd.formats.media.documents.extraction import Extraction, whole
+from pknd.formats.media.facts import Hidden
 
 _TITLE = re.compile(r"\{\\title\b ?((?:\\.|[^\\{}]){1,4000})\}")
 _CREATED = re.compile(r"\\creatim\s*\\yr(\d{4})\s*\\mo(\d\d?)\s*\\dy(\d\d?)")
 _CODE_PAGE = re.compile(r"\\ansicpg(\d+)")
+_TOKEN = re.compile(r"\\([a-z]{1,32})(-?\d{1,10})? ?|\\[^a-z]|[{}]")
+_HEADING_STYLE = re.compile(r"(?i)\\s(\d+)[^{};]{0,1000}?heading ([1-6]);")
+_PICTURE = re.compile(r"\\(png|jpeg)blip(?>\\[a-z]+-?\d*|\{[^{}]*\}|\s)*+([0-9a-fA-F\s]*+)")
+_MARK = re.compile("\ufdd2([a-z]+)([-0-9 ]*)\ufdd3")
+
+
+@value_class
+class _Format:
+    is_hidden: bool = False
+    is_deleted: bool = False
+    is_struck: bool = False
+    is_label: bool = False
+    heading: int = 0
+    depth: int = 0
+    is_in_table: bool = False
+
+    @property
+    def look(self) -> str:
+        """Name the mark for text in this format."""
+        looks = {"hidden": self.is_hidden, "deleted": self.is_deleted, "label": self.is_label}
+        return next((name for name, applies in looks.items() if applies), "struck" if self.is_struck else "plain")
 
 
 def read_rtf(file: BinaryIO, found: Extraction) -> None:
@@ -29,8 +60,133 @@ def read_rtf(file: BinaryIO, found: Extraction) -> None:
         found.offer_title(_plain("{" + title[1] + "}", encoding))
     if day := _CREATED.search(source):
         found.offer_date(moment_of("-".join(part.zfill(2) for part in day.groups())))
-    for line in _plain(source, encoding).splitlines():
-        found.add(line)
+    numbers = iter(range(len(source)))
+    source = _PICTURE.sub(lambda one: f"}}{_mark(one[1], next(numbers))}{{\\pict ", source)
+    # Word gives each picture twice, and striprtf would skip both.
+    source = remove_pict_groups(source.replace("\\*\\shppict", "").replace("\\pntext", "\\listtext"))
+    found.show(_blocks(_plain("".join(_marked(source)), encoding), found))
+
+
+def rtf_picture(data: bytes, name: str) -> bytes:
+    """Decode the picture that a layout names by its number."""
+    pictures = islice(_PICTURE.finditer(data.decode("latin-1")), int(name.partition(".")[0]), None)
+    return bytes.fromhex("".join(next(pictures)[2].split()))
+
+
+def _mark(name: str, *numbers: int) -> str:
+    return f"{{\ufdd2{name}{' '.join(map(str, numbers))}\ufdd3}}"
+
+
+def _marked(source: str) -> Iterator[str]:
+    headings = {int(style): int(level) for style, level in _HEADING_STYLE.findall(source)}
+    outer: list[_Format] = []
+    edges: list[int] = []
+    now, at = _Format(), 0
+    for token in _TOKEN.finditer(source):
+        word, number, look = token[1], int(token[2] or 1), now.look
+        yield source[at : token.start()]
+        at = token.end()
+        if word in ("par", "cell", "sect") or token[0] in ("\\\n", "\\\r"):
+            yield _mark("cell" if word == "cell" else "inner" if now.is_in_table else "par", now.heading, now.depth)
+            continue
+        yield _mark("row", *edges) if word == "row" else token[0]
+        if token[0] == "{":
+            outer.append(now)
+        elif token[0] == "}" and outer:
+            now = outer.pop()
+        elif word == "trowd":
+            edges = []
+        elif word == "cellx":
+            edges.append(number)
+        elif word is not None:
+            now = _changed(now, word, number, headings)
+        if now.look != look:
+            yield _mark(now.look)
+    yield source[at:]
+
+
+def _changed(now: _Format, word: str, number: int, headings: dict[int, int]) -> _Format:
+    match word:
+        case "v":
+            return replace(now, is_hidden=bool(number))
+        case "deleted":
+            return replace(now, is_deleted=bool(number))
+        case "strike" | "striked":
+            return replace(now, is_struck=bool(number))
+        case "plain":
+            return replace(now, is_hidden=False, is_deleted=False, is_struck=False)
+        case "listtext":
+            return replace(now, is_label=True)
+        case "pard":
+            return replace(now, heading=0, depth=0, is_in_table=False)
+        case "intbl":
+            return replace(now, is_in_table=True)
+        case "s":
+            return replace(now, heading=headings.get(number, 0))
+        case "outlinelevel":
+            return replace(now, heading=number + 1 if 0 <= number < 6 else 0)
+        case "ilvl":
+            return replace(now, depth=number)
+    return now
+
+
+def _blocks(text: str, found: Extraction) -> Element:
+    """Build paragraphs and tables from marked text."""
+    root, paragraph, look, label = element("div"), element("p"), "plain", ""
+    cells: list[Element] = []
+    inner: list[Element] = []
+    rows: dict[Element, list[int]] = {}
+    parts = _MARK.split(f"\ufdd2plain\ufdd3{text}\ufdd2par0 0\ufdd3")
+    for name, stated, words in zip(parts[1::3], parts[2::3], parts[3::3], strict=True):
+        numbers = [int(one) for one in stated.split()]
+        if name in ("par", "inner", "cell"):
+            if (label := label.strip()) and "".join(paragraph.itertext()).strip():
+                is_number = any(one.isalnum() for one in label) and label != "o"
+                paragraph.text = entry_mark(numbers[1], label if is_number else BULLET) + paragraph.text
+            paragraph.tag = f"h{numbers[0]}" if numbers[0] else "p"
+            inner.append(paragraph)
+            if name == "cell":
+                cells.append(element("td"))
+            if name != "inner":
+                (cells[-1] if name == "cell" else root).extend(inner)
+                inner = []
+            paragraph, label = element("p"), ""
+        elif name == "row":
+            table = root[-1] if len(root) and root[-1].tag == "table" else element("table", root)
+            rows[row := element("tr", table)] = numbers
+            row.extend(cells)
+            cells = []
+        elif name in ("png", "jpeg"):
+            if look not in ("hidden", "deleted"):
+                element("img", paragraph, src=f"{numbers[0]}.{name}", alt="")
+        else:
+            look = name
+        if look in ("hidden", "deleted"):
+            if words.strip():
+                found.hidden.add(Hidden.TEXT if look == "hidden" else Hidden.DELETIONS)
+        elif look == "label":
+            label += words
+        else:
+            write(element("s", paragraph) if look == "struck" and words else paragraph, words)
+    root.extend(one for unended in cells for one in list(unended))
+    for table in root.iterfind("table"):
+        _span(table, rows)
+    return root
+
+
+def _span(table: Element, edges: dict[Element, list[int]]) -> None:
+    """Widen merged cells. RTF states only where each cell ends, and rows differ by a few twips."""
+    ends = sorted({end for row in table for end in edges[row]})
+    ends = [end for end, after in zip(ends, [*ends[1:], None], strict=False) if not after or after - end > 40]
+    for row in table:
+        column = 0
+        for one, edge in zip(list(row), edges[row], strict=False):
+            width = sum(end < edge for end in ends) + 1 - column
+            column += max(width, 1)
+            if width > 1:
+                one.set("colspan", str(width))
+                for _ in range(width - 1):
+                    one.addnext(element(COVERED))
 
 
 def _encoding(head: str) -> str:

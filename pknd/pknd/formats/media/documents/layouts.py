@@ -1,0 +1,43 @@
+"""A document as HTML, and the pictures that it shows."""
+
+from __future__ import annotations
+
+from typing import BinaryIO
+
+from pkn_protocol.file_formats import FileFormat, suffix_of
+from pknd.formats.media.documents.blocks import finished
+from pknd.formats.media.documents.extraction import Extraction, Unreadable, whole
+from pknd.formats.media.documents.package import Package
+from pknd.formats.media.documents.rtf import rtf_picture
+from pknd.formats.media.facts import PICTURE_TYPES, Facts, Hidden, Problem
+
+_MOST_PICTURES = 1000
+
+
+def layout_facts(kind: FileFormat, file: BinaryIO) -> Facts:
+    found = Extraction(has_layout=True)
+    found.read(kind, file)
+    if (root := found.layout) is None:
+        raise Unreadable(Problem.READER)
+    numbers: dict[str, int] = {}
+    for picture in root.iter("img"):
+        name, words = picture.get("src", ""), picture.get("alt", "")
+        if suffix_of(name) in PICTURE_TYPES and len(numbers) < _MOST_PICTURES:
+            picture.set("src", str(numbers.setdefault(name, len(numbers))))
+        else:
+            picture.attrib.clear()
+            picture.tag, picture.text = "em", f"[{words or 'A picture'}: see the original file]"
+    return Facts(
+        found.title,
+        dated=found.dated,
+        problem=found.problem,
+        hidden=tuple(one for one in Hidden if one in found.hidden),
+        html=finished(root) if found.lines or numbers else "",
+        pictures=tuple(numbers),
+    )
+
+
+def picture_in(file: BinaryIO, name: str) -> bytes:
+    is_zip = file.read(2) == b"PK"
+    file.seek(0)
+    return b"".join(Package(file).chunks(name)) if is_zip else rtf_picture(whole(file), name)
