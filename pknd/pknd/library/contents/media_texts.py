@@ -46,6 +46,7 @@ def described(captured: Captured, reader: MediaReader) -> Captured:
         dated=facts.dated if captured.dated is None else captured.dated,
         text=facts.text or None,
         missing_text=facts.missing_text,
+        warnings=tuple(dict.fromkeys((*captured.warnings, *facts.warnings))),
     )
 
 

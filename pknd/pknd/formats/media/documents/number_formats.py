@@ -72,7 +72,7 @@ def _sections(code: str) -> tuple[_Tokens, ...]:
 
 @lru_cache(maxsize=1024)
 def _is_time(tokens: _Tokens) -> bool:
-    return any(map(_TIME.fullmatch, tokens))
+    return "#" not in tokens and any(map(_TIME.fullmatch, tokens))
 
 
 def _section(value: float, sections: tuple[_Tokens, ...]) -> tuple[_Tokens, bool]:
@@ -106,7 +106,9 @@ def _literal(token: str) -> str:
 def _number(value: Decimal, tokens: _Tokens) -> str:
     places = [at for at, one in enumerate(tokens) if one in _PADDING]
     if not places:
-        return "".join(_general(float(value)) if one.lower() == "general" else _literal(one) for one in tokens)
+        return "".join(
+            _general(float(value)) if one.lower() == "general" else _literal(one) for one in tokens
+        )
     if "/" in tokens and tokens.index("/") - 1 in places:
         return _fraction(value, tokens, tokens.index("/"))
     value *= 100 ** tokens.count("%")
@@ -136,7 +138,9 @@ def _decimal(value: Decimal, tokens: _Tokens) -> str:
     whole, _, decimals = f"{rounded:f}".partition(".")
     digits = iter(decimals.rstrip("0"))
     rest = "".join(next(digits, _PADDING[one]) if one in _PADDING else _literal(one) for one in after)
-    return _filled(whole.lstrip("0"), before, is_grouped=is_grouped) + ("." if rest[:1].isdigit() else "") + rest
+    return (
+        _filled(whole.lstrip("0"), before, is_grouped=is_grouped) + ("." if rest[:1].isdigit() else "") + rest
+    )
 
 
 def _filled(digits: str, tokens: _Tokens, *, is_grouped: bool = False) -> str:

@@ -26,7 +26,18 @@ from pknd.formats.media.facts import Hidden, Problem
 _MANIFEST, _CONTENT = "META-INF/manifest.xml", "content.xml"
 _CHARACTERS = {"s": " ", "tab": "\t", "line-break": "\n"}
 _NO_TEXT = frozenset(
-    {"ruby-text", "number", "title", "desc", "forms", "binary-data", "script", "creator", "date", "index-source"}
+    {
+        "ruby-text",
+        "number",
+        "title",
+        "desc",
+        "forms",
+        "binary-data",
+        "script",
+        "creator",
+        "date",
+        "index-source",
+    }
 )
 _FLOATING = frozenset({"frame", "custom-shape", "rect", "g", "annotation"})
 """Elements within a paragraph that have paragraphs of their own."""
@@ -91,7 +102,8 @@ class _Blocks:
             return
         match name:
             case "tracked-changes":
-                if any("".join(one.itertext()) for one in source.iterfind(".//{*}deletion/*[2]")):
+                parts = source.iterfind(".//{*}deletion/*")
+                if any("".join(one.itertext()) for one in parts if name_of(one) != "change-info"):
                     self._found.hidden.add(Hidden.DELETIONS)
                 return
             case "p" | "h":
@@ -151,7 +163,11 @@ class _Blocks:
         level = 1 if is_title else 2 if is_slide_title else 0
         if name_of(source) == "h":
             level = integer(attribute(source, "outline-level"))
-            if not label and attribute(source, "is-list-header") != "true" and style.get("list-style-name") != "":
+            if (
+                not label
+                and attribute(source, "is-list-header") != "true"
+                and style.get("list-style-name") != ""
+            ):
                 label = self._counts[OUTLINE].next(self._styles.lists.get(OUTLINE, {}), level - 1)
                 label = label and f"{label} "
         paragraph, floating = element(f"h{min(level, 6)}" if level else "p", into), element("div")
@@ -202,7 +218,9 @@ class _Blocks:
 
 
 def _spans(source: Element) -> tuple[int, int]:
-    return integer(attribute(source, "number-columns-spanned")), integer(attribute(source, "number-rows-spanned"))
+    return integer(attribute(source, "number-columns-spanned")), integer(
+        attribute(source, "number-rows-spanned")
+    )
 
 
 def _read_sheets(package: Package, styles: OpenStyles, blocks: _Blocks, found: Extraction) -> None:
@@ -247,18 +265,27 @@ def _read_sheets(package: Package, styles: OpenStyles, blocks: _Blocks, found: E
             sheet.show()
 
 
-def _put_row(sheet: Sheet, source: Element, rows: range, styles: OpenStyles, blocks: _Blocks) -> list[Element]:
+def _put_row(
+    sheet: Sheet, source: Element, rows: range, styles: OpenStyles, blocks: _Blocks
+) -> list[Element]:
     """Note the cells of a row, which may repeat. Return the comments and drawings at its visible cells."""
     column, remarks = 0, []
     for one in source:
         columns = range(column, column := column + integer(attribute(one, "number-columns-repeated")))
         if (spans := _spans(one)) != (1, 1):
-            sheet.merged[rows.start, columns.start] = (rows.start + spans[1] - 1, columns.start + spans[0] - 1)
+            sheet.merged[rows.start, columns.start] = (
+                rows.start + spans[1] - 1,
+                columns.start + spans[0] - 1,
+            )
         if not len(one):
             continue
         floating = element("div")
         floating.extend([part for part in one if name_of(part) in _FLOATING])
-        if len(floating) and rows.start not in sheet.hidden_rows and columns.start not in sheet.hidden_columns:
+        if (
+            len(floating)
+            and rows.start not in sheet.hidden_rows
+            and columns.start not in sheet.hidden_columns
+        ):
             remarks.append(blocks.of(floating))
         if text := "\n".join(filter(None, paragraphs(blocks.of(one)))):
             text = f"~~{text}~~" if is_struck(styles.of(one)) and "~~" not in text else text
