@@ -26,7 +26,14 @@ from pknd.storage.store.migrations.records import (
     item_names,
     remarks,
 )
-from pknd.storage.store.migrations.texts import document_texts, term_vectors, web_pages, whole_texts, words
+from pknd.storage.store.migrations.texts import (
+    document_texts,
+    office_texts,
+    term_vectors,
+    web_pages,
+    whole_texts,
+    words,
+)
 from pknd.storage.store.rows import parts, select_in
 
 MIGRATIONS = Migrations("pkn")
@@ -329,3 +336,4 @@ MIGRATIONS(name="0034_item_states")(item_states)
 MIGRATIONS(name="0035_folder_settings")(folder_settings)
 MIGRATIONS(name="0036_kept_words")(kept_words)
 MIGRATIONS(name="0037_old_pages")(old_pages)
+MIGRATIONS(name="0038_office_texts")(office_texts)

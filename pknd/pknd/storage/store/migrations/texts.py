@@ -6,6 +6,7 @@ import json
 
 from sqlite_utils import Database
 
+from pkn_protocol.file_formats import LAID_OUT
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.search.believed import document_of
 from pkn_protocol.text.inflection import LOCAL_STEMMERS
@@ -102,6 +103,16 @@ def document_texts(db: Database) -> None:
         "INSERT OR IGNORE INTO unread_document (doc) VALUES (?)",
         [(doc,) for doc, block in rows if document_of(decode_record(block)) is not None],
     )
+
+
+def office_texts(db: Database) -> None:
+    """Note office files as unread: earlier programs indexed their hidden parts, and misread cells."""
+    rows = db.conn.execute("SELECT doc, block FROM document_text JOIN record ON record.rowid = doc")
+    kinds = ((doc, document_of(decode_record(block))) for doc, block in rows)
+    # A mail may have such a file attached.
+    docs = [(doc,) for doc, kind in kinds if kind and kind.suffixes[0] in (*LAID_OUT, ".eml")]
+    db.conn.executemany("INSERT OR IGNORE INTO unread_document (doc) VALUES (?)", docs)
+    db.conn.executemany("DELETE FROM document_text WHERE doc = ?", docs)
 
 
 _OLD_WORDS = r"""SELECT value FROM json_each('[' || replace(json_quote(old.words), '\n', '","') || ']')"""
