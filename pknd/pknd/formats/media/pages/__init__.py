@@ -1,0 +1,1 @@
+"""Conversion of documents and wiki markup to Markdown pages. Start at `converter`."""

@@ -1,0 +1,195 @@
+"""Conversion of a Word, OpenDocument, RTF or HTML file, or of wiki markup, to a page with its pictures."""
+
+from __future__ import annotations
+
+import re
+from base64 import b64decode
+from dataclasses import field, replace
+from functools import cache
+from hashlib import blake2b
+from pathlib import Path
+from urllib.parse import quote
+
+from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, WRITTEN, suffix_of, text_format
+from pkn_protocol.values import value_class
+from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, CaptureError, ItemKind
+from pknd.formats.capture.fields.front_matter import read_front_matter
+from pknd.formats.capture.files.reading import file_name, shown, stem_of, title_of
+from pknd.formats.capture.syntax.encodings import decode_html
+from pknd.formats.capture.syntax.html_documents import document_text, markdown_of_document
+from pknd.formats.capture.syntax.html_markdown import Element, parsed_html
+from pknd.formats.capture.syntax.links import links_of
+from pknd.formats.capture.traces.changes import reader_of
+from pknd.formats.media.facts import PICTURE_TYPES
+from pknd.formats.media.pages import asciidoc, dokuwiki, mediawiki, sphinx
+from pknd.formats.media.pages.labels import labels_below, project_of
+from pknd.formats.media.pages.pandoc import Pandoc
+from pknd.formats.media.pages.tidying import as_markdown, with_footnotes
+from pknd.formats.media.reader import MediaReader
+
+DOCUMENT, HTML = "document", "html"
+MARKUPS = {"dokuwiki": "DokuWiki", "mediawiki": "MediaWiki", "rst": "reStructuredText", "asciidoc": "AsciiDoc"}
+"""By pandoc's names."""
+MOST_BYTES = 128 * 1024 * 1024
+"""Of a file, and of its pictures together. They are held in memory."""
+_SUFFIX_BY_TYPE = {kind: suffix for suffix, kind in reversed(PICTURE_TYPES.items())}
+_DATA_PICTURE = re.compile(r"data:(image/[\w+]+);base64,")
+_NOT_IN_NAMES = re.compile(r"[^\w-]+")
+
+
+@value_class
+class Page:
+    """A converted file. Its text links to `pictures` and to the `original` by their names."""
+
+    captured: Captured
+    pictures: dict[str, bytes] = field(default_factory=dict)
+    original: str | None = None
+    unconverted: tuple[str, ...] = ()
+    """Names of the templates and plugins that stay as text."""
+
+
+def syntax_of(path: Path) -> str | None:
+    """Tell how a file can become a page; None if it cannot. Blocking."""
+    suffix = suffix_of(path.name)
+    if suffix in WRITTEN:
+        return DOCUMENT
+    if suffix in (".mediawiki", ".wiki"):
+        return "mediawiki"
+    if suffix == ".txt":
+        return "dokuwiki" if dokuwiki.is_page(path) else None
+    # `.asc` is mostly a key or a signature.
+    reader = text_format(path.name).reader
+    return reader if reader in (HTML, *MARKUPS) and suffix != ".asc" else None
+
+
+class PageConverter:
+    """Converter for the files of one import. All its methods block."""
+
+    def __init__(self, media: MediaReader) -> None:
+        self._media = media
+        self._pandoc = Pandoc()
+        self._project_of = cache(project_of)
+        self._labels = cache(labels_below)
+
+    def page(self, path: Path, syntax: str, read: Captured) -> Page:
+        """Convert a file. The page keeps the readers, tags and date that were `read` from it.
+
+        Raises:
+            CaptureError: the file cannot be converted. It is a `NoPandoc` if that program is missing.
+        """
+        if read.size > (MOST_BYTES if syntax in (DOCUMENT, HTML) else REFERENCE_ABOVE_BYTES):
+            raise _refusal(path, "it is too large")
+        data = path.read_bytes() if read.data is None else read.data
+        pictures = _Pictures(stem_of(path))
+        title, unconverted = read.stated_title, list[str]()
+        if syntax == DOCUMENT:
+            root, read = self._document(path, data, read, pictures)
+            title = read.heading
+        else:
+            is_whole = read.text is not None and read.data is not None
+            source = read_front_matter((read.text or "") if is_whole else decode_html(data, None)).body
+            if syntax == HTML:
+                root, title = _parsed(path, source), title or read.heading
+                pictures.take_inline(root)
+            else:
+                root = self._markup(path, syntax, source.replace("\r\n", "\n"), unconverted)
+        if syntax == "mediawiki":
+            title = title or stem_of(path).replace("_", " ")
+        first = next(root.iter("h1", "h2", "h3"), None)
+        if first is not None and (syntax in MARKUPS or not root.xpath("string()").strip().find(_words(first))):
+            title = title or _words(first)
+        text = markdown_of_document(with_footnotes(root), as_markdown)
+        original = None if syntax in MARKUPS else f"{pictures.stem}-original{suffix_of(path.name)}"
+        if original is not None:
+            text += f"\n\n*Made from [{document_text(file_name(path))}]({quote(original)}).*"
+        content = f"{text.strip()}\n".encode("utf-8", "replace")
+        if len(content) > REFERENCE_ABOVE_BYTES:
+            raise _refusal(path, "its text is too long to be edited")
+        captured = replace(
+            read,
+            kind=ItemKind.NOTE,
+            title=title or title_of(path),
+            media_type="text/markdown",
+            text=content.decode(),
+            excerpt=None,
+            data=content,
+            path=None,
+            size=len(content),
+            name=page_name(path),
+            links=links_of(text),
+            hidden_links=(),
+        )
+        return Page(captured, pictures.by_name, original, tuple(unconverted))
+
+    def _document(self, path: Path, data: bytes, read: Captured, pictures: _Pictures) -> tuple[Element, Captured]:
+        part = reader_of(data)
+        facts = self._media.layout(DOCUMENT_BY_SUFFIX[suffix_of(path.name)], part, len(data))
+        if facts.problem is not None or not facts.html:
+            raise _refusal(path, facts.problem or "it has no text")
+        root = _parsed(path, facts.html)
+        names = {
+            str(number): pictures.add(self._media.picture(name, part, len(data)), suffix_of(name))
+            for number, name in enumerate(facts.pictures)
+        }
+        for picture in root.iter("img"):
+            picture.set("src", names.get(picture.get("src"), "missing"))
+        return root, replace(read, heading=facts.title or None, dated=read.dated or facts.dated)
+
+    def _markup(self, path: Path, syntax: str, source: str, unconverted: list[str]) -> Element:
+        def converted(text: str) -> Element:
+            return _parsed(path, self._pandoc.html(text, syntax, path))
+
+        if syntax == "dokuwiki":
+            return dokuwiki.linked(converted(dokuwiki.prepared(source, unconverted)), path)
+        if syntax == "mediawiki":
+            return mediawiki.linked(converted(mediawiki.prepared(source, unconverted)))
+        project = self._project_of(path.parent, path.suffix)
+        labels = self._labels(project, path.suffix)
+        if syntax == "rst":
+            return sphinx.linked(converted(sphinx.prepared(source, path, project)), path, project, labels)
+        return asciidoc.linked(converted(asciidoc.prepared(source, unconverted)), path, labels)
+
+
+def page_name(path: Path) -> str:
+    return f"{stem_of(path)}.md"
+
+
+class _Pictures:
+    """Pictures of one page. Each is named after its content, so that an unchanged one stays one item."""
+
+    def __init__(self, stem: str) -> None:
+        self.stem = _NOT_IN_NAMES.sub("-", stem)[:40].strip("-") or "document"
+        self.by_name: dict[str, bytes] = {}
+        self._left = MOST_BYTES
+
+    def add(self, data: bytes | None, suffix: str) -> str:
+        """Keep a picture, and return its href. That of a missing one leads nowhere, which the user is told."""
+        name = f"{self.stem}-{blake2b(data or b'', digest_size=5).hexdigest()}{suffix}"
+        if data and len(data) <= self._left:
+            self.by_name[name] = data
+            self._left -= len(data)
+        return quote(name)
+
+    def take_inline(self, root: Element) -> None:
+        for picture in root.iter("img"):
+            found = _DATA_PICTURE.match(source := picture.get("src", ""))
+            if found is not None and found[1] in _SUFFIX_BY_TYPE:
+                try:
+                    data = b64decode(source[found.end() :] + "==")
+                except ValueError:
+                    data = None
+                picture.set("src", self.add(data, _SUFFIX_BY_TYPE[found[1]]))
+
+
+def _words(heading: Element) -> str:
+    return " ".join("".join(heading.itertext()).split())
+
+
+def _parsed(path: Path, html: str) -> Element:
+    if (root := parsed_html(html if html.strip() else "<p></p>")) is None:
+        raise _refusal(path, "it is nested too deeply")
+    return root
+
+
+def _refusal(path: Path, reason: str) -> CaptureError:
+    return CaptureError("not-captured", f"{shown(path)} cannot become a page: {reason}")

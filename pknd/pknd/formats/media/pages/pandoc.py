@@ -1,0 +1,73 @@
+"""The program pandoc, which converts wiki markup to HTML. It is used where the user has installed it."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from functools import cached_property
+from pathlib import Path
+from subprocess import DEVNULL, PIPE, TimeoutExpired
+
+from pkn_system import system
+from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.files.reading import shown
+
+_SECONDS = 20
+_MEMORY = "-M512m"
+_LEAST = {"asciidoc": (3, 8, 3)}
+_SANDBOXED = (2, 15)
+"""The first version with `--sandbox`, in which a text can include no file and fetch no address."""
+_USUAL_FOLDERS = ("/usr/local/bin", "/opt/homebrew/bin")
+"""A daemon that starts at login may lack them in its PATH."""
+
+
+class NoPandoc(CaptureError):
+    """Error for markup that no installed pandoc reads. `needed` names the version."""
+
+    def __init__(self, path: Path, needed: str) -> None:
+        super().__init__(
+            "not-captured",
+            f"{shown(path)} cannot become a page without {needed}",
+            "install it from https://pandoc.org, and try again",
+        )
+        self.needed = needed
+
+
+class Pandoc:
+    """The installed pandoc, which is looked for on first use."""
+
+    @cached_property
+    def _program(self) -> str | None:
+        places = (shutil.which("pandoc", path=folder) for folder in (None, *_USUAL_FOLDERS))
+        return next(filter(None, places), None)
+
+    @cached_property
+    def _version(self) -> tuple[int, ...]:
+        found = re.search(rb"\d+(?:\.\d+)+", self._run("--version") or b"")
+        return tuple(map(int, found[0].split(b"."))) if found else ()
+
+    def html(self, text: str, syntax: str, path: Path) -> str:
+        """Convert the text of a file. Blocking. Raises CaptureError."""
+        if self._version < (least := _LEAST.get(syntax, _SANDBOXED)):
+            raise NoPandoc(path, f"pandoc {'.'.join(map(str, least))} or newer")
+        options = ("--sandbox", f"--from={syntax}", "--to=html", "--wrap=none", "--no-highlight", "--mathjax")
+        output = self._run(*options, "+RTS", _MEMORY, "-RTS", given=text.encode("utf-8", "replace"))
+        if output is None:
+            reason = "pandoc cannot read its markup within the limits of time and memory"
+            raise CaptureError("not-captured", f"{shown(path)} cannot become a page: {reason}")
+        return output.decode("utf-8", "replace")
+
+    def _run(self, *arguments: str, given: bytes = b"") -> bytes | None:
+        if self._program is None:
+            return None
+        try:
+            process = system.start_apart([self._program, *arguments], stdin=PIPE, stdout=PIPE, stderr=DEVNULL)
+        except OSError:
+            return None
+        with process:
+            try:
+                output, _ = process.communicate(given, _SECONDS)
+            except TimeoutExpired:
+                process.kill()
+                return None
+        return None if process.returncode else output

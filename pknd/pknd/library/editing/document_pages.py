@@ -1,0 +1,179 @@
+"""Pages that are made from one document: by `pkn publish --kind page`, or from a stored file."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from urllib.parse import quote
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.steps import Notice
+from pkn_protocol.file_formats import WRITTEN, note_suffixes
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
+from pkn_protocol.records.model import Record
+from pknd.base.errors import DomainError
+from pknd.base.services import Upload
+from pknd.formats.capture.captured import ItemKind
+from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.media.pages.converter import MOST_BYTES, Page, PageConverter, page_name, syntax_of
+from pknd.formats.media.pages.pandoc import NoPandoc
+from pknd.library.contents.reader import ContentReader
+from pknd.library.contents.secret_check import check_secret
+from pknd.library.editing.attaching import Attaching
+from pknd.library.editing.file_merges import merge_with_edits
+from pknd.library.links.targets import hrefs_of, names_of
+from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.stated_circles import with_circle
+from pknd.library.publishing.typed_folders import given_folder
+from pknd.library.publishing.uploads import name_on_disk
+from pknd.library.references import find_item
+from pknd.library.sources.converted_files import is_converted
+from pknd.library.sources.file_versions import with_source_hash
+from pknd.library.sources.files import file_now
+from pknd.library.sources.places import canonical
+from pknd.library.sources.publish import Given, Unchanged, plan, with_fields
+from pknd.social.circles.read_only import only_reads
+from pknd.social.trust.own_circles import PUBLIC
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.links import linked_ids
+from pknd.storage.store.records.lookup import Held, backlinks, get
+from pknd.storage.store.records.states import state_of
+from pkn_protocol.records.targets import NOWHERE
+from pkn_protocol.values import value_class
+
+CONVERTIBLE = (*WRITTEN, *note_suffixes("html"))
+"""Suffixes of the stored files that can become a page."""
+_FETCH_SECONDS = 30.0
+
+
+@value_class
+class Converted:
+    """Outcome of publishing a file as a page. Without a `record` the file is to be published as it is."""
+
+    record: Record | None = None
+    notes: tuple[str, ...] = ()
+    is_unchanged: bool = False
+
+
+class DocumentPages:
+    """Service that publishes a document as a page, with its pictures and the original attached."""
+
+    def __init__(self, env: Environment, publisher: Publisher, contents: ContentReader, attaching: Attaching) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._contents = contents
+        self._attaching = attaching
+
+    async def from_disk(self, request: PublishRequest, default: str) -> Converted:
+        """Convert the file of a request that asks for a page, or whose file became a page before."""
+        store, publisher, people = self._env.store, self._publisher, self._publisher.people
+        if request.path is None or request.text is not None or request.url is not None:
+            return Converted()
+        path = await asyncio.to_thread(canonical, Path(request.path))
+        was_page = await store.read(partial(is_converted, path=path))
+        try:
+            page = await asyncio.to_thread(self._page, path) if was_page or request.kind is Kind.PAGE else None
+        except NoPandoc as error:
+            if was_page:
+                raise
+            return Converted(notes=(f"it stays source text, because {error.needed} is not installed",))
+        if page is None:
+            return Converted()
+        alone = with_circle(page.captured, people, request.audience)
+        request = replace(request, kind=request.kind or Kind.PAGE)
+        given = Given(with_fields(alone, request), file_now(path, alone, names_of(alone)), alone)
+        planned = await store.read(
+            lambda db: plan(
+                db, store.files, given, request, people=people, default=default, default_lang=publisher.default_lang
+            )
+        )
+        if isinstance(planned, Unchanged):
+            return Converted(planned.record, planned.notes, is_unchanged=True)
+        draft = with_source_hash(replace(planned.draft, path=given_folder(request.folder) or planned.draft.path))
+        if not request.secret:
+            await asyncio.to_thread(check_secret, request.path, None, draft.audience)
+        known = await store.read(partial(_pictures_before, draft=draft, page=page))
+        record, notes = await self._publish(draft, page, path, known)
+        said = await merge_with_edits(self._env, publisher, record.id) if draft.item else None
+        return Converted(record, (*planned.notes, *notes, *([] if not said or isinstance(said, Notice) else [said])))
+
+    def may_convert(self, audience: str | None, *, is_own: bool) -> bool:
+        """Tell whether the user can write for just the readers of a file."""
+        people = self._publisher.people
+        return not only_reads(people, audience) if audience in people.circles else is_own
+
+    async def from_item(self, ref: str, linked: Mapping[str, str]) -> Converted:
+        """Make a page for the readers of a stored file, unless there is one. `linked`: the items of its links."""
+        held = await self._env.store.read(partial(find_item, ref=ref))
+        record, item = held.record, body_of(held.record)
+        name = name_on_disk(item.name or "")
+        if not name.lower().endswith(CONVERTIBLE) or item.payload is None or item.payload.size > MOST_BYTES:
+            raise DomainError(ErrorCode.CONFLICT, "this file cannot become a page")
+        if not self.may_convert(record.audience, is_own=record.author == self._publisher.people.me):
+            raise DomainError(ErrorCode.NOT_YOURS, "you cannot write for the readers of this file")
+        if (made := await self._env.store.read(partial(_page_of, file=held))) is not None:
+            return Converted(made, ("this page was made from the file before",), is_unchanged=True)
+        content = await self._contents.payload(cid_text(record.id), timeout_s=_FETCH_SECONDS)
+        with TemporaryDirectory(prefix="pkn-upload-") as folder:
+            path = Path(folder, name)
+            await asyncio.to_thread(path.write_bytes, b"".join([chunk async for chunk in content.chunks]))
+            if (page := await asyncio.to_thread(self._page, path)) is None:
+                raise DomainError(ErrorCode.CONFLICT, "this file cannot become a page")
+        title = page.captured.title if item.title == item.name else item.title
+        captured = replace(page.captured, kind=ItemKind.PAGE, title=title, tags=item.tags)
+        place = await self._env.store.read(lambda db: state_of(db, record.item_id).path)
+        known = {href: parse_cid(one) for href, one in linked.items()}
+        known[quote(page.original or "")] = record.item_id
+        return Converted(*await self._publish(Draft(captured, record.audience or PUBLIC, path=place), page, path, known))
+
+    def _page(self, path: Path) -> Page | None:
+        syntax = syntax_of(path)
+        return None if syntax is None else PageConverter(self._publisher.media).page(path, syntax, capture_file(path))
+
+    async def _publish(
+        self, draft: Draft, page: Page, original: Path, known: Mapping[str, Cid]
+    ) -> tuple[Record, tuple[str, ...]]:
+        """Publish a page, and those of its files that are not `known` as items."""
+        uploads: dict[str, Upload] = {}
+        notes: list[str] = []
+        with TemporaryDirectory(prefix="pkn-upload-") as folder:
+            files = {name: Path(folder, name) for name in page.pictures}
+            for name, path in (files | ({page.original: original} if page.original else {})).items():
+                if quote(name) in known:
+                    continue
+                if name in files:
+                    await asyncio.to_thread(path.write_bytes, page.pictures[name])
+                wanted = PublishRequest(path=str(path), audience=draft.audience, widen=True, secret=True)
+                try:
+                    uploads[quote(name)] = await self._attaching.upload(wanted)
+                except DomainError as error:
+                    if error.code != ErrorCode.TOO_LARGE:
+                        raise
+                    notes.append(f'"{path.name}" is not attached, because it is too large')
+        items = {**known, **{href: parse_cid(one.item) for href, one in uploads.items()}}
+        targets = {href: items.get(href, NOWHERE) for href in hrefs_of(draft.captured)}
+        [made] = await self._publisher.publish([replace(draft, targets=targets if items else None)])
+        for upload in uploads.values():
+            await upload.publish()
+        return made.record, (*notes, *(said for one in uploads.values() for said in one.warnings))
+
+
+def _pictures_before(db: sqlite3.Connection, draft: Draft, page: Page) -> dict[str, Cid]:
+    """Find the pictures that the versions before show too. Their names tell their content."""
+    before = (held.record for one in draft.replaces if (held := get(db, one)))
+    linked = (held.record for one in before for cid in linked_ids(db, one) if (held := get(db, cid)))
+    return {quote(name): one.item_id for one in linked if (name := body_of(one).name or "") in page.pictures}
+
+
+def _page_of(db: sqlite3.Connection, file: Held) -> Record | None:
+    name = page_name(Path(name_on_disk(body_of(file.record).name or "")))
+    pages = (one.record for one in backlinks(db, file.record.item_id, most=100))
+    return next((one for one in pages if body_of(one).name == name and one.audience == file.record.audience), None)

@@ -1,0 +1,23 @@
+"""Files whose items are pages that were converted from them."""
+
+from __future__ import annotations
+
+import sqlite3
+from pathlib import Path
+
+from pkn_protocol.file_formats import WRITTEN, note_suffixes, suffix_of
+from pkn_protocol.pages.history import body_of
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.states import current_version
+from pknd.storage.store.sources.source_files import source_at
+
+_SUFFIXES = frozenset({*WRITTEN, *note_suffixes("html", "rst", "asciidoc"), ".txt", ".mediawiki", ".wiki"})
+
+
+def is_converted(db: sqlite3.Connection, path: Path) -> bool:
+    """Tell whether a file became a page before. Its changes are then converted without being asked for."""
+    if suffix_of(path.name) not in _SUFFIXES or (source := source_at(db, path)) is None:
+        return False
+    held = get(db, source.record) or current_version(db, source.item)
+    payload = None if held is None else body_of(held.record).payload
+    return payload is not None and payload.type == "text/markdown"

@@ -1,0 +1,171 @@
+"""Files that an import turns into Markdown pages: documents, HTML and the markup of other wikis.
+
+Such a file keeps its path, so links to it lead to its page, and a changed file continues that page. Its
+pictures and its attached original count as further files beside it, which are not on the disk there.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+import sqlite3
+from collections.abc import AsyncGenerator, Container, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cache, partial
+from pathlib import Path
+
+from pkn_protocol.control.work import Progress
+from pknd.base.errors import DomainError
+from pknd.base.threads import over
+from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.exports.unfolding import key_of
+from pknd.formats.capture.exports.unread import is_kept_private, with_archive_private
+from pknd.formats.capture.fields.audience import PRIVATE
+from pknd.formats.capture.files.reading import capture_file, file_name, shown
+from pknd.formats.capture.omissions import OmissionKind, Omissions
+from pknd.formats.media.pages.converter import MARKUPS, Page, PageConverter, page_name, syntax_of
+from pknd.formats.media.pages.dokuwiki import Access, data_folder, is_machinery
+from pknd.formats.media.pages.pandoc import NoPandoc
+from pknd.formats.media.reader import MediaReader
+from pknd.library.sources.converted_files import is_converted
+from pknd.library.sources.places import EXPORTS
+from pknd.storage.environment import Environment
+
+_PLACES = EXPORTS / "converted"
+_MACHINERY = OmissionKind(
+    "old revision or internal file of DokuWiki",
+    "old revisions and internal files of DokuWiki",
+    "left out, because they may hold what its readers could not see",
+)
+_RESTRICTED = OmissionKind(
+    "file that DokuWiki's access rules restrict",
+    "files that DokuWiki's access rules restrict",
+    "kept private",
+    "share each by hand",
+)
+_TEMPLATES = OmissionKind(
+    "template or plugin of another wiki", "templates and plugins of another wiki", "not carried out", "edit the page"
+)
+
+
+@dataclass(slots=True)
+class Conversions:
+    """The converted files of one import. Without any, it reads files as they are."""
+
+    _pages: dict[Path, Captured | DomainError] = field(default_factory=dict)
+    _attached: dict[Path, tuple[Path, Path]] = field(default_factory=dict)
+    """The converted file, and where the bytes lie, by the path that its page links to."""
+    _documents: set[Path] = field(default_factory=set)
+    _warnings: dict[Path, str] = field(default_factory=dict)
+    _restricted: set[Path] = field(default_factory=set)
+    _folder: Path | None = None
+
+    def without_machinery(self, files: Sequence[Path], named: Container[Path], omissions: Omissions) -> list[Path]:
+        """Leave out a DokuWiki's attic and settings, and note what its access rules restrict. Blocking."""
+        wiki_of, access, kept = cache(data_folder), cache(Access), []
+        for path in files:
+            if (data := wiki_of(path.parent)) is not None:
+                if is_machinery(path, data) and path not in named:
+                    omissions.add(_MACHINERY)
+                    continue
+                if access(data).is_restricted(path):
+                    self._restricted.add(path)
+                    omissions.add(_RESTRICTED, file_name(path))
+            kept.append(path)
+        return kept
+
+    async def convert(
+        self, env: Environment, media: MediaReader, files: Sequence[Path], omissions: Omissions, *, asked: bool
+    ) -> AsyncGenerator[Progress, None]:
+        """Convert files if the user has `asked` for pages, and else those that became pages before."""
+
+        def chosen(db: sqlite3.Connection) -> list[tuple[Path, str, bool]]:
+            found = ((path, is_converted(db, path)) for path in files)
+            return [(path, how, was) for path, was in found if (asked or was) and (how := syntax_of(path))]
+
+        converter, work = PageConverter(media), await env.store.read(chosen)
+        if work:
+            name = f"import-{env.random_bytes(8).hex()}"
+            self._folder = await asyncio.to_thread(env.store.files.new_folder, name)
+        for done, (path, syntax, was_page) in enumerate(work, 1):
+            step = partial(self._convert, converter, path, syntax, omissions, was_page=was_page)
+            # The thread writes into the folder until it ends.
+            await over(future := asyncio.ensure_future(asyncio.to_thread(step)))
+            future.result()
+            yield Progress(done, len(work), shown(path))
+
+    def _convert(
+        self, converter: PageConverter, path: Path, syntax: str, omissions: Omissions, *, was_page: bool
+    ) -> None:
+        try:
+            read = with_archive_private(capture_file(path), path)
+            if is_kept_private(read):
+                return
+            page = converter.page(path, syntax, read)
+            self._attach(path, page)
+        except OSError:
+            return  # The survey reports a file that cannot be read.
+        except DomainError as error:
+            if was_page:
+                # Its source must not take the place of the page.
+                self._pages[path] = error
+            elif isinstance(error, NoPandoc):
+                what = f"{MARKUPS[syntax]} file"
+                outcome = f"imported as source text, because {error.needed} is not installed"
+                cure = "install it from https://pandoc.org, and import again"
+                omissions.add(OmissionKind(what, f"{what}s", outcome, cure))
+            else:
+                self._warnings[path] = "it" + error.message.removeprefix(shown(path))
+            return
+        self._pages[path] = page.captured
+        for name in page.unconverted:
+            omissions.add(_TEMPLATES, name)
+
+    def _attach(self, path: Path, page: Page) -> None:
+        for name, data in page.pictures.items() if self._folder else ():
+            (stored := Path(self._folder or "", name)).write_bytes(data)
+            self._attached.setdefault(path.with_name(name), (path, stored))
+        if page.original is not None:
+            self._attached[path.with_name(page.original)] = (path, path)
+            self._documents.add(path)
+
+    @property
+    def attached(self) -> dict[Path, Path]:
+        """The place by which each picture and original is known from one import to the next."""
+        return {path: self.place(path) for path in self._attached}
+
+    def place(self, path: Path) -> Path:
+        return _PLACES / key_of(str(path)) / path.name if path in self._attached else path
+
+    def is_page(self, path: Path) -> bool:
+        return path in self._pages
+
+    def is_document(self, path: Path) -> bool:
+        """Tell whether a page was a file that a note may have as its attachment."""
+        return path in self._documents
+
+    def name_of(self, path: Path) -> str:
+        """Return the name of a file's item."""
+        if path in self._attached and (of := self._attached[path])[0] == of[1]:
+            return file_name(of[0])
+        return page_name(path) if path in self._pages else file_name(path)
+
+    def capture(self, path: Path) -> Captured:
+        """Read a file, or what it has become. Blocking."""
+        if isinstance(captured := self._pages.get(path), DomainError):
+            raise captured
+        if path in self._attached:
+            captured = capture_file(self._attached[path][1])
+            captured = replace(captured, title=self.name_of(path), is_copied=captured.path is not None)
+        captured = captured or capture_file(path)
+        if path in self._warnings:
+            captured = replace(captured, warnings=(*captured.warnings, self._warnings[path]))
+        if path in self._restricted:
+            reason = "DokuWiki's access rules restrict it"
+            return replace(captured, audience=PRIVATE, audience_reason=reason, circle=None)
+        return captured
+
+    def remove(self) -> None:
+        """Delete the unpacked pictures. Blocking."""
+        if self._folder is not None:
+            shutil.rmtree(self._folder, ignore_errors=True)
