@@ -20,6 +20,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.filters import TypedFilters
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
+from pknd.library.publishing.typed_folders import checked_folder
 from pknd.social.trust.audiences import find_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.references import find_person
@@ -54,13 +55,16 @@ def wanted_by(
         raise DomainError(
             ErrorCode.BAD_QUERY, f"there is no kind {min(kinds)!r}", f"kinds are {', '.join(Kind)}"
         )
+    audience = None if request.circle is None else find_audience(view, request.circle)
     return Filter(
         clean_tags((*request.tags, *typed.tags)),
         next(iter(authors), None),
         next(iter(kinds), None),
         max(times, default=None),
-        None if request.circle is None else find_audience(view, request.circle),
+        audience,
         now,
+        folder=None if request.folder is None else checked_folder(request.folder).rstrip("/"),
+        sections=tuple(one.id for one in view.sections_of(audience)) if audience and request.sections else (),
     )
 
 
@@ -72,7 +76,8 @@ def admits(wanted: Filter, record: Record) -> bool:
     tags = {tag.casefold() for tag in item.tags}
     return (
         (wanted.author is None or record.author == wanted.author)
-        and wanted.audience in (None, record.audience or PUBLIC)
+        and (wanted.audience is None or (record.audience or PUBLIC) in (wanted.audience, *wanted.sections))
+        and (wanted.folder is None or f"{item.path or ''}/".startswith(wanted.folder + "/"))
         and (wanted.kind is None or record.kind == wanted.kind)
         and (wanted.since is None or record.time >= wanted.since)
         and record.time <= wanted.now + MOST_AHEAD_MS
