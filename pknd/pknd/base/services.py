@@ -15,6 +15,7 @@ class Upload:
     item: str
     size: int
     publish: Callable[[], Awaitable[None]]
+    warnings: tuple[str, ...] = ()
 
 
 @value_class

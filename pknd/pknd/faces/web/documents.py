@@ -16,7 +16,6 @@ from pkn_protocol.records.ids import cid_text
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
-from pknd.faces.web.linked_texts import links_of_item
 from pknd.formats.html.anchors import anchor
 from pknd.formats.html.csv_tables import csv_table
 from pknd.formats.html.texts import WIDE, cleaned
@@ -48,8 +47,10 @@ async def document_of(face: Face, item: ItemDetail) -> Document:
     items, name, is_own = face.services.items, (item.name or "").lower(), item.trust is Trust.SELF
     if item.text is not None and (item.media_type == "text/csv" or name.endswith(".tsv")):
         table = await asyncio.to_thread(csv_table, item.text, is_whole=item.text_state is TextState.WHOLE)
-        return Document(table and await asyncio.to_thread(cleaned, _scrolling(table), lambda _: None) or None)
-    facts = await items.media.layout(item.id) if item.document_text or item.missing_text else None
+        return Document(
+            await asyncio.to_thread(cleaned, _scrolling(table), lambda _: None) if table else None
+        )
+    facts = await items.documents.layout(item.id) if item.document_text or item.missing_text else None
     may_become_page = (
         name.endswith(CONVERTIBLE)
         and (bool(facts.html) and facts.problem is None if facts else item.media_type == "text/html")
@@ -89,17 +90,19 @@ def _with_anchors(markup: str, title: str) -> str:
 
 
 async def _picture(request: web.Request) -> web.StreamResponse:
-    media, number = request.app[FACE].services.items.media, request.match_info["number"]
-    found = await media.picture(request.match_info["item"], number)
+    documents, number = request.app[FACE].services.items.documents, request.match_info["number"]
+    found = await documents.picture(request.match_info["item"], number)
     if found is None:
         raise DomainError(ErrorCode.NO_PAYLOAD, "The file has no such picture.")
-    return web.Response(body=found[1], content_type=found[0], headers={"Content-Security-Policy": _PICTURE_POLICY})
+    return web.Response(
+        body=found[1], content_type=found[0], headers={"Content-Security-Policy": _PICTURE_POLICY}
+    )
 
 
 async def _make_page(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
     item = await face.services.items.show(request.match_info["item"], fetch=False, timeout_s=0)
-    made = await face.services.items.pages.from_item(item.id, links_of_item(item).targets)
+    made = await face.services.items.documents.from_item(item.id, item.targets)
     address = f"/items/{item.item if made.record is None else cid_text(made.record.item_id)}"
     return face.saved(request, address, made.notes)

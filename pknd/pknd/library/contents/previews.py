@@ -11,12 +11,13 @@ from typing import TypeVar
 
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.status import Alert
+from pkn_protocol.file_formats import LAID_OUT, suffix_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.search.believed import document_of
 from pknd.base.threads import background_threads
-from pknd.formats.media.facts import Facts
+from pknd.formats.media.facts import PICTURE_TYPES, Facts, Problem
 from pknd.formats.media.reader import MediaReader, Read, is_medium
 from pknd.library.contents.parts import part_reader
 from pknd.storage.store.contents.blocks import is_complete
@@ -31,6 +32,8 @@ SHOWN_CHARS = 1024 * 1024
 _MOST_NAMED = 10
 _MOST_REMEMBERED = 256
 """Number of entries in each cache. A thumbnail takes some 20 KB."""
+_MOST_LAYOUTS = 4
+"""A layout may take megabytes. Its pictures are asked for right after it."""
 _Found = TypeVar("_Found")
 
 
@@ -43,6 +46,31 @@ class Media:
         self._thread = background_threads(1, "pkn-media")
         self._facts: OrderedDict[Cid, Facts | None] = OrderedDict()
         self._small: OrderedDict[Cid, bytes | None] = OrderedDict()
+        self._layouts: OrderedDict[Cid, Facts] = OrderedDict()
+
+    async def layout(self, held: Held) -> Facts | None:
+        """Lay out a stored document as HTML; None if its format has no layout, or it is not downloaded."""
+        kind, key = document_of(held.record), held.record.id
+        if kind is None or kind.suffixes[0] not in LAID_OUT:
+            return None
+        if (found := self._layouts.get(key)) is None:
+            found = await self._read_now(
+                held, lambda payload, part: self.reader.layout(kind, part, payload.size)
+            )
+            if found is not None and found.problem is not Problem.READER:
+                self._layouts[key] = found
+            if len(self._layouts) > _MOST_LAYOUTS:
+                self._layouts.popitem(last=False)
+        return found
+
+    async def picture(self, held: Held, number: str) -> tuple[str, bytes] | None:
+        """Return the type and bytes of a picture in a document's layout."""
+        layout = await self.layout(held)
+        name = {str(at): one for at, one in enumerate(layout.pictures if layout else ())}.get(number, "")
+        if (kind := PICTURE_TYPES.get(suffix_of(name))) is None:
+            return None
+        data = await self._read_now(held, lambda payload, part: self.reader.picture(name, part, payload.size))
+        return None if data is None else (kind, data)
 
     async def facts(self, held: Held) -> Facts:
         """Return an item's media metadata, such as width. It is empty if the content is unreadable."""

@@ -91,7 +91,11 @@ class Attaching:
         if made is None:
             epochs = {draft.audience: await publisher.epoch(draft.audience)}
             [made] = await asyncio.to_thread(publisher.make_all, [draft], epochs)
-        return Upload(cid_text(made.record.id), _size(made.record), partial(publisher.write, [made]))
+        captured = made.draft.captured
+        warnings = tuple(f'"{captured.name}": {said}' for said in captured.warnings if audience != PRIVATE)
+        return Upload(
+            cid_text(made.record.id), _size(made.record), partial(publisher.write, [made]), warnings
+        )
 
     def _audience(self, db: sqlite3.Connection, item: str) -> str:
         held, view = find_item(db, item), self._publisher.people
@@ -134,6 +138,7 @@ class Attaching:
                 if same is None:
                     uploads.append(upload)
                     notes.append(f'"{name}" is attached, for the same readers')
+                    notes += upload.warnings
         if items:
             request = replace(request, path=None, text=await asyncio.to_thread(with_ids, text or "", items))
         return WithFiles(request, tuple(uploads), tuple(notes))

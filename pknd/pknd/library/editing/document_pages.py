@@ -19,12 +19,16 @@ from pkn_protocol.file_formats import WRITTEN, note_suffixes
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Record
+from pkn_protocol.records.targets import NOWHERE
+from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.services import Upload
 from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.media.facts import Facts
 from pknd.formats.media.pages.converter import MOST_BYTES, Page, PageConverter, page_name, syntax_of
 from pknd.formats.media.pages.pandoc import NoPandoc
+from pknd.library.contents.previews import Media
 from pknd.library.contents.reader import ContentReader
 from pknd.library.contents.secret_check import check_secret
 from pknd.library.editing.attaching import Attaching
@@ -46,8 +50,6 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, backlinks, get
 from pknd.storage.store.records.states import state_of
-from pkn_protocol.records.targets import NOWHERE
-from pkn_protocol.values import value_class
 
 CONVERTIBLE = (*WRITTEN, *note_suffixes("html"))
 """Suffixes of the stored files that can become a page."""
@@ -64,13 +66,27 @@ class Converted:
 
 
 class DocumentPages:
-    """Service that publishes a document as a page, with its pictures and the original attached."""
+    """Service that lays out documents, and publishes them as pages with their pictures and the original."""
 
-    def __init__(self, env: Environment, publisher: Publisher, contents: ContentReader, attaching: Attaching) -> None:
+    def __init__(
+        self,
+        env: Environment,
+        publisher: Publisher,
+        contents: ContentReader,
+        attaching: Attaching,
+        media: Media,
+    ) -> None:
         self._env = env
         self._publisher = publisher
         self._contents = contents
         self._attaching = attaching
+        self._media = media
+
+    async def layout(self, ref: str) -> Facts | None:
+        return await self._media.layout(await self._env.store.read(lambda db: find_item(db, ref)))
+
+    async def picture(self, ref: str, number: str) -> tuple[str, bytes] | None:
+        return await self._media.picture(await self._env.store.read(lambda db: find_item(db, ref)), number)
 
     async def from_disk(self, request: PublishRequest, default: str) -> Converted:
         """Convert the file of a request that asks for a page, or whose file became a page before."""
@@ -80,7 +96,9 @@ class DocumentPages:
         path = await asyncio.to_thread(canonical, Path(request.path))
         was_page = await store.read(partial(is_converted, path=path))
         try:
-            page = await asyncio.to_thread(self._page, path) if was_page or request.kind is Kind.PAGE else None
+            page = (
+                await asyncio.to_thread(self._page, path) if was_page or request.kind is Kind.PAGE else None
+            )
         except NoPandoc as error:
             if was_page:
                 raise
@@ -92,32 +110,42 @@ class DocumentPages:
         given = Given(with_fields(alone, request), file_now(path, alone, names_of(alone)), alone)
         planned = await store.read(
             lambda db: plan(
-                db, store.files, given, request, people=people, default=default, default_lang=publisher.default_lang
+                db,
+                store.files,
+                given,
+                request,
+                people=people,
+                default=default,
+                default_lang=publisher.default_lang,
             )
         )
         if isinstance(planned, Unchanged):
             return Converted(planned.record, planned.notes, is_unchanged=True)
-        draft = with_source_hash(replace(planned.draft, path=given_folder(request.folder) or planned.draft.path))
+        draft = with_source_hash(
+            replace(planned.draft, path=given_folder(request.folder) or planned.draft.path)
+        )
         if not request.secret:
             await asyncio.to_thread(check_secret, request.path, None, draft.audience)
         known = await store.read(partial(_pictures_before, draft=draft, page=page))
         record, notes = await self._publish(draft, page, path, known)
         said = await merge_with_edits(self._env, publisher, record.id) if draft.item else None
-        return Converted(record, (*planned.notes, *notes, *([] if not said or isinstance(said, Notice) else [said])))
+        return Converted(
+            record, (*planned.notes, *notes, *([] if not said or isinstance(said, Notice) else [said]))
+        )
 
-    def may_convert(self, audience: str | None, *, is_own: bool) -> bool:
+    def _may_convert(self, audience: str | None, *, is_own: bool) -> bool:
         """Tell whether the user can write for just the readers of a file."""
         people = self._publisher.people
         return not only_reads(people, audience) if audience in people.circles else is_own
 
     async def from_item(self, ref: str, linked: Mapping[str, str]) -> Converted:
-        """Make a page for the readers of a stored file, unless there is one. `linked`: the items of its links."""
-        held = await self._env.store.read(partial(find_item, ref=ref))
+        """Make a page for the readers of a stored file, unless it has one. `linked` has its links' items."""
+        held = await self._env.store.read(lambda db: find_item(db, ref))
         record, item = held.record, body_of(held.record)
         name = name_on_disk(item.name or "")
         if not name.lower().endswith(CONVERTIBLE) or item.payload is None or item.payload.size > MOST_BYTES:
             raise DomainError(ErrorCode.CONFLICT, "this file cannot become a page")
-        if not self.may_convert(record.audience, is_own=record.author == self._publisher.people.me):
+        if not self._may_convert(record.audience, is_own=record.author == self._publisher.people.me):
             raise DomainError(ErrorCode.NOT_YOURS, "you cannot write for the readers of this file")
         if (made := await self._env.store.read(partial(_page_of, file=held))) is not None:
             return Converted(made, ("this page was made from the file before",), is_unchanged=True)
@@ -132,11 +160,17 @@ class DocumentPages:
         place = await self._env.store.read(lambda db: state_of(db, record.item_id).path)
         known = {href: parse_cid(one) for href, one in linked.items()}
         known[quote(page.original or "")] = record.item_id
-        return Converted(*await self._publish(Draft(captured, record.audience or PUBLIC, path=place), page, path, known))
+        return Converted(
+            *await self._publish(Draft(captured, record.audience or PUBLIC, path=place), page, path, known)
+        )
 
     def _page(self, path: Path) -> Page | None:
         syntax = syntax_of(path)
-        return None if syntax is None else PageConverter(self._publisher.media).page(path, syntax, capture_file(path))
+        return (
+            None
+            if syntax is None
+            else PageConverter(self._publisher.media).page(path, syntax, capture_file(path))
+        )
 
     async def _publish(
         self, draft: Draft, page: Page, original: Path, known: Mapping[str, Cid]
@@ -176,4 +210,6 @@ def _pictures_before(db: sqlite3.Connection, draft: Draft, page: Page) -> dict[s
 def _page_of(db: sqlite3.Connection, file: Held) -> Record | None:
     name = page_name(Path(name_on_disk(body_of(file.record).name or "")))
     pages = (one.record for one in backlinks(db, file.record.item_id, most=100))
-    return next((one for one in pages if body_of(one).name == name and one.audience == file.record.audience), None)
+    return next(
+        (one for one in pages if body_of(one).name == name and one.audience == file.record.audience), None
+    )

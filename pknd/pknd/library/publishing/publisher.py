@@ -165,7 +165,7 @@ class Publisher:
         self._config = config
         self._announce = announce  # called with records once they are on disk
         self.check_bytes = check_room  # called from threads; raises DomainError if the disk is too full
-        self._media = media
+        self.media = media
 
     async def publish(self, drafts: Sequence[Draft]) -> list[Made]:
         """Sign, store and announce drafts. Return when all are on disk.
@@ -197,7 +197,7 @@ class Publisher:
 
     def described(self, captured: Captured) -> Captured:
         """Add the metadata and text extracted from an audio, video or document file. Blocking."""
-        return described(captured, self._media)
+        return described(captured, self.media)
 
     def make_all(self, drafts: Sequence[Draft], epochs: Mapping[str, EpochKey]) -> list[Made]:
         """Turn drafts into signed records, without storing them. Blocking.

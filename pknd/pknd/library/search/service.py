@@ -41,6 +41,7 @@ from pknd.library.search.strangers import Strangers
 from pknd.library.search.texts import Texts, once_read
 from pknd.library.search.understanding import understand
 from pknd.library.search.unread_documents import has_unread
+from pknd.library.search.whole_codes import with_whole_codes
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.contents.fetcher import Fetcher
@@ -212,12 +213,11 @@ class Queries:
         """Enter the best matches by the index, by their texts, by comments on them, and by meaning."""
         query, statistics, text_of = found.query, found.statistics, found.text_of
         weights = self._config.config.rank_weights
-        ranked = partial(
+        ranked_for = partial(
             local_query,
             db,
-            query,
-            statistics,
-            found.wanted,
+            statistics=statistics,
+            wanted=found.wanted,
             index=index,
             limit=limit,
             text_of=text_of,
@@ -227,6 +227,7 @@ class Queries:
             rank_weights=weights,
             withheld=withheld,
         )
+        ranked = partial(ranked_for, query)
         hits = scored_by_texts(db, ranked(), query, statistics, text_of=text_of, doubted=view.doubted)
         hits = with_parted(db, hits, found.understood.parted, query, statistics, ranked)
         hits, found.comments = with_commented(
@@ -240,6 +241,7 @@ class Queries:
             text_of=text_of,
             rank_weights=weights,
         )
+        hits = with_whole_codes(db, hits, query, text_of, ranked_for)
         if found.question is not None:
             hits = found.question.blended(
                 db,

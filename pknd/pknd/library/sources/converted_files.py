@@ -14,9 +14,14 @@ from pknd.storage.store.sources.source_files import source_at
 _SUFFIXES = frozenset({*WRITTEN, *note_suffixes("html", "rst", "asciidoc"), ".txt", ".mediawiki", ".wiki"})
 
 
+def may_convert(path: Path) -> bool:
+    """Tell by its name whether a file may become a page."""
+    return suffix_of(path.name) in _SUFFIXES
+
+
 def is_converted(db: sqlite3.Connection, path: Path) -> bool:
     """Tell whether a file became a page before. Its changes are then converted without being asked for."""
-    if suffix_of(path.name) not in _SUFFIXES or (source := source_at(db, path)) is None:
+    if not may_convert(path) or (source := source_at(db, path)) is None:
         return False
     held = get(db, source.record) or current_version(db, source.item)
     payload = None if held is None else body_of(held.record).payload

@@ -87,15 +87,15 @@ def capture_given(request: PublishRequest) -> Given:
         path = canonical(Path(request.path))
         captured = capture_file(path)
         if request.copy:
-            return Given(_with_fields(_copied(captured), request))
-        return Given(_with_fields(captured, request), file_now(path, captured, names_of(captured)), captured)
+            return Given(with_fields(_copied(captured), request))
+        return Given(with_fields(captured, request), file_now(path, captured, names_of(captured)), captured)
     if request.url is not None and request.path is None:
-        return Given(_with_fields(bookmark(request.url, request.text, request.title), request))
+        return Given(with_fields(bookmark(request.url, request.text, request.title), request))
     if request.text is not None and len(given) == 1:
         captured = capture_markdown(request.text, fallback_title="")
         # Of what its author wrote no line is the title before the front matter is told from it.
         titled = replace(captured, title=captured.title or title_from(captured.text or ""))
-        return Given(_with_fields(titled, request))
+        return Given(with_fields(titled, request))
     raise DomainError(ErrorCode.BAD_REQUEST, "give either a path, a text or a url")
 
 
@@ -218,7 +218,7 @@ def plan(
         notes.append(_note_on_other(audience_label(people, planned.left), source.item, shown_too))
     draft = replace(
         draft,
-        captured=_with_fields(draft.captured, request),
+        captured=with_fields(draft.captured, request),
         traces=request.keep_metadata,
     )
     return ToWrite(draft, tuple(notes))
@@ -233,7 +233,7 @@ def _new_bookmark(
     if audience != PRIVATE and (reason := _held_back(given, request)) is not None:
         audience = PRIVATE
         notes.append(Notice(f"it stays private: {reason}", NextStep(Step.CHOOSE_READERS)))
-    said = _with_fields(_named_by(web_page, captured, default_lang), request)
+    said = with_fields(_named_by(web_page, captured, default_lang), request)
     return ToWrite(Draft(said, audience, web_page_text=web_page.text), tuple(notes))
 
 
@@ -262,7 +262,7 @@ def _bookmark_again(
         return Unchanged(record, notes=tuple(notes))
     said = carried_bookmark(before, item, request.text or "" if is_new else note, is_new=is_new)
     draft = Draft(
-        _with_fields(said if has_page(record) else _named_by(web_page, said, default_lang), request),
+        with_fields(said if has_page(record) else _named_by(web_page, said, default_lang), request),
         was,
         record.item_id,
         replaced_with(db, [record.id, *state_of(db, record.item_id).wording.merged]),
@@ -323,7 +323,7 @@ def _says_all(db: sqlite3.Connection, record: Record, request: PublishRequest) -
     )
 
 
-def _with_fields(captured: Captured, request: PublishRequest) -> Captured:
+def with_fields(captured: Captured, request: PublishRequest) -> Captured:
     tags = tuple(dict.fromkeys((*captured.tags, *clean_tags(request.tags))))
     return replace(
         captured,

@@ -26,7 +26,7 @@ from pknd.library.publishing.drafts import wording_of
 from pknd.library.publishing.publisher import Draft, Made, Publisher
 from pknd.library.sources.file_versions import with_source_hash
 from pknd.library.sources.planning import Plan, next_version
-from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.imports import begin_import, note_imported
@@ -192,10 +192,16 @@ class BatchWriter:
             draft = with_source_hash(replace(draft, path=self._placing.paths.get(number)))
             if targets or handle or self._traces:
                 draft = replace(draft, targets=targets, handle=handle, traces=self._traces)
-            if self._plans[number].as_page and draft.captured.kind is ItemKind.NOTE:
+            is_converted = survey.unfolded.conversions.is_page(survey.path(number))
+            kind = draft.captured.kind
+            if (self._plans[number].as_page and kind is ItemKind.NOTE) or (
+                is_converted and kind is ItemKind.FILE
+            ):
                 draft = replace(draft, captured=replace(draft.captured, kind=ItemKind.PAGE))
-            if draft.item is None and (
-                survey.files[number].readers.most or survey.sites.is_contents(survey.path(number))
+            if (
+                draft.item is None
+                and not is_converted
+                and (survey.files[number].readers.most or survey.sites.is_contents(survey.path(number)))
             ):
                 draft = replace(draft, is_attached=True)
             try:
@@ -206,9 +212,10 @@ class BatchWriter:
             if number in survey.linked:
                 survey.items[number] = one.record.item_id
             made[number] = one
-            done.notes += [
-                FileNote(shown(path), said) for said in (note, draft.captured.missing_text) if said
-            ]
+            # The hidden parts of a document are found only now, and matter only if it is shared.
+            late = [one for one in draft.captured.warnings if one not in survey.files[number].notes]
+            notes = (note, draft.captured.missing_text, *(() if draft.audience == PRIVATE else late))
+            done.notes += [FileNote(shown(path), said) for said in notes if said]
         self._publisher.check_room(list(made.values()))
         return made
 

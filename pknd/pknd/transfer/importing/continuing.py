@@ -12,7 +12,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
-from pknd.formats.capture.files.reading import file_name, shown
+from pknd.formats.capture.files.reading import shown
 from pknd.library.sources.circle_items import continued_source, match_files
 from pknd.library.sources.files import file_of
 from pknd.library.sources.places import are_other_entries
@@ -83,6 +83,9 @@ def _matches(
     unknown = defaultdict[str, dict[int, tuple[str, str]]](dict)
     for number, plan in plans.items():
         if survey.files[number].source is None and name_in(plan.audience) is not None:
-            unknown[plan.audience][number] = placing.paths.get(number, TOP), file_name(survey.path(number))
+            unknown[plan.audience][number] = (
+                placing.paths.get(number, TOP),
+                survey.unfolded.conversions.name_of(survey.path(number)),
+            )
     for circle, files in unknown.items():
         yield from match_files(db, circle, files).items()

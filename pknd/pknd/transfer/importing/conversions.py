@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import shutil
 import sqlite3
-from collections.abc import AsyncGenerator, Container, Sequence
+from collections.abc import AsyncGenerator, Container, KeysView, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache, partial
 from pathlib import Path
@@ -44,7 +44,10 @@ _RESTRICTED = OmissionKind(
     "share each by hand",
 )
 _TEMPLATES = OmissionKind(
-    "template or plugin of another wiki", "templates and plugins of another wiki", "not carried out", "edit the page"
+    "template or plugin of another wiki",
+    "templates and plugins of another wiki",
+    "not carried out",
+    "edit the page",
 )
 
 
@@ -60,7 +63,9 @@ class Conversions:
     _restricted: set[Path] = field(default_factory=set)
     _folder: Path | None = None
 
-    def without_machinery(self, files: Sequence[Path], named: Container[Path], omissions: Omissions) -> list[Path]:
+    def without_machinery(
+        self, files: Sequence[Path], named: Container[Path], omissions: Omissions
+    ) -> list[Path]:
         """Leave out a DokuWiki's attic and settings, and note what its access rules restrict. Blocking."""
         wiki_of, access, kept = cache(data_folder), cache(Access), []
         for path in files:
@@ -75,7 +80,13 @@ class Conversions:
         return kept
 
     async def convert(
-        self, env: Environment, media: MediaReader, files: Sequence[Path], omissions: Omissions, *, asked: bool
+        self,
+        env: Environment,
+        media: MediaReader,
+        files: Sequence[Path],
+        omissions: Omissions,
+        *,
+        asked: bool,
     ) -> AsyncGenerator[Progress, None]:
         """Convert files if the user has `asked` for pages, and else those that became pages before."""
 
@@ -130,11 +141,12 @@ class Conversions:
             self._documents.add(path)
 
     @property
-    def attached(self) -> dict[Path, Path]:
-        """The place by which each picture and original is known from one import to the next."""
-        return {path: self.place(path) for path in self._attached}
+    def attached(self) -> KeysView[Path]:
+        """The pictures and originals of the pages."""
+        return self._attached.keys()
 
     def place(self, path: Path) -> Path:
+        """Return the place by which a file is known from one import to the next."""
         return _PLACES / key_of(str(path)) / path.name if path in self._attached else path
 
     def is_page(self, path: Path) -> bool:

@@ -164,6 +164,7 @@ class Importer:
             try:
                 await over(asyncio.ensure_future(asyncio.to_thread(pool.close)))
             finally:
+                await over(asyncio.ensure_future(asyncio.to_thread(unfolded.conversions.remove)))
                 await self._exports.close(unfolded, is_kept=request.dry_run and summary is not None)
         if summary is not None:
             if summary.imported + summary.unchanged >= _MANY_FILES:
@@ -197,6 +198,18 @@ class Importer:
         )
         if chosen is not None:
             survey.keeps, survey.renamed = chosen.keeps, chosen.renamed
+        conversions, omissions = unfolded.conversions, unfolded.omissions
+        files = await asyncio.to_thread(conversions.without_machinery, files, set(named), omissions)
+        wanted = await asyncio.to_thread(
+            lambda: [one for one in unfolded.convertible(files) if not survey.sites.holds_back(one)]
+        )
+        converting = conversions.convert(
+            self._env, self._publisher.media, wanted, omissions, asked=request.pages
+        )
+        async with aclosing(converting):
+            async for progress in converting:
+                yield progress
+        files += conversions.attached
         traces = request.keep_metadata or self._publisher.keep_metadata
         for at in range(0, len(files), _READ_AT_ONCE):
             part = files[at : at + _READ_AT_ONCE]

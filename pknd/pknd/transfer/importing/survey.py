@@ -152,6 +152,9 @@ class Survey:
                 continue
             self.names.call(number, file.names)
             source = (self._renamed(db, place) or source_of(db, file, self._taken)) if known else None
+            if source is not None and source.path != place and path in self.unfolded.conversions.attached:
+                # An equal file belongs to another page, which may have other readers.
+                source = None
             if source is None and self.returned is not None:
                 source = self.returned.take(db, file, captured)
             elif source is not None and self.returned is not None:
@@ -173,7 +176,8 @@ class Survey:
                     self.retracted.matching(captured.text)
                 )
             one.has_place = keeps_place(captured)
-            one.is_shown = (captured.audience is None or is_kept_private(captured)) and not _is_note(captured)
+            is_note = _is_note(captured) and not self.unfolded.conversions.is_document(path)
+            one.is_shown = (captured.audience is None or is_kept_private(captured)) and not is_note
             self.files[number] = one
             if hrefs := hrefs_of(captured):
                 self._hrefs[number] = hrefs
@@ -322,6 +326,9 @@ class Survey:
 
     def _is_plain_note(self, number: int, by: Iterable[Path]) -> bool:
         """Tell whether a plain text is a note among others, and not the attachment of one."""
+        is_document = self.unfolded.conversions.is_document
+        if is_document(self.path(number)):
+            return any(map(is_document, by))
         return _is_plain(self.path(number)) and any(map(_is_plain, by))
 
     def path(self, number: int) -> Path:

@@ -37,10 +37,12 @@ from pknd.formats.capture.exports.unread import (
     with_archive_private,
 )
 from pknd.formats.capture.fields.audience import PRIVATE, readers_of
-from pknd.formats.capture.files.reading import capture_file, shown
+from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.notes.stated_fields import narrowed
 from pknd.formats.capture.omissions import Omissions
+from pknd.library.sources.converted_files import may_convert
 from pknd.library.sources.places import EXPORTS
+from pknd.transfer.importing.conversions import Conversions
 from pknd.transfer.importing.vault_folders import nested_tag, with_tag
 
 _NOTE = "text/markdown"
@@ -72,6 +74,7 @@ class Unfolded:
     state: tuple[object, ...] = ()
     omissions: Omissions = field(default_factory=Omissions)
     """For the account of the whole import, also of one without exports."""
+    conversions: Conversions = field(default_factory=Conversions)
     _export_folders: ExportFolders = field(default_factory=ExportFolders)
     _parts: dict[Unpacked, dict[Path, None]] = field(default_factory=dict)
     """The files of unpacked exports that stay private."""
@@ -113,11 +116,24 @@ class Unfolded:
         """Select paths that are no exports."""
         return [path for path in paths if self._within(path / "-") is None]
 
+    def convertible(self, files: Sequence[Path]) -> list[Path]:
+        """Select the files that may become pages. Those in an export are its attachments, or wiki markup."""
+        return [
+            one
+            for one in filter(may_convert, files)
+            if (
+                one.suffix == ".mediawiki" if self._within(one) else not self._export_folders.around(str(one))
+            )
+        ]
+
     def place(self, path: Path) -> Path:
         """Return the place by which a file is known from one import to the next."""
         found = self._within(path)
         if found is None:
-            return path
+            place = self.conversions.place(path)
+            if place is not path:
+                self._paths[place] = shown(path.with_name(self.conversions.name_of(path)))
+            return place
         one, within = found
         place = one.place / (one.out.keys.get(within, within) + PurePath(within).suffix.lower())
         self._paths[place] = f"{shown(one.file)}/{within}"
@@ -125,7 +141,7 @@ class Unfolded:
 
     def capture(self, path: Path) -> Captured:
         """Read a file. Notes of an export get their folders as a nested tag. Archives stay private."""
-        captured, found = with_archive_private(capture_file(path), path), self._within(path)
+        captured, found = with_archive_private(self.conversions.capture(path), path), self._within(path)
         is_converted = found is not None and found[0].format.is_wiki
         if not is_converted and (export := self._export_folders.around(str(path))) is not None:
             parts = self._parts.setdefault(export, {})
@@ -147,7 +163,7 @@ class Unfolded:
 
     def told(self, step: Progress | ImportSummary) -> Progress | ImportSummary:
         """Name entries by the export that the user gave."""
-        if not self.exports:
+        if not (self.exports or self._paths):
             return step
         if isinstance(step, Progress):
             return replace(step, what=self._named(step.what))

@@ -94,7 +94,7 @@ def finished(root: Element) -> str:
 
 
 def _nest_lists(parent: Element) -> None:
-    """Gather entries into lists. A label such as "2.1" or "(a)" stays as text, since Markdown has no other."""
+    """Gather entries into lists. A label such as "2.1" or "(a)" stays text, as Markdown has no such."""
     open_lists: list[tuple[int, Element, int | None]] = []
     for one in list(parent):
         if one.tag != "p" or (entry := _ENTRY.match(one.text or "")) is None:

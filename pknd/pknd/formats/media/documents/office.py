@@ -20,7 +20,9 @@ _NO_TEXT = frozenset({"p", "pPr", "rPh", "rt", "Fallback"})
 def opened(file: BinaryIO, found: Extraction, usual: str) -> tuple[Package, str]:
     """Open a package, take its title and date, and name its main part."""
     package = Package(file)
-    package.describe(part_of(package, "", "core-properties", "docProps/core.xml"), found, "created", "modified")
+    package.describe(
+        part_of(package, "", "core-properties", "docProps/core.xml"), found, "created", "modified"
+    )
     return package, part_of(package, "", "officeDocument", usual)
 
 

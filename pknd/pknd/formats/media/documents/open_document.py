@@ -225,7 +225,8 @@ def _spans(source: Element) -> tuple[int, int]:
 
 def _read_sheets(package: Package, styles: OpenStyles, blocks: _Blocks, found: Extraction) -> None:
     """Stream the sheets. Each cell holds its text as the program showed it."""
-    sheet, row, column = None, 0, 0
+    sheet: Sheet | None = None
+    row = column = 0
     remarks: list[Element] = []
     names = ("automatic-styles", "tracked-changes", "table-column", "table-row", "table")
     try:

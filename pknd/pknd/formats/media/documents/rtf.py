@@ -15,8 +15,8 @@ from typing import BinaryIO
 
 from striprtf.striprtf import remove_pict_groups, rtf_to_text
 
-from pknd.formats.capture.fields.dates import moment_of
 from pkn_protocol.values import value_class
+from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.media.documents.blocks import BULLET, COVERED, Element, element, entry_mark, write
 from pknd.formats.media.documents.extraction import Extraction, whole
 from pknd.formats.media.facts import Hidden
@@ -44,7 +44,9 @@ class _Format:
     def look(self) -> str:
         """Name the mark for text in this format."""
         looks = {"hidden": self.is_hidden, "deleted": self.is_deleted, "label": self.is_label}
-        return next((name for name, applies in looks.items() if applies), "struck" if self.is_struck else "plain")
+        return next(
+            (name for name, applies in looks.items() if applies), "struck" if self.is_struck else "plain"
+        )
 
 
 def read_rtf(file: BinaryIO, found: Extraction) -> None:
@@ -63,7 +65,8 @@ def read_rtf(file: BinaryIO, found: Extraction) -> None:
     numbers = iter(range(len(source)))
     source = _PICTURE.sub(lambda one: f"}}{_mark(one[1], next(numbers))}{{\\pict ", source)
     # Word gives each picture twice, and striprtf would skip both.
-    source = remove_pict_groups(source.replace("\\*\\shppict", "").replace("\\pntext", "\\listtext"))
+    source = source.replace("\\*\\shppict", "").replace("\\pntext", "\\listtext")
+    source = remove_pict_groups(source)  # type: ignore[no-untyped-call]
     found.show(_blocks(_plain("".join(_marked(source)), encoding), found))
 
 
@@ -87,7 +90,9 @@ def _marked(source: str) -> Iterator[str]:
         yield source[at : token.start()]
         at = token.end()
         if word in ("par", "cell", "sect") or token[0] in ("\\\n", "\\\r"):
-            yield _mark("cell" if word == "cell" else "inner" if now.is_in_table else "par", now.heading, now.depth)
+            yield _mark(
+                "cell" if word == "cell" else "inner" if now.is_in_table else "par", now.heading, now.depth
+            )
             continue
         yield _mark("row", *edges) if word == "row" else token[0]
         if token[0] == "{":

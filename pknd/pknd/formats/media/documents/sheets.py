@@ -62,7 +62,7 @@ class Sheet:
             across = columns[bisect_left(columns, left) : bisect_left(columns, right + 1)]
             for row, column in product(down, across):
                 spans[row, column] = (0, 0)
-                if (row, column) != (top, left) and self._rows[row].pop(column, None):
+                if (row, column) != (top, left) and self._rows[row].pop(column, ""):
                     self._found.hidden.add(Hidden.CELLS)
             if down and across:
                 spans[down[0], across[0]] = (len(across), len(down))

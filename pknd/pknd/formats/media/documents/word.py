@@ -11,7 +11,7 @@ from copy import deepcopy
 from typing import BinaryIO
 from zipfile import ZipFile
 
-import mammoth  # type: ignore[import-untyped]
+import mammoth
 from lxml import etree
 
 from pknd.formats.capture.syntax.html_markdown import parsed_html
@@ -37,7 +37,9 @@ r[style-name='Emphasis'] => em
 def read_docx(file: BinaryIO, found: Extraction) -> None:
     package, main = opened(file, found, "word/document.xml")
     settler = _Settler(package, main, found)
-    trees = {part: settler.settled(part) for part in (main, *sorted(related(package, main, *_NOTES).values()))}
+    trees = {
+        part: settler.settled(part) for part in (main, *sorted(related(package, main, *_NOTES).values()))
+    }
     layout = None
     if found.layout is not None and settler.elements <= _MOST_ELEMENTS:
         layout = _layout(package, trees, settler.style_names())

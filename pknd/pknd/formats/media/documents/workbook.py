@@ -99,7 +99,10 @@ class _Cells:
             }
             struck = {at for at, one in enumerate(styles.iterfind("{*}fonts/*")) if _is_struck(one)}
             self._styles = {
-                str(at): (codes.get(integer(one.get("numFmtId"), 0), ""), integer(one.get("fontId"), 0) in struck)
+                str(at): (
+                    codes.get(integer(one.get("numFmtId"), 0), ""),
+                    integer(one.get("fontId"), 0) in struck,
+                )
                 for at, one in enumerate(styles.iterfind("{*}cellXfs/*"))
             }
 

@@ -58,7 +58,7 @@ def prepared(source: str, unconverted: list[str]) -> str:
                 del values[found[2]]
         elif not fence:
             if folder := values.get("imagesdir"):
-                line = _PICTURE.sub(lambda start: f"{start[1]}{folder}/", line)  # noqa: B023
+                line = _PICTURE.sub(lambda start: f"{start[1]}{folder}/", line)
             # pandoc leaves a document's title out, and moves the other headings up.
             line = f"={line}" if _HEADING.match(line) or re.match(r"={2,5} +\S", line) else line
         lines.append(line)

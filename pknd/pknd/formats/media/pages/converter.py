@@ -28,7 +28,12 @@ from pknd.formats.media.pages.tidying import as_markdown, with_footnotes
 from pknd.formats.media.reader import MediaReader
 
 DOCUMENT, HTML = "document", "html"
-MARKUPS = {"dokuwiki": "DokuWiki", "mediawiki": "MediaWiki", "rst": "reStructuredText", "asciidoc": "AsciiDoc"}
+MARKUPS = {
+    "dokuwiki": "DokuWiki",
+    "mediawiki": "MediaWiki",
+    "rst": "reStructuredText",
+    "asciidoc": "AsciiDoc",
+}
 """By pandoc's names."""
 MOST_BYTES = 128 * 1024 * 1024
 """Of a file, and of its pictures together. They are held in memory."""
@@ -96,7 +101,9 @@ class PageConverter:
         if syntax == "mediawiki":
             title = title or stem_of(path).replace("_", " ")
         first = next(root.iter("h1", "h2", "h3"), None)
-        if first is not None and (syntax in MARKUPS or not root.xpath("string()").strip().find(_words(first))):
+        if first is not None and (
+            syntax in MARKUPS or not root.xpath("string()").strip().find(_words(first))
+        ):
             title = title or _words(first)
         text = markdown_of_document(with_footnotes(root), as_markdown)
         original = None if syntax in MARKUPS else f"{pictures.stem}-original{suffix_of(path.name)}"
@@ -119,9 +126,12 @@ class PageConverter:
             links=links_of(text),
             hidden_links=(),
         )
-        return Page(captured, pictures.by_name, original, tuple(unconverted))
+        seen = {name: one for name, one in pictures.by_name.items() if quote(name) in text}
+        return Page(captured, seen, original, tuple(unconverted))
 
-    def _document(self, path: Path, data: bytes, read: Captured, pictures: _Pictures) -> tuple[Element, Captured]:
+    def _document(
+        self, path: Path, data: bytes, read: Captured, pictures: _Pictures
+    ) -> tuple[Element, Captured]:
         part = reader_of(data)
         facts = self._media.layout(DOCUMENT_BY_SUFFIX[suffix_of(path.name)], part, len(data))
         if facts.problem is not None or not facts.html:
@@ -163,7 +173,7 @@ class _Pictures:
         self._left = MOST_BYTES
 
     def add(self, data: bytes | None, suffix: str) -> str:
-        """Keep a picture, and return its href. That of a missing one leads nowhere, which the user is told."""
+        """Keep a picture, and return its href. A missing one is reported as a dead link."""
         name = f"{self.stem}-{blake2b(data or b'', digest_size=5).hexdigest()}{suffix}"
         if data and len(data) <= self._left:
             self.by_name[name] = data

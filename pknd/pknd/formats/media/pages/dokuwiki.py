@@ -90,7 +90,9 @@ class Access:
             text = ""
         for line in text.splitlines():
             if len(fields := line.partition("#")[0].split()) == 3:
-                self._rules[unquote(fields[0]).lower()][fields[1]] = int(fields[2]) if fields[2].isdecimal() else 0
+                self._rules[unquote(fields[0]).lower()][fields[1]] = (
+                    int(fields[2]) if fields[2].isdecimal() else 0
+                )
         readers = {who for who, level in self._rules["*"].items() if level}
         groups = {who for who in readers if who.startswith("@")} or readers
         usual = [_EVERYBODY] if readers & _EVERYBODY else [_EVERYBODY | {who} for who in groups]
@@ -147,7 +149,9 @@ def linked(root: Element, path: Path) -> Element:
             name, _, anchor = unquote(written).partition("#")
             top = pages if kind == "pages" else pages.parent / kind
             target = top.joinpath(*_resolved(name, path.parent.relative_to(pages).parts))
-            one.set(key, href(target.with_name(f"{target.name}.txt") if kind == "pages" else target, path, anchor))
+            one.set(
+                key, href(target.with_name(f"{target.name}.txt") if kind == "pages" else target, path, anchor)
+            )
     for cell in root.iter("td", "th"):
         if (cell.text or "").strip() == ":::":
             # The cell above reaches down here.
@@ -156,7 +160,7 @@ def linked(root: Element, path: Path) -> Element:
 
 
 def _resolved(name: str, here: tuple[str, ...]) -> list[str]:
-    """Spell an id as the parts of its file's path. An id with a colon starts at the top, unless a dot leads."""
+    """Spell an id as the parts of its file's path. One with a colon but no leading dot is absolute."""
     name = re.sub(r"^(\.+)(?=[^.:])", r"\1:", name.partition("?")[0].strip().lower().replace(";", ":"))
     parts = list(here) if name.startswith(".") or ":" not in name else []
     for part in (f"{name}start" if name.endswith(":") else name).split(":"):

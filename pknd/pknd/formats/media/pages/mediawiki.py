@@ -9,7 +9,9 @@ from pknd.formats.capture.exports.unfolding import file_name
 from pknd.formats.capture.syntax.html_markdown import Element
 from pknd.formats.media.pages.tidying import become, tidied
 
-_LITERAL_OR_BRACES = re.compile(r"(?is)<(nowiki|pre|math|code|source|syntaxhighlight)\b.*?(?:</\1>|\Z)|\{\{|\}\}|\|")
+_LITERAL_OR_BRACES = re.compile(
+    r"(?is)<(nowiki|pre|math|code|source|syntaxhighlight)\b.*?(?:</\1>|\Z)|\{\{|\}\}|\|"
+)
 _TEMPLATE_NAME = re.compile(r"[^|{}:\n]{0,60}")
 _FILE = re.compile(r"(?i)^:?(?:media|file|image):")
 

@@ -37,7 +37,9 @@ def _matching(entry: str, path: Path, project: Path) -> list[str]:
 
 def linked(root: Element, path: Path, project: Path, labels: Labels) -> Element:
     def file(name: str) -> Path:
-        return Path(os.path.normpath(project / name.lstrip("/") if name.startswith("/") else path.parent / name))
+        return Path(
+            os.path.normpath(project / name.lstrip("/") if name.startswith("/") else path.parent / name)
+        )
 
     for one in root.xpath("//code[@role]"):
         role, text = one.get("role").rpartition(":")[2], " ".join("".join(one.itertext()).split())

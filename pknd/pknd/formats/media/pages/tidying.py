@@ -15,7 +15,10 @@ _NOTE = re.compile(r"(?:fn|footnote-|endnote-)\d+")
 _CALLOUTS = {
     **{kind: kind for kind in ("note", "tip", "important", "warning", "caution", "danger")},
     **dict.fromkeys(("admonition", "seealso", "topic", "sidebar", "tab", "todo"), "note"),
-    **{"hint": "tip", "attention": "warning", "error": "danger", "deprecated": "warning"},
+    "hint": "tip",
+    "attention": "warning",
+    "error": "danger",
+    "deprecated": "warning",
 }
 
 
