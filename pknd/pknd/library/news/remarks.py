@@ -15,6 +15,7 @@ from pknd.library.remarks.views import comments_of, shares_of
 from pknd.library.versions.history import named
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.version_list import VersionIds
 
 
 @value_class
@@ -31,10 +32,10 @@ NO_REMARK = ToldRemark()
 
 
 def told_remark(db: sqlite3.Connection, held: Held, about: Sequence[Held], view: PeopleView) -> ToldRemark:
-    """Word a comment, rating or share; `about` are the versions of its item."""
+    """Word a comment, rating or share; `about` are the distinct versions of its item."""
     match held.record.body:
         case model.Comment(answered, mark=mark):
-            [comment] = comments_of(db, [held], view, versions={one.record.id for one in about})
+            [comment] = comments_of(db, [held], view, versions=VersionIds(db, held.record.item_id))
             kind = "answer" if about[0].record.kind == "question" else "comment"
             if comment.reply_to is not None:
                 other = get(db, answered)

@@ -36,6 +36,7 @@ from pknd.library.news.gatherer import Gatherer, Watcher
 from pknd.library.news.people import member_changes, new_friends, new_trusters, refused_removals, role_changes
 from pknd.library.news.questions import Question, read_question
 from pknd.library.news.remarks import NO_REMARK, told_remark
+from pknd.library.news.unread_list import UnreadList
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.versions.item_text import read_wording
 from pknd.social.trust.audiences import find_audience
@@ -58,9 +59,10 @@ from pknd.storage.store.news.unread import (
     unseen,
 )
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
-from pknd.storage.store.records.lookup import get_row, versions
+from pknd.storage.store.records.lookup import get_row
 from pknd.storage.store.records.remarks import current_remark
 from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.records.version_list import distinct_versions
 from pknd.storage.store.sources.feeds import feed_of
 
 _PATIENCE_SECONDS = 2.0
@@ -83,6 +85,7 @@ class NewsFeed:
         self._people = people
         self._holders = holders
         self._config = config
+        self._unread = UnreadList()
 
     async def news(self, *, limit: int, bundled: bool, circle: str | None = None, seen: bool = False) -> News:
         """List the news; they stay news until they are marked as seen. `seen` lists those instead."""
@@ -91,22 +94,28 @@ class NewsFeed:
         await self._gatherer.caught_up(seconds=_PATIENCE_SECONDS)
         return await self._told(limit, bundled, circle, after=0)
 
-    async def personal(self, *, limit: int, bundled: bool) -> list[NewsLine]:
+    async def personal(self, *, limit: int, bundled: bool, skip: int = 0) -> list[NewsLine]:
         """List the unread entries of the inbox, the most personal first."""
-        view, holders, now = self._people.view, self._holders(), self._env.now()
+        view, holders, files = self._people.view, self._holders(), self._env.store.files
 
         def work(db: sqlite3.Connection) -> list[NewsLine]:
-            lines = _grouped(unseen(db, now=now, personal=True), bundled)
+            unread = self._unread.read(db, self._env.now())
+            told, _ = unread.told(limit=None, bundled=bundled, personal=True)
             return [
-                _line(db, self._env.store.files, one, count, view, holders) for one, count in lines[:limit]
+                _line(db, files, unread.by_seq[one.newest.seq], one.count, view, holders)
+                for one in told.lines[skip : skip + limit]
             ]
 
         return await self._env.store.read(work)
 
-    async def unread(self) -> int:
-        """Count these entries. Many of a kind by one person count once."""
-        now = self._env.now()
-        return await self._env.store.read(lambda db: len(_grouped(unseen(db, now=now, personal=True), True)))
+    async def unread(self, *, bundled: bool = True) -> int:
+        """Count these entries. If they are `bundled`, many of a kind by one person count once."""
+
+        def work(db: sqlite3.Connection) -> int:
+            told, _ = self._unread.read(db, self._env.now()).told(limit=None, bundled=bundled, personal=True)
+            return len(told.lines)
+
+        return await self._env.store.read(work)
 
     async def opened(self, item: str) -> bool:
         """Mark the news about an item as seen; return whether there were any."""
@@ -152,10 +161,10 @@ class NewsFeed:
 
     async def watches(self) -> Watches:
         """List the saved questions."""
-        view, now = self._people.view, self._env.now()
+        view = self._people.view
 
         def work(db: sqlite3.Connection) -> Watches:
-            new = _new_matches(db, now)
+            new = Counter(self._unread.read(db, self._env.now()).watches)
             return Watches(tuple(_watch(one, view, new[one.name]) for one in saved_watches(db)))
 
         return await self._env.store.read(work)
@@ -211,7 +220,7 @@ class NewsFeed:
                     f"there is no saved question {name!r}",
                     NextStep(Step.LIST_WATCHES),
                 )
-            new = _new_matches(db, now)[found.name]
+            new = sum(found.name in one.piece.watches for one in unseen(db, now=now))
             remove_watch(db, found.name)
             return _watch(found, view, new)
 
@@ -265,27 +274,26 @@ class NewsFeed:
     async def _told(
         self, limit: int, bundled: bool, circle: str | None, *, after: int, people_after: int = 0
     ) -> News:
-        view, holders, now = self._people.view, self._holders(), self._env.now()
+        view, holders = self._people.view, self._holders()
 
         def work(db: sqlite3.Connection) -> News:
-            found = unseen(db, now=now, after=after, audience=self._audience(circle))
-            told = lines_of(
-                [one.piece for one in found], limit=limit, bundle_above=BUNDLE_ABOVE if bundled else None
+            unread = self._unread.read(db, self._env.now())
+            told, total = unread.told(
+                limit=limit, bundled=bundled, audience=self._audience(circle), after=after
             )
-            by_seq = {one.piece.seq: one for one in found}
             lines = [
-                _line(db, self._env.store.files, by_seq[t.newest.seq], t.count, view, holders)
+                _line(db, self._env.store.files, unread.by_seq[t.newest.seq], t.count, view, holders)
                 for t in told.lines
             ]
             looked = last_look(db)
             if circle is not None:
-                return News(tuple(lines), len(found), told.left, told.upto, looked)
+                return News(tuple(lines), total, told.left, told.upto, looked)
             since = max(looked or 0, people_after)
             trusting, joined = new_trusters(db, view, after=since), new_friends(db, view, after=since)
             members, refused = member_changes(db, view, after=since), refused_removals(db, view, after=since)
             return News(
                 tuple(lines),
-                len(found),
+                total,
                 told.left,
                 told.upto,
                 looked,
@@ -321,17 +329,13 @@ def _latest(news: News, before: int) -> int:
     return max(times, default=before)
 
 
-def _new_matches(db: sqlite3.Connection, now: int) -> Counter[str]:
-    return Counter(name for one in unseen(db, now=now) for name in one.piece.watches)
-
-
 def _line(
     db: sqlite3.Connection, files: BlockFiles, one: Unseen, count: int, view: PeopleView, holders: Holders
 ) -> NewsLine:
     held = get_row(db, one.rowid)
     if held is None:
         raise LookupError("news of a record that is not here")
-    about, state = versions(db, held.record.item_id), state_of(db, held.record.item_id)
+    about, state = distinct_versions(db, held.record.item_id), state_of(db, held.record.item_id)
     heads = [version for version in about if version.head and version.shown]
     event, time = one.piece.event, held.record.time
     is_entry = one.piece.reason is Reason.FEED

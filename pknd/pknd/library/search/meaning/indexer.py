@@ -5,21 +5,24 @@ from __future__ import annotations
 import asyncio
 import re
 import sqlite3
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterator, Sequence
 from dataclasses import dataclass, field
 
 import numpy as np
 
 from pkn_protocol.records.model import Item
+from pkn_protocol.search.believed import is_text
+from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.passages import READ_CHARS
 from pkn_protocol.values import value_class
 from pknd.library.search.meaning.model import Model
+from pknd.library.search.meaning.unchanged import Embedded, unchanged_passages
 from pknd.library.search.meaning.vectors import packed, sentence_type
 from pknd.library.search.plain_passages import plain_form
 from pknd.library.search.texts import Texts, without_heading
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.embeddings import PASSAGES, Waiting
-from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.lookup import Held, get_row
 from pknd.storage.store.store import Store
 
 PASSAGE_CHARS = 1000
@@ -65,11 +68,11 @@ def _end(text: str, start: int) -> int:
     return end if heading is None else heading.start()
 
 
-def first_passage(sentences: Sequence[Sentence]) -> Sequence[Sentence]:
-    """Return the first sentences, up to a heading or the size of a passage."""
+def first_passage(sentences: Sequence[Sentence], unchanged: Container[int] = ()) -> Sequence[Sentence]:
+    """Return the first sentences, up to a heading, an `unchanged` passage, or the size of a passage."""
     size = 0
     for count, one in enumerate(sentences):
-        if size >= (_LEAST_SECTION_CHARS if one.opens_section else PASSAGE_CHARS):
+        if size >= (_LEAST_SECTION_CHARS if one.opens_section or one.start in unchanged else PASSAGE_CHARS):
             return sentences[:count]
         size += len(one.text)
     return sentences
@@ -77,7 +80,10 @@ def first_passage(sentences: Sequence[Sentence]) -> Sequence[Sentence]:
 
 @dataclass(slots=True)
 class _Document:
-    """`left` is still to be embedded. `vectors` and `sentences` are done, in their stored form."""
+    """`left` is still to be embedded. `vectors` and `sentences` are done, in their stored form.
+
+    `unchanged` has the passages of an earlier version, by their starts in this text.
+    """
 
     waiting: Waiting
     title: str
@@ -85,6 +91,19 @@ class _Document:
     left: Sequence[Sentence] = ()
     vectors: list[bytes] = field(default_factory=list)
     sentences: bytes = b""
+    unchanged: dict[int, Embedded] = field(default_factory=dict)
+
+    def add(self, passage: Embedded, width: int) -> None:
+        rows = [
+            (its.start, len(self.vectors), bits) for its, bits in zip(self.left, passage.signs, strict=False)
+        ]
+        self.sentences += np.array(rows, sentence_type(width)).tobytes()
+        self.vectors.append(passage.vector)
+        self.left = self.left[len(rows) :]
+
+    def add_unchanged(self, width: int) -> None:
+        while self.left and (passage := self.unchanged.get(self.left[0].start)) is not None:
+            self.add(passage, width)
 
 
 async def embed_some(store: Store, model: Model) -> None:
@@ -110,23 +129,43 @@ def _next(db: sqlite3.Connection, store: Store, width: int) -> list[_Document]:
         if held is None or not isinstance(item := held.record.body, Item):
             found.append(_Document(one, "", ""))
         elif one.stage == PASSAGES:
-            text = without_heading(Texts(store.files).of(db, held) or "", item.title)[:READ_CHARS]
+            text = _text_of(db, store, held, item)
             size += len(text)
             is_covered = text.split() == item.excerpt.split()
             sentences = [] if is_covered else list(sentences_in(text, plain_form(item)))
             summary = [blob[:width] for blob in embeddings.vectors_of(db, [one.doc]).values()]
             found.append(_Document(one, item.title, item.excerpt, sentences, summary))
+            _take_over(db, store, found[-1], width)
         else:
             found.append(_Document(one, item.title, item.excerpt))
+            _take_over(db, store, found[-1], width)
     return found
+
+
+def _text_of(db: sqlite3.Connection, store: Store, held: Held, item: Item) -> str:
+    return without_heading(Texts(store.files).of(db, held) or "", item.title)[:READ_CHARS]
+
+
+def _take_over(db: sqlite3.Connection, store: Store, new: _Document, width: int) -> None:
+    """Take the vectors that an earlier version has of the same words. The title is part of each passage."""
+    row, vectors, sentences = embeddings.former_of(db, new.waiting.doc) or (0, b"", b"")
+    held = get_row(db, row)
+    if held is None or not isinstance(old := held.record.body, Item) or old.title != new.title:
+        return
+    if not new.vectors and old.excerpt == new.excerpt:
+        new.vectors.append(vectors[:width])
+    # The text of a web page or a document may have been read again since.
+    if new.left and new.vectors and old.payload and is_text(old.payload) and not has_page(held.record):
+        before = sentences_in(_text_of(db, store, held, old), plain_form(old))
+        then, now = ([(one.start, one.text) for one in some] for some in (before, new.left))
+        new.unchanged = unchanged_passages(then, vectors, sentences, width, now)
+        new.add_unchanged(width)
 
 
 async def _embed_passages(model: Model, documents: Sequence[_Document]) -> None:
     """Embed the next passage of each document. Only the model knows how many sentences fit."""
-    texts = [[one.title, *(its.text for its in first_passage(one.left))] for one in documents]
+    texts = [[one.title, *(its.text for its in first_passage(one.left, one.unchanged))] for one in documents]
     for one, found in zip(documents, await model.embed(texts), strict=True):
         signs = np.packbits(found.sentences > found.sentences.mean(axis=0), axis=1)
-        rows = [(its.start, len(one.vectors), bits) for its, bits in zip(one.left, signs, strict=False)]
-        one.sentences += np.array(rows, sentence_type(model.index.width)).tobytes()
-        one.vectors.append(packed(found.vector))
-        one.left = one.left[len(rows) :]
+        one.add(Embedded(packed(found.vector), signs), model.index.width)
+        one.add_unchanged(model.index.width)

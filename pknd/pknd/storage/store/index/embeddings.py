@@ -1,6 +1,7 @@
 """Vectors of documents for search by meaning, and the queue of those that lack some (SPEC, On disk).
 
-Triggers fill the queue while a model is chosen, and delete vectors with their document.
+Triggers fill the queue while a model is chosen, and delete vectors with their document. Those of an item's
+last version wait in `former_embedding` for the next one, and go with their record.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from pknd.storage.store.rows import select_in
 
 SUMMARY, PASSAGES = 0, 1
 """The stages of the queue."""
+_ITEM = "(SELECT item FROM record WHERE rowid = ?1)"
 _WAITING = (
     "SELECT doc, stage, record.id, doc IN (SELECT doc FROM whole_document)"
     " FROM unembedded_document CROSS JOIN record ON record.rowid = doc"
@@ -76,6 +78,19 @@ def put(db: sqlite3.Connection, made: Iterable[tuple[Waiting, bytes, bytes]]) ->
             db.execute("UPDATE unembedded_document SET stage = ? WHERE doc = ?", (PASSAGES, one.doc))
         else:
             db.execute("DELETE FROM unembedded_document WHERE doc = ?", (one.doc,))
+        if one.stage == PASSAGES:
+            db.execute(f"DELETE FROM former_embedding WHERE item = {_ITEM}", (one.doc,))  # noqa: S608
+
+
+def former_of(db: sqlite3.Connection, doc: int) -> tuple[int, bytes, bytes] | None:
+    """Return the row, vectors and sentences of another version of a document's item."""
+    found: tuple[int, bytes, bytes] | None = db.execute(
+        f"SELECT record, vectors, sentences FROM former_embedding WHERE item = {_ITEM}"  # noqa: S608
+        " UNION ALL SELECT doc, vectors, sentences FROM record CROSS JOIN embedding ON doc = record.rowid"
+        f" WHERE item = {_ITEM} AND head AND length(sentences)",
+        (doc,),
+    ).fetchone()
+    return found
 
 
 def vectors_of(db: sqlite3.Connection, docs: Collection[int]) -> dict[int, bytes]:

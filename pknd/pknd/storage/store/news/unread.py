@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import sqlite3
 from collections import defaultdict
 from collections.abc import Sequence
@@ -14,13 +15,15 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.news.arrivals import IN_JOIN, forget_arrivals
 from pknd.storage.store.records.lookup import IN_CIRCLE, NO_ATTACHMENT, Filter, Held, filter_clauses
 from pknd.storage.store.records.relayed import PASSED_ON_BY_NEAR
-from pknd.storage.store.rows import insert_found
+from pknd.storage.store.rows import insert_found, select_in
 from pknd.storage.store.settings import get_setting, put_setting
 
 MOST_NEWS = 10_000
 """Most unseen news kept. The oldest are dropped, personal ones last."""
 MOST_SEEN = 1_000
 """Personal news in the history, and as many others."""
+_LATEST_VERSIONS = 20
+"""So many versions of an item keep their entries, since a join or a removal can show them again."""
 _PERSONAL = "coalesce(reason, '') IN ({})".format(", ".join(f"'{one}'" for one in sorted(PERSONAL)))
 _LOOKED = "news-looked"
 _IS_REMARK = "record.kind IN ('comment', 'rating', 'share')"
@@ -47,8 +50,8 @@ _OF_TRASH = (TRASHED, RESTORED, REVIVED, OWN_REVIVED)
 _HAS_STATE = "EXISTS (SELECT 1 FROM item_state WHERE item_state.item = record.item AND ({}))"
 _IS_THERE = _HAS_STATE.format("live OR trashed IS NOT NULL")
 _IS_ERASED = (
-    "EXISTS (SELECT 1 FROM record AS one CROSS JOIN news AS too ON too.record = one.rowid"  # noqa: S608
-    f" WHERE one.item = record.item AND too.event = '{ERASED}' AND too.actor = record.author)"
+    "EXISTS (SELECT 1 FROM news AS too"  # noqa: S608
+    f" WHERE too.about = record.item AND too.event = '{ERASED}' AND too.actor = record.author)"
 )
 # An event is news while it is true. An erasure stands for the trash that goes with it.
 _IS_TRUE = (
@@ -63,9 +66,9 @@ _TOLD = (
     f" AND (news.reason IS NOT 'published' OR {_IS_REMARK} OR {NO_ATTACHMENT}"
     " OR record.rowid IN (SELECT record FROM watch_match))"
     # An unread mention stands for the later versions of its text too.
-    " AND NOT (news.reason IS 'published' AND record.head AND record.item IN"
-    " (SELECT one.item FROM news AS too CROSS JOIN record AS one ON one.rowid = too.record"
-    " WHERE too.reason = 'mention' AND one.kind <> 'comment'))"
+    " AND NOT (news.reason IS 'published' AND record.head AND EXISTS"
+    " (SELECT 1 FROM news AS too CROSS JOIN record AS one ON one.rowid = too.record"
+    " WHERE too.about = record.item AND too.reason = 'mention' AND one.kind <> 'comment'))"
 )
 
 
@@ -93,6 +96,7 @@ class Unseen:
     piece: NewsPiece
     rowid: int
     seen: int | None = None
+    audience: str | None = None
 
 
 def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -> None:
@@ -119,6 +123,7 @@ def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -
         "UPDATE news SET reason = NULL WHERE record = ? AND reason = 'version'",
         [(row,) for one in found for row in one.covered],
     )
+    _forget_outdated(db, [one.seq for one in found])
     forget_arrivals(db, upto)
     [count] = db.execute("SELECT count(*) FROM news").fetchone()
     if count > MOST_NEWS:
@@ -129,43 +134,72 @@ def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -
         _forget_matches(db)
 
 
+def _forget_outdated(db: sqlite3.Connection, new: Sequence[int]) -> None:
+    """Drop the entries of long replaced versions, which are never shown, from the items of new entries."""
+    rows = select_in(db, "SELECT DISTINCT about FROM news WHERE seq IN", new)
+    db.executemany(
+        "DELETE FROM news WHERE about = ?1 AND reason IN ('version', 'published') AND event IS NULL"
+        " AND EXISTS (SELECT 1 FROM version WHERE version.record = news.record AND NOT is_distinct"
+        " AND number <= (SELECT max(number) FROM version WHERE item = ?1) - ?2)"
+        " AND NOT EXISTS (SELECT 1 FROM watch_match WHERE watch_match.record = news.record)",
+        [(item, _LATEST_VERSIONS) for (item,) in rows],
+    )
+
+
 def _forget_earlier(db: sqlite3.Connection, seq: int, events: Sequence[str]) -> None:
     """Let an event replace the unseen ones of its sort about the same item."""
     db.execute(
-        f"DELETE FROM news WHERE event IN ({', '.join('?' * len(events))}) AND seq < ? AND record IN"  # noqa: S608
-        " (SELECT rowid FROM record WHERE item ="
-        "  (SELECT item FROM news CROSS JOIN record ON record.rowid = news.record WHERE seq = ?))",
+        f"DELETE FROM news WHERE event IN ({', '.join('?' * len(events))}) AND seq < ?"  # noqa: S608
+        " AND about = (SELECT about FROM news WHERE seq = ?)",
         (*events, seq, seq),
     )
 
 
-def unseen(
-    db: sqlite3.Connection, *, now: int, after: int = 0, audience: str | None = None, personal: bool = False
-) -> list[Unseen]:
-    """List the news after number `after` that are visible at `now` (ms), in order of arrival."""
+def unseen(db: sqlite3.Connection, *, now: int, item: Cid | None = None) -> list[Unseen]:
+    """List the news that are visible at `now` (ms), in order of arrival: all, or those about one item."""
     clause, values = _visible(now)
+    which, about = _about(item)
     rows = db.execute(
         "SELECT news.seq, record.rowid, coalesce(actor, record.author), record.time, record.item,"  # noqa: S608
         f" CASE WHEN {_IS_REMARK} THEN record.kind ELSE '' END, {_STILL}, {_CHANGED}, {_FEED},"
-        " coalesce(event, '')"
-        f" FROM news CROSS JOIN record ON record.rowid = news.record WHERE news.seq > ?"
-        f" AND {_PERSONAL if personal else 1} AND {clause} AND {_TOLD} AND {_FOR} ORDER BY news.seq",
-        (after, *values, audience),
+        " coalesce(event, ''), coalesce(audience, 'public')"
+        " FROM news CROSS JOIN record ON record.rowid = news.record"
+        f" WHERE {which} AND {clause} AND {_TOLD} ORDER BY news.seq",
+        (*about, *values),
     ).fetchall()
     names: dict[int, list[str]] = defaultdict(list)
     for record, name in db.execute(
-        "SELECT record, name FROM watch_match JOIN watch ON watch.number = watch_match.watch ORDER BY name"
+        "SELECT record, name FROM news JOIN watch_match USING (record)"  # noqa: S608
+        f" JOIN watch ON watch.number = watch_match.watch WHERE {which} ORDER BY name",
+        about,
     ):
         names[record].append(name)
     found = []
-    for seq, rowid, author, time, item, remark, reason, changed, feed, event in rows:
+    for seq, rowid, author, time, cid, remark, reason, changed, feed, event, audience in rows:
         why = Reason.MATCH if reason is None else Reason(reason)
         if why in (Reason.PUBLISHED, Reason.FEED) and rowid in names:
             why = Reason.MATCH
         watches = tuple(names[rowid])
-        piece = NewsPiece(seq, author, time, why, watches, remark, item, feed or 0, bool(changed), event)
-        found.append(Unseen(piece, rowid))
+        piece = NewsPiece(seq, author, time, why, watches, remark, cid, feed or 0, bool(changed), event)
+        found.append(Unseen(piece, rowid, audience=audience))
     return found
+
+
+def next_change_by_time(db: sqlite3.Connection, *, now: int, item: Cid | None = None) -> float:
+    """Find when news next expire, or stop lying in the future. That may be never."""
+    which, about = _about(item)
+    times = db.execute(
+        "SELECT min(iif(expires > ?, expires, NULL)), min(iif(time - ? > ?, time - ?, NULL))"  # noqa: S608
+        f" FROM record WHERE rowid IN (SELECT record FROM news WHERE {which} UNION ALL"
+        f" SELECT one.rowid FROM (SELECT DISTINCT about FROM news WHERE {which})"
+        " CROSS JOIN record AS one ON one.item = about AND one.head)",
+        (now, MOST_AHEAD_MS, now, MOST_AHEAD_MS, *about, *about),
+    ).fetchone()
+    return float(min((one for one in times if one is not None), default=math.inf))
+
+
+def _about(item: Cid | None) -> tuple[str, tuple[Cid, ...]]:
+    return ("1", ()) if item is None else ("about = ?", (item,))
 
 
 def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) -> list[Unseen]:

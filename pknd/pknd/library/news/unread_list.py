@@ -1,0 +1,82 @@
+"""The unread news in memory. Every view counts them, so only those of changed items are read again."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Mapping, Sequence
+from functools import cached_property, lru_cache
+
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, Told, lines_of
+from pknd.storage.store.news.changed_items import changed_since, last_change
+from pknd.storage.store.news.unread import Unseen, next_change_by_time, unseen
+
+_MOST_ITEMS = 200
+"""With more changed items, one read of all news is faster."""
+_ARRANGEMENTS = 16
+
+
+class Unread:
+    """The unread news after one `change`. They are valid from the time `since` until before `until` (ms)."""
+
+    def __init__(
+        self, by_item: Mapping[Cid | None, Sequence[Unseen]], change: int, since: int, until: float
+    ) -> None:
+        self.by_item = by_item
+        self.change = change
+        self.since = since
+        self.until = until
+        self.told = lru_cache(_ARRANGEMENTS)(self._told)
+
+    @cached_property
+    def by_seq(self) -> dict[int, Unseen]:
+        return {one.piece.seq: one for some in self.by_item.values() for one in some}
+
+    @cached_property
+    def watches(self) -> list[str]:
+        """The saved question of each match."""
+        return [name for one in self.by_seq.values() for name in one.piece.watches]
+
+    def _told(
+        self,
+        *,
+        limit: int | None,
+        bundled: bool,
+        audience: str | None = None,
+        after: int = 0,
+        personal: bool = False,
+    ) -> tuple[Told, int]:
+        """Arrange some of the news in lines. Also return the number of these news."""
+        pieces = [
+            one.piece
+            for seq, one in self.by_seq.items()
+            if seq > after
+            and audience in (None, one.audience)
+            and (not personal or one.piece.reason in PERSONAL)
+        ]
+        most, above = len(pieces) if limit is None else limit, BUNDLE_ABOVE if bundled else None
+        return lines_of(pieces, limit=most, bundle_above=above), len(pieces)
+
+
+class UnreadList:
+    """Any reading thread may call this."""
+
+    def __init__(self) -> None:
+        self._last = Unread({}, -1, 0, 0)
+
+    def read(self, db: sqlite3.Connection, now: int) -> Unread:
+        last, change = self._last, last_change(db)
+        is_valid = last.since <= now < last.until and last.change <= change
+        if is_valid and last.change == change:
+            return last
+        items = changed_since(db, last.change) if is_valid else None
+        if items is None or len(items) > _MOST_ITEMS:
+            by_item: dict[Cid | None, list[Unseen]] = {}
+            for one in unseen(db, now=now):
+                by_item.setdefault(one.piece.item, []).append(one)
+            self._last = found = Unread(by_item, change, now, next_change_by_time(db, now=now))
+            return found
+        changed: dict[Cid | None, Sequence[Unseen]] = {item: unseen(db, now=now, item=item) for item in items}
+        until = min([last.until, *(next_change_by_time(db, now=now, item=item) for item in items)])
+        self._last = found = Unread({**last.by_item, **changed}, change, now, until)
+        return found

@@ -1,0 +1,45 @@
+"""The passages that a text shares with an earlier version, whose vectors need no model."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import numpy as np
+from numpy.typing import NDArray
+
+from pkn_protocol.values import value_class
+from pknd.library.search.meaning.vectors import sentence_type
+
+
+@value_class
+class Embedded:
+    """A passage's packed vector, and a row of signs for each of its sentences."""
+
+    vector: bytes
+    signs: NDArray[np.uint8]
+
+
+def unchanged_passages(
+    old: Sequence[tuple[int, str]],
+    vectors: bytes,
+    sentences: bytes,
+    width: int,
+    new: Sequence[tuple[int, str]],
+) -> dict[int, Embedded]:
+    """Find the stored passages of `old` in `new`, by their starts there. Both are (start, sentence)."""
+    rows = np.frombuffer(sentences, sentence_type(width))
+    if rows["start"].tolist() != [start for start, _ in old]:
+        # Another release has cut the sentences.
+        return {}
+    by_first: dict[str, tuple[list[str], Embedded]] = {}
+    for number in np.unique(rows["vector"]).tolist():
+        places = np.flatnonzero(rows["vector"] == number)
+        words = [old[at][1] for at in places]
+        by_first[words[0]] = words, Embedded(vectors[number * width :][:width], rows["signs"][places])
+    texts, found = [text for _, text in new], {}
+    for at, (start, text) in enumerate(new):
+        if text in by_first:
+            words, passage = by_first[text]
+            if texts[at : at + len(words)] == words:
+                found[start] = passage
+    return found
