@@ -1,0 +1,87 @@
+"""Costs of a wiki as it grows old: many versions, comments, unread entries, changes of members and links.
+
+All daemons of a team run in this process, and each figure is their CPU time until they rest.
+"""
+
+from __future__ import annotations
+
+import gc
+import tempfile
+import time
+from collections.abc import Awaitable, Callable, Mapping
+from functools import partial
+from pathlib import Path
+from statistics import median
+
+from bench.report import Figure
+from tests.support import old_wiki, settling
+from tests.support.old_wiki import Act, Measure
+
+LEVEL = 1.5
+VERSIONS = (10, 200, 2000)
+LINKS, PAGES, SAVE_MS = 748, 3000, 300.0
+_ROUNDS, _NEWCOMERS = 7, 3
+
+Scene = Callable[..., Awaitable[None]]
+Costs = dict[str, list[float]]
+
+
+def run() -> list[Figure]:
+    settling.install()
+    most = VERSIONS[-1]
+    spread = {f"{pages} pages": _costs(old_wiki.newcomer, pages, most // pages) for pages in (most // 10, 1)}
+    index = _costs(old_wiki.index_page, LINKS, PAGES)
+    return [
+        *_growth(old_wiki.old_page, VERSIONS, "versions"),
+        *_ratios(spread),
+        # Both fill one page of comments, and of the inbox.
+        *_growth(old_wiki.many_comments, (100, 1000), "comments"),
+        *_growth(old_wiki.full_inbox, (100, 5000), "unread"),
+        *_growth(old_wiki.old_circle, (10, 100), "joins and removals"),
+        Figure(f"saving {LINKS} links", median(index["saving"]), "ms", SAVE_MS, samples=index["saving"]),
+        Figure("showing them then", median(index["showing it then"]), "ms"),
+    ]
+
+
+def _growth(scene: Scene, sizes: tuple[int, ...], unit: str) -> list[Figure]:
+    return _ratios({f"{size} {unit}": _costs(scene, size) for size in sizes})
+
+
+def _ratios(costs: Mapping[str, Costs]) -> list[Figure]:
+    """Compare each act's cost in the last wiki with that in the first."""
+    first, *_, last = costs
+    figures = []
+    for act in costs[first]:
+        ms = {size: median(one[act]) for size, one in costs.items()}
+        figures += [
+            Figure(f"{act}, {first}", ms[first], "ms", samples=costs[first][act]),
+            Figure(f"{act}, {last}", ms[last] / ms[first], "× that", LEVEL, details=ms),
+        ]
+    return figures
+
+
+def _costs(scene: Scene, *sizes: int) -> Costs:
+    found: Costs = {}
+    measure: Measure = partial(_measure, found)
+    with tempfile.TemporaryDirectory(prefix="pkn-bench-") as temporary:
+        settling.run(_played(scene(Path(temporary), *sizes, measure)))
+    return found
+
+
+async def _played(scene: Awaitable[None]) -> None:
+    await scene
+
+
+async def _measure(found: Costs, name: str, act: Act, before: Act | None = None) -> None:
+    """Note the milliseconds of each round but the first, which fills the caches."""
+    gc.collect()
+    times = []
+    for _ in range(1 + (_NEWCOMERS if name == "a newcomer" else _ROUNDS)):
+        if before is not None:
+            await before()
+        await settling.settle()
+        began = time.process_time()
+        await act()
+        await settling.settle()
+        times.append((time.process_time() - began) * 1000)
+    found[name] = times[1:]

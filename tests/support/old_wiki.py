@@ -1,0 +1,283 @@
+"""Wikis of any age, and the acts whose cost must not grow with it. A benchmark and tests measure them."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import re
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from functools import partial
+from itertools import count
+from pathlib import Path
+from typing import Protocol
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.news import NewsLine
+from pkn_protocol.control.pages import MergeRequest
+from pkn_protocol.control.work import ImportRequest
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid
+from pkn_protocol.records.limits import REPLACES
+from pkn_protocol.records.model import Comment
+from pknd.formats.capture.captured import Captured, ItemKind
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.library.contents.payloads import plan_payload
+from pknd.library.publishing.publisher import Draft, Made
+from pknd.storage.store.records.batch import Arrival
+from tests.support.authoring import seen
+from tests.support.inside import Inside
+from tests.support.office import invite, join
+from tests.support.page import Browser, browser_of
+from tests.support.people import Person
+from tests.support.settling import settle
+from tests.support.wiki import CIRCLE, Member, change, page, wiki
+
+Act = Callable[[], Awaitable[object]]
+TEAM = ("Anna", "Bruno", "Chiara")
+_TASKS = "".join(f"- [ ] Step {number}\n" for number in range(12))
+_AT_ONCE = 250
+
+
+class Measure(Protocol):
+    async def __call__(self, name: str, act: Act, before: Act | None = None) -> None:
+        """Measure an act some times, until all daemons are at rest. `before` prepares each time."""
+
+
+async def old_page(folder: Path, versions: int, measure: Measure) -> None:
+    """Work on a page that three people have written, with a merge after every ten versions."""
+    async with wiki(folder, *TEAM) as people, browser_of(people[0].daemon) as browser:
+        anna, bruno, chiara = people
+        [item] = await _old_pages(people, 1, versions)
+        other, items, marks = await page(anna, "# Minutes\n"), anna.daemon.library.items, count()
+        post = await _poster(browser)
+
+        async def fork() -> None:
+            shown = await seen(anna.daemon, item)
+            for person, place in ((bruno, "First"), (chiara, "Last")):
+                text = (shown.text or "").replace(place, f"{place} {next(marks)}")
+                await write(person, [Draft(_page(text), _circle(anna), parse_cid(item), heads(shown.shown))])
+
+        async def tick() -> None:
+            [(name, wish)] = re.findall(r'name="(done|open)" value="([^"]+)"', tick_view[0])[:1]
+            await post(f"/items/{item}/tasks", {name: wish})
+
+        async def look() -> None:
+            tick_view[:] = [await _view(browser, f"/items/{item}", "Step 11")]
+
+        def heads(shown: tuple[str, ...]) -> tuple[Cid, ...]:
+            return tuple(map(parse_cid, shown))
+
+        tick_view: list[str] = []
+        await measure("showing", look)
+        await measure("its history", partial(_view, browser, f"/items/{item}/changes", "Rota"))
+        await measure("editing", lambda: change(anna, item, "First", f"First {next(marks)}"))
+        await measure("ticking", tick, look)
+        await measure("receiving", lambda: change(bruno, item, "Last", f"Last {next(marks)}"))
+        await measure("receiving two edits at once", fork)
+        merge = partial(anna.daemon.library.editing.merge, item, MergeRequest(), timeout_s=5)
+        await measure("merging", merge, fork)
+        await measure(
+            "completing a link", partial(_view, browser, f"/complete/titles?to={CIRCLE}&q=Rota", "Rota")
+        )
+        await measure(
+            "previewing a link", partial(post, "/preview", {"to": CIRCLE, "text": "See [[Rota 0]]."})
+        )
+        await measure(
+            "saving a link",
+            lambda: items.edit(other, EditRequest(text=f"# Minutes\n\n[[Rota 0|{next(marks)}]]\n")),
+        )
+
+
+async def newcomer(folder: Path, pages: int, versions: int, measure: Measure) -> None:
+    """Join a circle whose pages have so many versions each. Only its admin is there."""
+    async with wiki(folder, *TEAM) as people:
+        await people[1].stop()
+        await people[2].stop()
+        items = await _old_pages(people, pages, versions)
+        guest = await _join(people[0], measure)
+        assert guest == len(items)
+
+
+async def many_comments(folder: Path, comments: int, measure: Measure) -> None:
+    async with wiki(folder, *TEAM[:2]) as (anna, bruno), browser_of(anna.daemon) as browser:
+        item, publisher = parse_cid(await page(anna, f"# Rota\n\n{_TASKS}")), bruno.daemon.library.publisher
+        audience = _circle(anna)
+        sign = partial(publisher._sign, audience=audience, epoch=await publisher.epoch(audience), item=item)
+        said = (
+            sign("comment", Comment(item, f"Week {n} is mine."), replaces=(), dated=None)
+            for n in range(comments)
+        )
+        await publisher.write([], records=[Arrival(wire, record) for record, wire in said])
+        await settle()
+        await measure("showing", partial(_view, browser, f"/items/{cid_text(item)}", "Step 11"))
+
+
+async def full_inbox(folder: Path, unread: int, measure: Measure) -> None:
+    """Look around with so many unread mentions."""
+    async with wiki(folder, *TEAM[:2]) as (anna, bruno), browser_of(anna.daemon) as browser:
+        quiet, marks = await page(anna, "# Quiet\n\nNothing happens.\n"), count()
+
+        async def mention(pages: int) -> None:
+            texts = (f"# Minutes {next(marks)}\n\n@Anna takes this.\n" for _ in range(pages))
+            await write(bruno, [Draft(_page(text), _circle(anna)) for text in texts])
+
+        async def read_one() -> None:
+            [line, *_] = newest
+            await _view(browser, f"/items/{line.item.item}", "takes this")
+
+        async def find_one() -> None:
+            await mention(1)
+            await settle()
+            newest[:] = await anna.daemon.library.news.personal(limit=1, bundled=True)
+
+        newest: list[NewsLine] = []
+        for done in range(0, unread, _AT_ONCE):
+            await mention(min(_AT_ONCE, unread - done))
+            await settle()
+        assert await anna.daemon.library.news.unread(bundled=False) == unread
+        await measure("another page", partial(_view, browser, f"/items/{quiet}", "Nothing happens"))
+        for name, address in (
+            ("the start page", "/"),
+            ("the inbox", "/inbox"),
+            ("all entries", "/inbox?all"),
+        ):
+            await measure(name, partial(_view, browser, address, "Bruno"))
+        await measure("reading an entry", read_one, find_one)
+
+
+async def old_circle(folder: Path, changes: int, measure: Measure) -> None:
+    """Manage a circle after so many joins and removals, with three links that a removal has ended."""
+    async with wiki(folder, "Anna") as [anna], browser_of(anna.daemon) as browser:
+        await page(anna, "# Home\n\nWelcome.\n")
+        circles, marks, added = anna.daemon.social.circles, count(), list[str]()
+
+        async def add() -> None:
+            number = next(marks)
+            added.append(did_key(Person(f"guest {number}").author))
+            await circles.add(CIRCLE, CircleRequest((added[-1],), past=True, name=f"Guest {number}"))
+
+        async def remove() -> None:
+            while added:
+                await circles.remove(CIRCLE, CircleRequest((added.pop(),), yes=True))
+
+        for number in range(changes):
+            await add()
+            if number < 3:
+                await invite(anna)
+            await remove()
+        await measure("its front page", partial(_view, browser, f"/circle?name={CIRCLE}", "Welcome"))
+        await measure("adding", add, remove)
+        await measure("removing", remove, add)
+        await _join(anna, measure)
+
+
+async def index_page(folder: Path, links: int, pages: int, measure: Measure) -> None:
+    """Save an imported page with many links."""
+    text = "# Overview\n\n" + "".join(f"- [Topic {n}](topic-{n}.md)\n" for n in range(links))
+    texts = {"overview": text} | {f"topic-{n}": f"# Topic {n}\n\nAll about {n}.\n" for n in range(pages)}
+    await asyncio.to_thread(_write_files, folder / "wiki", texts)
+    async with wiki(folder, "Anna") as [anna], browser_of(anna.daemon) as browser:
+        request = ImportRequest((str(folder / "wiki"),), CIRCLE)
+        async for _ in anna.daemon.transfer.work.import_paths(request):
+            pass
+        item, marks = (await seen(anna.daemon, "Overview")).item, count()
+
+        async def save() -> None:
+            await anna.daemon.library.items.edit(item, EditRequest(text=f"{text}\nChange {next(marks)}.\n"))
+
+        await measure("saving", save)
+        await measure("showing it then", partial(_view, browser, f"/items/{item}", "Topic 0"), save)
+        assert len((await seen(anna.daemon, item)).targets) == links
+
+
+async def write(person: Inside, drafts: list[Draft]) -> list[Made]:
+    return await person.daemon.library.publisher.publish(drafts)
+
+
+async def _old_pages(people: list[Member], pages: int, versions: int) -> list[str]:
+    """Sign the versions in each writer's name, and store them at the first. Editing would take minutes."""
+    anna = people[0]
+    audience, publisher = _circle(anna), anna.daemon.library.publisher
+    texts = [f"# Rota {n}\n\nFirst\n\n{_TASKS}\n@Bruno keeps it.\n\nLast\n" for n in range(pages)]
+    firsts = await write(anna, [Draft(_page(text), audience, path="/ops") for text in texts])
+    epoch, made = await publisher.epoch(audience), list[Made]()
+    for first, text in zip(firsts, texts, strict=True):
+        earlier = [first.record]
+        for number in range(1, versions):
+            # Signs alone differ, so the sketch stays true.
+            captured = _page(text + f"{number:b}".replace("0", ".").replace("1", ","))
+            plan = plan_payload(captured, sealed=True, random_bytes=os.urandom, traces=True)
+            body = replace(
+                body_of(first.record), payload=plan and plan.payload, owner=first.record.author, placed=0
+            )
+            # The sixth of ten is written beside the fifth.
+            replaced = earlier[: -1 if number % 10 == 6 else None][: -REPLACES - 1 : -1]
+            record, wire = people[number % len(people)].daemon.library.publisher._sign(
+                "page", body, audience, epoch, first.record.id, tuple(one.id for one in replaced), None,
+                time=first.record.time + number,
+            )  # fmt: skip
+            earlier.append(record)
+            made.append(Made(record, wire, plan, Draft(captured, audience), first.sketch))
+    await settle(versions / 1000)
+    for start in range(0, len(made), _AT_ONCE):
+        await publisher.write(made[start : start + _AT_ONCE])
+        await settle()
+    return [cid_text(one.record.id) for one in firsts]
+
+
+async def _join(admin: Inside, measure: Measure) -> int:
+    """Measure new members who join by a link. Return the number of texts that the last one can read."""
+    guests: list[Member] = []
+    link = await invite(admin)
+
+    async def start() -> None:
+        if guests:
+            await guests[-1].stop()
+        guests.append(Member(f"Guest{len(guests)}", admin.folder.parent))
+        await guests[-1].start()
+
+    try:
+        await measure("a newcomer", lambda: join(guests[-1], link), start)
+        query = "SELECT count(*) FROM item_state JOIN payload USING (record) WHERE complete"
+        return int(await guests[-1].env.store.read(lambda db: db.execute(query).fetchone()[0]))
+    finally:
+        await guests[-1].stop()
+
+
+def _circle(person: Inside) -> str:
+    [audience] = person.daemon.social.people.view.circles
+    return audience
+
+
+def _page(text: str) -> Captured:
+    return replace(capture_markdown(text, fallback_title=""), kind=ItemKind.PAGE)
+
+
+def _write_files(folder: Path, texts: dict[str, str]) -> None:
+    folder.mkdir(parents=True)
+    for name, text in texts.items():
+        (folder / f"{name}.md").write_text(text, encoding="utf-8")
+
+
+async def _view(browser: Browser, address: str, words: str) -> str:
+    status, html = await browser.get(address)
+    assert status == 200 and words in html, (address, status)
+    return html
+
+
+async def _poster(browser: Browser) -> Callable[[str, dict[str, str]], Awaitable[None]]:
+    """Make a function that sends a form, and loads no view before or after it."""
+    [token, *_] = re.findall(r'name="token" value="([^"]+)"', await _view(browser, "/write", "token"))
+
+    async def post(address: str, fields: dict[str, str]) -> None:
+        data = {"token": token, **fields}
+        async with browser.session.post(
+            browser.address + address, data=data, allow_redirects=False
+        ) as answer:
+            assert answer.status in (200, 303), await answer.text()
+            await answer.read()
+
+    return post
