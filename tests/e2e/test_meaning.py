@@ -24,6 +24,7 @@ from pkn_protocol.control.query import QueryRequest, QueryResult
 from pknd.formats.embedding.embedder import Download, Embedder
 from pknd.formats.embedding.models import CONFIG, LENGTH, PUBLISHED, WEIGHTS, ModelError, fingerprint
 from pknd.library.search.meaning.indexer import sentences_in
+from pknd.library.search.meaning.model import Model
 from pknd.library.search.second_try import final_result
 from tests.support.harness import Node, running, wait_for
 from tests.support.homes import damage
@@ -145,6 +146,44 @@ async def test_a_friends_notes_are_found_in_other_words(
     await settle()
     assert not rows(anna, "SELECT doc FROM embedding")
     assert workers() == []
+
+
+@needs_model
+async def test_an_edit_embeds_its_changed_passages_alone(
+    anna: Inside, browser: Browser, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await browser.send("/meaning", model="english")
+    long = "".join(
+        f"Room {number} has a desk, a lamp and a window that looks onto the yard.\n" for number in range(50)
+    )
+    text, items = f"{OFFICE}\n## Rooms\n{long}", anna.daemon.library.items
+    office = await published(anna, text)
+    await embedded(anna)
+    asked, embed = list[str](), Model.embed
+
+    async def watched(model: Model, texts: Any) -> Any:
+        asked.extend(" ".join(one) for one in texts)
+        return await embed(model, texts)
+
+    monkeypatch.setattr(Model, "embed", watched)
+    for request, words in (
+        (EditRequest(text=text.replace("Room 20 has", "Room 20, where the dog sleeps, has")), ["dog"]),
+        (EditRequest(folder="archive"), []),
+        (EditRequest(tags=("house",)), []),
+    ):
+        asked.clear()
+        await items.edit(office, request)
+        await embedded(anna)
+        assert len(asked) == len(words) and all(map(str.__contains__, asked, words))
+    [hit] = (await ask(anna, "Where can I park my car at the office?")).hits
+    assert hit.passage and "may leave their vehicles" in hit.passage
+    # An edit and its erasure come before the model has a turn.
+    monkeypatch.setattr("pknd.storage.store.index.embeddings.has_waiting", lambda _: False)
+    await items.edit(office, EditRequest(text="# Office\n\nIt is closed."))
+    count = "SELECT count(*) FROM former_embedding"
+    assert await anna.env.store.read(lambda db: db.execute(count).fetchone()) == (1,)
+    await anna.daemon.library.editing.drop_old(office)
+    assert await anna.env.store.read(lambda db: db.execute(count).fetchone()) == (0,)
 
 
 @needs_model

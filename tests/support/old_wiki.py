@@ -14,7 +14,6 @@ from typing import Protocol
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest
-from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import NewsLine
 from pkn_protocol.control.pages import MergeRequest
 from pkn_protocol.control.work import ImportRequest

@@ -71,12 +71,12 @@ def merged_members(
     # The last roster may have forgotten who left before the oldest departure that it has room for.
     forgotten = min(last.left.values()) if len(last.left) >= MOST_MEMBERS else 0
     added = {one: (last.joined.get(one, 0), first) for one, first in listed.items()}
-    left: dict[bytes, int] = {}
+    # Each roster repeats the departures before it. Of one person's, the latest comes last.
+    left = dict(sorted(set[tuple[bytes, int]]().union(*(one.left.items() for _, one in rosters))))
     for members, membership in rosters:
         for one, first in members.items():
             if (time := membership.joined.get(one, 0)) > added.get(one, (forgotten,))[0]:
                 added[one] = (time, first)
-        left |= {one: time for one, time in membership.left.items() if time > left.get(one, -1)}
     staying = [one for one, (time, _) in added.items() if time > left.get(mark(one), -1)]
     staying = sorted(staying, key=lambda one: (added[one][0], one))[:MOST_MEMBERS]
     joined = {one: added[one][0] for one in staying if added[one][0]}

@@ -8,7 +8,7 @@ from __future__ import annotations
 from base64 import b32encode
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, lru_cache
 from hashlib import blake2b
 from typing import ClassVar
 from unicodedata import normalize
@@ -151,6 +151,7 @@ class NamedCircle:
         return [tag for _, tag in sorted(readable, reverse=True)]
 
 
+@lru_cache(maxsize=1024)
 def named_circle(owner: AuthorId, name: str) -> str:
     """The `audience` of a circle: a digest of its owner, a slash, the name."""
     digest = blake2b(owner, digest_size=_OWNER_BYTES, person=_OWNER_PERSON).digest()
@@ -294,7 +295,7 @@ def named_circles(rosters: Iterable[Roster]) -> dict[str, NamedCircle]:
             is_forked=last != known[-1],
             names={person: name for one in since_start for person, name in one.names.items()},
             leavers=_leavers(since_start, last, quits) if quits else {},
-            removals=frozenset({time for one in known for time in one.membership.left.values()} - quits),
+            removals=frozenset[int]().union(*(one.membership.left.values() for one in known)) - quits,
             former=frozenset(person for one in since_start for person in one.members).difference(members),
             has_changes=any(one.changes is not None for one in known),
         )

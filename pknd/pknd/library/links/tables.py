@@ -28,20 +28,21 @@ from pkn_protocol.records.targets import (
     wanted_target,
 )
 from pknd.formats.capture.syntax.links import links_of
-from pknd.library.links.file_names import Names
+from pknd.library.links.file_names import FOLDER_NOTES, Names
 from pknd.library.links.guesses import guessed, path_in
 from pknd.library.links.targets import PublishedNames, local_hrefs, named_item
 from pknd.library.links.titles import Origin, Titles, name_in_link, names_file, origin_in
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.records.audience_changes import later_items, present_id
 from pknd.storage.store.records.distinct import distinct_rows
+from pknd.storage.store.records.item_names import NAMED
 from pknd.storage.store.records.links import linked_ids, target_item
 from pknd.storage.store.records.lookup import VISIBLE, decoded, get
-from pknd.storage.store.records.states import OF_ITEM
+from pknd.storage.store.records.states import OF_ITEM, state_of
 from pknd.storage.store.records.version_list import (
-    distinct_versions,
     number_of,
 )
+from pknd.storage.store.rows import select_found
 from pknd.storage.store.sources.source_files import path_of, source_at
 
 Targets = Mapping[str, bytes]
@@ -51,7 +52,7 @@ _ENVELOPE_BYTES = 1280
 """Size of a record without its body: keys, signature, audience, times, and 16 replaced versions."""
 _MOST_WITHOUT_TABLE = 50
 """Limit on the earlier versions in which a table is looked for."""
-_MOST_NEIGHBOURS = 5000
+_MOST_NAMESAKES = 5000
 """Limit on the items tried by name when a text has more links than fit in its record."""
 
 
@@ -67,7 +68,7 @@ def targets_in(db: sqlite3.Connection, record: Record, text: str) -> dict[str, C
     if unstated := [href for href in hrefs if link_key(href) not in table and named_item(href) is None]:
         is_full = TRUNCATED in table or (not table and len(item.links) == limits.LINKS)
         if is_full:
-            found = guessed(unstated, _neighbours(db, record), in_order=False) | found
+            found = guessed(unstated, _namesakes(db, record, unstated), in_order=False) | found
         if not table:
             found |= _by_own_files(db, record, unstated)
     if by_name := [
@@ -160,33 +161,58 @@ def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bo
 
 
 def next_targets(
-    db: sqlite3.Connection, hrefs: Sequence[str], path: Path | None, before: Iterable[Cid]
+    db: sqlite3.Connection,
+    hrefs: Sequence[str],
+    path: Path | None,
+    before: Iterable[Cid],
+    *,
+    is_read: bool = True,
 ) -> Targets:
-    """Decide which item each link in a text's new version leads to."""
+    """Decide which item each link in a text's new version leads to.
+
+    `is_read`: the text comes from the file at `path`. Otherwise only new links are looked for there.
+    """
     found: dict[str, bytes] = {href: item for href in hrefs if (item := named_item(href))}
-    if path is not None and len(found) < len(hrefs):
+
+    def by_files() -> dict[str, Cid]:
+        if path is None or not (rest := [href for href in hrefs if href not in found]):
+            return {}
         files = PublishedNames(db, path)
-        found |= {href: item for href in hrefs if (item := files.find(href, path))}
+        return {href: item for href in rest if (item := files.find(href, path))}
+
+    if is_read:
+        found |= by_files()
     # The other links keep their targets from the earlier versions.
-    for cid in before:
-        if len(found) < len(hrefs) and (held := get(db, cid)) is not None:
-            # Entries stay also where this machine does not hold their items.
-            table = _table(db, held.record)
-            kept = {href: table[key] for href in hrefs if (key := link_key(href)) in table}
-            kept |= _for_any_reader(db, held.record, hrefs)
-            kept = {href: one for href, one in kept.items() if not _is_deleted(db, one)}
-            if waiting := [href for href, one in kept.items() if is_open(one) and one != NOWHERE]:
-                # From the folder that the text is about to leave.
-                titles = Titles(db, origin_in(db, held.record))
-                meant = ((href, titles.find(href)) for href in waiting)
-                kept |= {
-                    href: one.item
-                    for href, one in meant
-                    if one and one.audience in (titles.origin.audience, PUBLIC)
-                }
-            found = kept | found
+    for at, cid in enumerate(before):
+        if (rest := [href for href in hrefs if href not in found]) and (held := get(db, cid)) is not None:
+            found |= _kept_targets(db, held.record, hrefs, rest, guesses=not at)
+    if not is_read:
+        found |= by_files()
     # A text from the browser may call its uploads by name. They are no items yet, so readers match them.
     return {href: found.get(href, NOWHERE) for href in hrefs if href in found or path is not None}
+
+
+def _kept_targets(
+    db: sqlite3.Connection, record: Record, hrefs: Sequence[str], rest: Sequence[str], *, guesses: bool
+) -> dict[str, bytes]:
+    """Find the targets that an earlier version has for the `rest` of a text's links."""
+    # Entries stay also where this machine does not hold their items.
+    table = _table(db, record)
+    kept = {href: table[key] for href in rest if (key := link_key(href)) in table}
+    # A guess reads all linked items, and needs all links.
+    resolved = _for_any_reader(
+        db, record, hrefs if len(kept) < len(rest) and (guesses or not table) else list(kept)
+    )
+    kept |= {href: resolved[href] for href in rest if href in resolved}
+    kept = {href: one for href, one in kept.items() if not _is_deleted(db, one)}
+    if waiting := [href for href, one in kept.items() if is_open(one) and one != NOWHERE]:
+        # From the folder that the text is about to leave.
+        titles = Titles(db, origin_in(db, record))
+        meant = ((href, titles.find(href)) for href in waiting)
+        kept |= {
+            href: one.item for href, one in meant if one and one.audience in (titles.origin.audience, PUBLIC)
+        }
+    return kept
 
 
 def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
@@ -291,15 +317,23 @@ def _by_own_files(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) 
     return {href: ids[number] for href in hrefs if (number := names.find(href, str(place))) is not None}
 
 
-def _neighbours(db: sqlite3.Connection, record: Record) -> dict[Cid, Item]:
-    """Read the items that the same author published around the same time, as likely link targets."""
-    first = distinct_versions(db, record.item_id)[-1].record
-    rows = db.execute(
-        f"SELECT item FROM record WHERE author = ? AND audience IS ? AND {VISIBLE}"  # noqa: S608
-        " ORDER BY abs(time - ?) LIMIT ?",
-        (first.author, record.audience, first.time, _MOST_NEIGHBOURS),
+def _namesakes(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> dict[Cid, Item]:
+    """Read the items of a text's owner, for the same readers, that have the names in some links."""
+    state = state_of(db, record.item_id)
+    names = {name_key(path_in(href)[-1]) for href in hrefs}
+    if any("." not in href.partition("#")[0].rpartition("/")[2] for href in hrefs):
+        names.update(FOLDER_NOTES)
+    rows = select_found(
+        db,
+        f"SELECT record.item, time FROM found CROSS JOIN {NAMED} CROSS JOIN item_state USING (item)"  # noqa: S608
+        f" WHERE item_name.name = column1 AND +owner = ? AND +audience IS ? AND {VISIBLE}",
+        [(name,) for name in names],
+        state.begun_by,
+        record.audience,
     )
-    return current_items(db, [Cid(cid) for (cid,) in rows])
+    # Those of the same import come first.
+    nearest = sorted(rows, key=lambda row: (abs(row[1] - state.begun), row[0]))[:_MOST_NAMESAKES]
+    return current_items(db, [Cid(cid) for cid, _ in nearest])
 
 
 def _page_links(hrefs: Sequence[str]) -> tuple[str, ...]:

@@ -473,7 +473,11 @@ class Publisher:
         path = draft.written_at if draft.source is None else draft.source.path
         before = filter(None, (*draft.replaces, draft.derived_from))
         stated = draft.targets or next_targets(
-            db, hrefs, path or (path_of(db, item) if item and not draft.is_by_others else None), before
+            db,
+            hrefs,
+            path or (path_of(db, item) if item and not draft.is_by_others else None),
+            before,
+            is_read=path is not None,
         )
         origin = Origin(
             self._env.keys.author, draft.audience, body.path or TOP, owner_of(db, item) if item else None

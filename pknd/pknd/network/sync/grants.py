@@ -11,7 +11,7 @@ from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.cbor import BadEncoding
 from pkn_protocol.records.circles import CannotOpen, EpochKey, circle_granted, open_grant
 from pkn_protocol.records.codec import RecordError, decode_record, verify_record
-from pkn_protocol.records.ids import AuthorId, DeviceId
+from pkn_protocol.records.ids import AuthorId, DeviceId, dag_cbor_cid
 from pkn_protocol.records.model import Device, DeviceRetraction, Grant, Record
 from pkn_protocol.records.rosters import ROSTER_FIELD
 from pkn_protocol.teams.team import AnyCircle
@@ -19,7 +19,7 @@ from pkn_protocol.trust.quotas import Caps
 from pknd.base import log
 from pknd.network.channel.peer_connection import PeerConnection
 from pknd.social.circles.membership import membership
-from pknd.social.circles.rosters import farewells_for, keys_for, take_rosters
+from pknd.social.circles.rosters import farewells_for, keys_for, past_rosters, take_rosters
 from pknd.social.people.service import People
 from pknd.social.trust.own_circles import TRUSTED, granted_devices, known_epoch
 from pknd.storage.environment import Environment
@@ -131,9 +131,15 @@ class GrantKeeper:
         return await self._env.store.write(work)
 
     async def _take(self, blocks: Sequence[bytes], connection: PeerConnection) -> bool:
+        # A member repeats all keys until each is proven.
+        past = await self._env.store.read(past_rosters)
+        tags = set(past.values())
+
         def opened() -> list[tuple[Record, list[EpochKey]]]:
             found: list[tuple[Record, list[EpochKey]]] = []
-            for record in map(decode_record, blocks):
+            for record in (decode_record(one) for one in blocks if dag_cbor_cid(one) not in past):
+                if isinstance(record.body, Grant) and _is_given_on(record) and record.body.tag in tags:
+                    continue
                 if isinstance(record.body, Device | DeviceRetraction):
                     verify_record(record)
                     found.append((record, []))

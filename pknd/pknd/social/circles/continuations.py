@@ -13,7 +13,6 @@ from typing import TypeVar
 from pkn_protocol.invitations.invitation import Invitation
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.rosters import named_circles
 from pkn_protocol.teams.changes import Add, Change, Link, ReaderLink, Remove, sign_change
 from pkn_protocol.teams.continuing import carried_over, may_offer
 from pkn_protocol.teams.log import ORIGINAL
@@ -27,7 +26,7 @@ from pknd.social.trust.audiences import circles_called
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.settings import get_setting, put_setting
-from pknd.storage.store.social.circles import choose_circle, rosters
+from pknd.storage.store.social.circles import choose_circle, rostered_circles
 from pknd.storage.store.social.people import claimed_names, device_block, devices_of
 from pknd.storage.store.social.teams import add_changes, choose_root, continuations, known_circle, team_from
 
@@ -98,7 +97,7 @@ def _alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
 
     A circle has several variants once a member takes it over as its new admin. The original is one of them.
     """
-    continued, listed = continuations(db), named_circles(rosters(db))
+    continued, listed = continuations(db), rostered_circles(db)
     originals = [team_from(db, one, ORIGINAL) or listed.get(one) for one in {one.id for one in continued}]
     return [
         one

@@ -33,7 +33,15 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.removed_devices import is_void
-from pknd.storage.store.social.circles import add_epoch, epoch_of, epochs, epochs_of, latest_grants, rosters
+from pknd.storage.store.social.circles import (
+    add_epoch,
+    epoch_of,
+    epochs,
+    epochs_of,
+    latest_grants,
+    rostered_circles,
+    rosters,
+)
 from pknd.storage.store.social.people import claimed_names, device_block, opinions
 from pknd.storage.store.social.teams import roster_circles
 
@@ -58,7 +66,7 @@ def write_roster(
     """Sign a new member list for a circle that the user owns. Return the records to send."""
     me = env.keys.author
     circle = named_circle(me, name)
-    before = named_circles(rosters(db)).get(circle)
+    before = rostered_circles(db).get(circle)
     held = epochs_of(db, me, circle)
     time = max(env.now(), 0 if before is None else before.last.time + 1)
     called = {**claimed_names(db), **({} if before is None else before.names), **(names or {})}
@@ -143,9 +151,8 @@ def farewell_roster(
 
 def farewells_for(db: sqlite3.Connection, person: AuthorId) -> list[bytes]:
     """Collect the records that tell a person which circles they are no longer in."""
-    known = sorted(rosters(db), key=lambda one: one.order)
-    circles = named_circles(known)
-    last = {one.circle: one for one in known if person in one.members}
+    circles = rostered_circles(db)
+    last = {one.circle: one for one in rosters(db) if person in one.members}
     return [
         block
         for name, roster in last.items()
@@ -228,7 +235,7 @@ def take_rosters(
         and (roster := open_roster(record, keys[record.body.tag])) is not None
         and (roster.tag not in held or name_in(held[roster.tag].circle) in (None, roster.name))
     ]
-    known = named_circles(rosters(db))
+    known = rostered_circles(db)
     circles = named_circles([*rosters(db), *(roster for _, roster in found)])
     owners = {record.author for record, _ in found}
     for record, _ in given:
@@ -248,6 +255,13 @@ def take_rosters(
         new |= add_epoch(db, key, circle.owner, circle.id, now=record.time, current=is_last)
         new |= circle.id not in known or known[circle.id].last != circle.last
     return new
+
+
+def past_rosters(db: sqlite3.Connection) -> dict[Cid, bytes]:
+    """Map the held rosters of earlier epochs to their tags. Getting these again changes nothing."""
+    filed = {(one.circle, one.key.tag) for one in epochs(db)}
+    filed -= {(name, one.last.tag) for name, one in rostered_circles(db).items()}
+    return {one.id: one.tag for one in rosters(db) if (one.circle, one.tag) in filed}
 
 
 def keys_for(

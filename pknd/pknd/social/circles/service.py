@@ -13,7 +13,6 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import (
     MOST_MEMBERS,
     named_circle,
-    named_circles,
 )
 from pkn_protocol.teams.team import AnyCircle, readers_of
 from pknd.base.errors import DomainError
@@ -30,7 +29,7 @@ from pknd.social.circles.shown import with_warnings
 from pknd.social.circles.team_membership import check_size, conflict, question, refuse, removal_rule
 from pknd.social.circles.team_rosters import has_rosters, outdated
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.social.circles import choose_circle, rosters
+from pknd.storage.store.social.circles import choose_circle, rostered_circles
 from pknd.storage.store.social.invitations import remove_invitation, saved_invitations
 from pknd.storage.store.social.people import holder_of_petname
 from pknd.storage.store.social.teams import known_circle
@@ -59,7 +58,7 @@ class NamedCircles(SectionCommands, Participation):
             if earlier is not None and earlier.has_changes:
                 raise conflict(f"{name!r} is the name of a team that you founded", "choose another name")
             # One of this name may have been deleted: its earlier epochs are not for the new members.
-            number = next_number(named_circles(rosters(db)).get(audience))
+            number = next_number(rostered_circles(db).get(audience))
             choose_circle(db, audience, is_in=True)
             members = dict.fromkeys(people if len(people) <= MOST_MEMBERS else (), number)
             return write_roster(db, self._env, name, members, begin=True, start=number)

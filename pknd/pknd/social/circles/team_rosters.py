@@ -15,7 +15,7 @@ from pknd.social.circles.rosters import farewell_roster, next_number
 from pknd.social.trust.own_circles import sign_grants
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.removed_devices import removed_devices
-from pknd.storage.store.social.circles import epoch_of, rosters
+from pknd.storage.store.social.circles import epoch_of, rostered_circles, rosters
 from pknd.storage.store.social.peers import peers
 
 _ROSTER_AGENTS = ("pkn/0.1.", "pkn/0.2.")
@@ -133,4 +133,4 @@ def _before_changes(db: sqlite3.Connection, team: Team) -> NamedCircle | None:
 
 
 def _rostered(db: sqlite3.Connection, team: Team) -> NamedCircle | None:
-    return named_circles(one for one in rosters(db) if one.owner == team.owner).get(team.id)
+    return rostered_circles(db).get(team.id)

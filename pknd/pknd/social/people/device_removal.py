@@ -177,7 +177,7 @@ def _intruders(db: sqlite3.Connection, void: Collection[Cid]) -> dict[str, set[A
     """Find the people whom void rosters added to each circle. Later rosters may have copied them."""
     members: dict[str, set[AuthorId]] = defaultdict(set)
     added: dict[str, set[AuthorId]] = defaultdict(set)
-    for roster in sorted(rosters(db), key=lambda one: one.order):
+    for roster in rosters(db):
         if roster.id in void:
             added[roster.circle] |= roster.members.keys() - members[roster.circle]
         else:

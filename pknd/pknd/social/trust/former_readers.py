@@ -10,14 +10,14 @@ from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.circles import only_member, seal_record
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.rosters import name_in, named_circles
+from pkn_protocol.records.rosters import name_in
 from pknd.social.trust.own_circles import PRIVATE, TRUSTED, granted_devices
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.former_members import DELETING_KINDS
 from pknd.storage.store.records.ingest import Outcome, Status, ingest, scope_of
 from pknd.storage.store.social.acquaintances import acquaintances
-from pknd.storage.store.social.circles import epoch_of, rosters
+from pknd.storage.store.social.circles import epoch_of, rostered_circles, rosters
 from pknd.storage.store.social.people import author_of
 from pknd.storage.store.social.teams import known_circle, teams
 
@@ -48,7 +48,7 @@ def key_holders(db: sqlite3.Connection, only: AuthorId | None = None) -> dict[by
     Pass `only` if just one person matters, which is faster.
     """
     known = rosters(db)
-    circles = named_circles(known)
+    circles = rostered_circles(db)
     spans: dict[tuple[str, int, int], set[AuthorId]] = defaultdict(set)
     for roster in known:
         for person, first in {**roster.members, roster.owner: 0}.items():

@@ -47,8 +47,11 @@ def missing_texts(db: sqlite3.Connection, circles: Collection[str]) -> list[Cont
 
 def uncopied_texts(db: sqlite3.Connection, circles: Collection[str], me: AuthorId) -> list[Content]:
     """List the user's current texts that no other machine is known to have."""
-    rows = f"{_FROM_RECORDS} WHERE author = ? AND +head AND record.rowid NOT IN copied_text"
-    return _contents(db, circles, rows, me, files=False)
+    rows = (
+        "record INDEXED BY record_head CROSS JOIN payload ON payload.record = record.rowid"
+        " WHERE author = ? AND head AND record.rowid NOT IN copied_text"
+    )
+    return sorted(_contents(db, circles, rows, me, files=False))
 
 
 def note_copied(db: sqlite3.Connection, versions: Iterable[Cid]) -> None:

@@ -41,36 +41,9 @@ _STATEMENTS = (
     """INSERT OR REPLACE INTO stale_item SELECT item, 1 FROM item_state
         WHERE state IS NOT NULL AND item NOT IN (SELECT item FROM version)""",
 )
-_ACTS = (("INSERT", "new"), ("UPDATE", "new"), ("DELETE", "old"))
-_HAS_NEWS = "WHEN EXISTS (SELECT 1 FROM news WHERE about = {}.item)"
-_NEWS_CHANGES = (
-    *((f"{act} ON news", f"{row}.about") for act, row in _ACTS),
-    *(
-        (f"{act} ON {table} {_HAS_NEWS.format(row)}", f"{row}.item")
-        for table in ("record", "item_state", "feed_entry")
-        for act, row in _ACTS
-    ),
-    ("INSERT ON watch_match", "(SELECT about FROM news WHERE record = new.record)"),
-    *(
-        (f"{act} ON {table} WHEN EXISTS (SELECT 1 FROM news)", "NULL")
-        for table in ("person", "near", "circle_member", "watch")
-        for act, _ in _ACTS
-    ),
-)
-"""The writes that can change what is unread, each with the item. NULL stands for all items."""
-_NEWS_LOG = (
-    "CREATE TABLE news_change (seq INTEGER PRIMARY KEY, item BLOB)",
-    """CREATE TRIGGER news_change_added AFTER INSERT ON news_change
-        BEGIN DELETE FROM news_change WHERE seq <= new.seq - 1000; END""",
-    *(
-        f"CREATE TRIGGER news_change_{number} AFTER {write}"  # noqa: S608
-        f" BEGIN INSERT INTO news_change (item) VALUES ({item}); END"
-        for number, (write, item) in enumerate(_NEWS_CHANGES)
-    ),
-)
 
 
 def old_pages(db: Database) -> None:
-    for statement in (*VERSION_LIST, *_STATEMENTS, *_NEWS_LOG):
+    for statement in (*VERSION_LIST, *_STATEMENTS):
         db.execute(statement)
     refresh_stale(db.conn)

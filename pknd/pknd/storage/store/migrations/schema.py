@@ -20,6 +20,7 @@ from pknd.storage.store.migrations.m34_item_states import item_states
 from pknd.storage.store.migrations.m35_folder_settings import folder_settings
 from pknd.storage.store.migrations.m36_kept_words import kept_words
 from pknd.storage.store.migrations.m37_old_pages import old_pages
+from pknd.storage.store.migrations.m39_change_marks import change_marks
 from pknd.storage.store.migrations.records import (
     audience_changes,
     handles,
@@ -337,3 +338,4 @@ MIGRATIONS(name="0035_folder_settings")(folder_settings)
 MIGRATIONS(name="0036_kept_words")(kept_words)
 MIGRATIONS(name="0037_old_pages")(old_pages)
 MIGRATIONS(name="0038_office_texts")(office_texts)
+MIGRATIONS(name="0039_change_marks")(change_marks)

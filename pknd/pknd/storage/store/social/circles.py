@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import sqlite3
-from functools import lru_cache
+from collections import deque
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from pkn_protocol.records.circles import EpochKey
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
-from pkn_protocol.records.rosters import Roster, open_roster
+from pkn_protocol.records.rosters import NamedCircle, Roster, named_circles, open_roster
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import decoded
 from pknd.storage.store.settings import put_setting
@@ -23,6 +25,19 @@ class Epoch:
     author: AuthorId
     circle: str
     current: bool
+
+
+class _Rosters(NamedTuple):
+    """The rosters of a database while its table `roster_stamp` has this stamp. `opened` has them by grant."""
+
+    stamp: bytes
+    opened: Mapping[Cid, Roster | None]
+    rosters: Sequence[Roster]
+    circles: Mapping[str, NamedCircle]
+
+
+_RECENT = deque[_Rosters](maxlen=8)
+"""A reader may be behind the writer."""
 
 
 def epoch_of(db: sqlite3.Connection, tag: bytes) -> Epoch | None:
@@ -66,14 +81,31 @@ def circles_not_back(db: sqlite3.Connection, me: AuthorId) -> list[str]:
     return [circle for (circle,) in rows]
 
 
-def rosters(db: sqlite3.Connection) -> list[Roster]:
-    """List the rosters in grants by their epoch's owner. Other readers could seal one too."""
-    secrets = {(tag, owner): key for tag, owner, key in db.execute("SELECT tag, author, secret FROM epoch")}
-    grants = db.execute("SELECT scope, author, block FROM record WHERE kind = 'grant'")
-    found = [
-        _roster(block, secrets[tag, author]) for tag, author, block in grants if (tag, author) in secrets
-    ]
-    return [roster for roster in found if roster is not None]
+def rosters(db: sqlite3.Connection) -> Sequence[Roster]:
+    """List the rosters in grants by their epoch's owner, oldest first. Other readers could seal one too."""
+    return _read_rosters(db).rosters
+
+
+def rostered_circles(db: sqlite3.Connection) -> Mapping[str, NamedCircle]:
+    """Read the circles that the rosters make, by `audience`."""
+    return _read_rosters(db).circles
+
+
+def _read_rosters(db: sqlite3.Connection) -> _Rosters:
+    """Open only the grants that are new since an earlier call."""
+    [stamp], recent = db.execute("SELECT stamp FROM roster_stamp").fetchone(), tuple(_RECENT)
+    if found := next((one for one in recent if one.stamp == stamp), None):
+        return found
+    rows = db.execute(
+        "SELECT id, secret FROM epoch CROSS JOIN record INDEXED BY record_grant"
+        " ON scope = tag AND record.author = epoch.author AND kind = 'grant'"
+    ).fetchall()
+    ids = {cid for cid, _ in rows}
+    earlier = max((one.opened for one in recent), key=lambda one: len(one.keys() & ids), default={})
+    opened = {cid: earlier[cid] if cid in earlier else _roster(db, cid, secret) for cid, secret in rows}
+    known = sorted(filter(None, opened.values()), key=lambda one: one.order)
+    _RECENT.appendleft(found := _Rosters(stamp, opened, tuple(known), named_circles(known)))
+    return found
 
 
 def choices_of_circles(db: sqlite3.Connection) -> dict[str, bool]:
@@ -89,15 +121,16 @@ def choose_circle(db: sqlite3.Connection, circle: str, *, is_in: bool) -> None:
     put_setting(db, _CHOICE + circle, _IN if is_in else b"")
 
 
-@lru_cache(maxsize=1024)
-def _roster(block: bytes, secret: bytes) -> Roster | None:
+def _roster(db: sqlite3.Connection, grant: Cid, secret: bytes) -> Roster | None:
+    [block] = db.execute("SELECT block FROM record WHERE id = ?", (grant,)).fetchone()
     return open_roster(decoded(block), EpochKey(secret))
 
 
 def latest_grants(db: sqlite3.Connection, author: AuthorId, tag: bytes) -> list[Record]:
     """List an epoch's unreplaced grants, oldest first."""
     rows = db.execute(
-        "SELECT block FROM record WHERE wire AND scope = ? AND author = ? AND kind = 'grant'"
+        "SELECT block FROM record INDEXED BY record_grant"
+        " WHERE wire AND scope = ? AND author = ? AND kind = 'grant'"
         " AND NOT EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"
         "  WHERE old = record.id AND later.author = record.author) ORDER BY time, id",
         (tag, author),

@@ -112,7 +112,7 @@ def known_authors(db: sqlite3.Connection) -> set[AuthorId]:
     return {
         AuthorId(author)
         for (author,) in db.execute(
-            "SELECT * FROM (SELECT DISTINCT author FROM record)"
+            "SELECT author FROM author_total"
             " UNION SELECT author FROM peer WHERE author IS NOT NULL UNION SELECT author FROM person"
         )
     }

@@ -19,12 +19,11 @@ from pkn_protocol.records.recovery import (
     open_recovery,
     unknown_to,
 )
-from pkn_protocol.records.rosters import named_circles
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import of_kind
 from pknd.storage.store.settings import get_setting, put_setting, remove_setting
-from pknd.storage.store.social.circles import add_epoch, end_epoch, rosters
+from pknd.storage.store.social.circles import add_epoch, end_epoch, rostered_circles
 from pknd.storage.store.social.other_devices import take_state
 from pknd.storage.store.social.own_settings import shares_state
 from pknd.storage.store.social.people import holder_of_petname, set_opinion
@@ -104,7 +103,7 @@ def own_state(db: sqlite3.Connection, me: AuthorId) -> SelfState:
     )
     named = [
         db.execute("SELECT secret, circle, made FROM epoch WHERE tag = ?", (one.last.tag,)).fetchone()
-        for _, one in sorted(named_circles(rosters(db)).items())
+        for _, one in sorted(rostered_circles(db).items())
         if one.owner == me and one.members
     ]
     return SelfState(

@@ -11,12 +11,12 @@ from typing import NamedTuple
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, dag_cbor_cid
-from pkn_protocol.records.rosters import NamedCircle, named_circles
+from pkn_protocol.records.rosters import NamedCircle
 from pkn_protocol.teams.changes import Change, Key, OldEpoch, epoch_key, read_change, secret_hash
 from pkn_protocol.teams.log import ORIGINAL, ChangeLog
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.storage.store.settings import get_setting, put_setting
-from pknd.storage.store.social.circles import add_epoch, rosters
+from pknd.storage.store.social.circles import add_epoch, rostered_circles, rosters
 
 _ROOT = "continued:"
 """Settings with the root that the user follows in a circle."""
@@ -95,16 +95,16 @@ def teams(db: sqlite3.Connection) -> dict[str, Team]:
 
 def known_circle(db: sqlite3.Connection, circle: str) -> AnyCircle | None:
     """Read a named circle from its changes, or else from its rosters."""
-    return team_of(db, circle) or named_circles(rosters(db)).get(circle)
+    return team_of(db, circle) or rostered_circles(db).get(circle)
 
 
 def known_circles(db: sqlite3.Connection) -> dict[str, AnyCircle]:
-    return {**named_circles(rosters(db)), **teams(db)}
+    return {**rostered_circles(db), **teams(db)}
 
 
 def roster_circles(db: sqlite3.Connection, owner: AuthorId) -> dict[str, NamedCircle]:
     """Read a person's circles whose members their rosters still decide."""
-    circles = named_circles(one for one in rosters(db) if one.owner == owner)
+    circles = {name: one for name, one in rostered_circles(db).items() if one.owner == owner}
     return {name: one for name, one in circles.items() if one.admins and team_of(db, name) is None}
 
 
