@@ -17,14 +17,13 @@ from pknd.faces.web.editing import may_tick
 from pknd.faces.web.face import Face
 from pknd.faces.web.linked_texts import clean, links_key, links_of_item, markup_of, with_embeds
 from pknd.faces.web.mentions import with_mentions
-from pknd.formats.html.compared import compared
+from pknd.formats.html.compared import compared, with_wordings_compared
 from pknd.formats.html.outline import contents
 from pknd.formats.html.tasks import with_buttons
-from pknd.formats.html.wordings import with_choices, with_remark
+from pknd.formats.html.wordings import FRAME, with_choices, with_remark
 from pknd.library.links.embeds import Text, assembled
 from pknd.library.versions.unshown import unshown_in
 
-_CONFLICT = Markup('<div class="callout-wordings">')
 _FIRST_CONFLICT = Markup('<div class="callout-wordings" id="conflict">')
 _LINK_CHARS = 500
 """The memory that one link of a key takes."""
@@ -52,7 +51,7 @@ async def formatted(
     text, notes = Text(item.item, item.title, markup, links_of_item(item)), list[ItemDetail]()
     text = await with_embeds(face, text, item.audience, since=since, notes=notes)
     notes.append(item)
-    key = ("formatted", written, mark, item.mentions, _key(text), *map(links_key, notes))
+    key = ("formatted", written, mark, buttons, item.mentions, _key(text), *map(links_key, notes))
     slot: Slot[Formatted] = memo.slot(key, since=since)
     if slot.value is not None:
         return slot.value
@@ -61,9 +60,9 @@ async def formatted(
         html = assembled(text, clean)
         if mark:
             html = with_choices(with_buttons(html, written, mark), written, mark, item.item)
-        if item.conflicts:
+        if item.conflicts and buttons:
             # The byline leads to the first one.
-            html = html.replace(_CONFLICT, _FIRST_CONFLICT, 1)
+            html = with_wordings_compared(html).replace(Markup(FRAME), _FIRST_CONFLICT, 1)  # noqa: S704
         html = with_mentions(html, item.mentions)
         links = sum(len(one.linked) + len(one.targets) for one in notes)
         return slot.keep(Formatted(html, contents(html)), len(written) + 2 * len(html) + _LINK_CHARS * links)

@@ -10,6 +10,8 @@ from typing import NamedTuple
 
 from markupsafe import Markup
 
+from pknd.formats.html.wordings import FRAME, SIDE
+
 _MOST_STEPS = 6_000_000
 """Pairs of words or blocks compared for one view. Beyond that, whole blocks count as replaced."""
 _MOST_DEPTH = 40
@@ -23,6 +25,7 @@ _MOST_ALIKE = 200
 _PART = re.compile(r'<(/?)([a-zA-Z0-9]+)(?>"[^"]*"|[^">])*+>|[^<]+')
 _WORD = re.compile(r"&#?\w+;|\s+|[\u3040-\u30ff\u3400-\u9fff]|[^\W\u3040-\u30ff\u3400-\u9fff]+|.", re.DOTALL)
 _ID = re.compile(r' id="[^"]*"|("[^"]*")')
+_ATTRIBUTE = re.compile(r' [a-z-]+="[^"]*"')
 _EMPTY = frozenset({"br", "col", "hr", "img", "input", "source", "wbr"})
 _WHOLE = _EMPTY | {"math", "audio", "video"}
 _BLOCKS = frozenset(
@@ -70,9 +73,30 @@ def compared(before: Markup, after: Markup) -> Markup | None:
     return Markup("".join(shown))  # noqa: S704 - whole elements of clean texts
 
 
+def with_wordings_compared(clean: Markup) -> Markup:
+    """Mark in each wording of a conflict the words that the other one lacks; blocking."""
+    comparison, parts = _Comparison(removals=False), []
+    for node in _parsed(clean):
+        sides = [one for one in node.children if one.start == SIDE] if node.start == FRAME else []
+        html = node.html
+        for side, other in zip(sides, reversed(sides), strict=True) if len(sides) == 2 else ():
+            own, buttons = (
+                [one for one in side.children if _is_choice(one) == is_so] for is_so in (False, True)
+            )
+            marked = [piece for piece, _ in comparison.blocks(other.children, own)]
+            html = html.replace(
+                side.html, "".join([SIDE, *marked, *(one.html for one in buttons), side.end]), 1
+            )
+        parts.append(html)
+    return Markup("".join(parts))  # noqa: S704 - whole elements of a clean text
+
+
+def _is_choice(node: _Node) -> bool:
+    return node.html.startswith("<p><button ")
+
+
 def _parsed(clean: Markup) -> list[_Node]:
-    # A text's own marks must not pass for changes.
-    text = _PART.sub(_without_mark, clean) if "<ins" in clean or "<del" in clean else str(clean)
+    text = _PART.sub(_comparable, clean)
     stack: list[tuple[re.Match[str] | None, list[_Node]]] = [(None, [])]
     for part in _PART.finditer(text):
         if part[1] and (start := stack[-1][0]) is not None:
@@ -90,8 +114,14 @@ def _parsed(clean: Markup) -> list[_Node]:
     return stack[0][1]
 
 
-def _without_mark(part: re.Match[str]) -> str:
-    return f"<{part[1]}{'u' if part[2] == _ADDED else 's'}>" if part[2] in (_ADDED, _REMOVED) else part[0]
+def _comparable(part: re.Match[str]) -> str:
+    if part[2] in (_ADDED, _REMOVED):
+        # A text's own marks must not pass for changes.
+        return f"<{part[1]}{'u' if part[2] == _ADDED else 's'}>"
+    if part[2] in ("input", "audio", "video") and not part[1]:
+        # The cleaner adds its attributes in any order.
+        return f"<{part[2]}{''.join(sorted(_ATTRIBUTE.findall(part[0])))}>"
+    return part[0]
 
 
 def _blocks(nodes: Sequence[_Node]) -> list[_Node]:
@@ -138,18 +168,28 @@ def _without_ids(html: str) -> str:
     return _PART.sub(plain, html) if ' id="' in html else html
 
 
+def _unfolded(block: _Node) -> str:
+    """Return a block's start tag, so that no change is hidden in it."""
+    is_folded = block.name == "details" and ' open="' not in block.start
+    return f'{block.start[:-1]} open="">' if is_folded else block.start
+
+
 def _marked(block: _Node, mark: str) -> str:
     """Write a block that is new or gone as a whole."""
     if not block.name:
         return _in_mark(block.html, mark)
-    start = _without_ids(block.start) if mark == _REMOVED else block.start
+    start = _without_ids(_unfolded(block)) if mark == _REMOVED else _unfolded(block)
     inner = "".join(_marked(one, mark) for one in _blocks(block.children))
     return f'{start[:-1]} data-change="{mark}">{inner}{block.end}'
 
 
 class _Comparison:
-    def __init__(self) -> None:
+    def __init__(self, *, removals: bool = True) -> None:
         self._steps = _MOST_STEPS
+        self._removals = removals
+
+    def _gone(self, blocks: Sequence[_Node]) -> str:
+        return "".join(_marked(one, _REMOVED) for one in blocks) if self._removals else ""
 
     def blocks(self, old: Sequence[_Node], new: Sequence[_Node]) -> Iterator[tuple[str, bool]]:
         """Yield the HTML of each block, and whether it has changed."""
@@ -160,18 +200,19 @@ class _Comparison:
             if is_same:
                 yield from ((block.html, False) for block in after[now])
             else:
-                yield from ((html, True) for html in self._replaced(before[was], after[now]))
+                yield "".join(self._replaced(before[was], after[now])), True
 
     def _replaced(self, before: list[_Node], after: list[_Node]) -> Iterator[str]:
         done = 0
         in_place = len(before) == len(after)
+        kinds = [_kind(one) for one in before]
         known = [_vocabulary(one) for one in before]
         for number, block in enumerate(after):
-            words, best, match = _vocabulary(block), 0.0, None
+            words, kind, best, match = _vocabulary(block), _kind(block), 0.0, None
             for at in range(done, len(before)):
                 if not self._afford(len(words) + 1):
                     break
-                if _without_ids(before[at].start) == _without_ids(block.start):
+                if kinds[at] == kind:
                     shared = 2 * len(words & known[at]) / (len(words) + len(known[at]) or 1)
                     if shared >= _LEAST_SHARED and shared > best:
                         best, match = shared, at
@@ -181,19 +222,19 @@ class _Comparison:
                 match = number
             if match is None:
                 if in_place and done == number and not _is_awaited(known[done], after[number + 1 :][:3]):
-                    yield _marked(before[done], _REMOVED)
+                    yield self._gone([before[done]])
                     done += 1
                 yield _marked(block, _ADDED)
                 continue
-            yield from (_marked(one, _REMOVED) for one in before[done:match])
+            yield self._gone(before[done:match])
             yield self._edited(before[match], block)
             done = match + 1
-        yield from (_marked(one, _REMOVED) for one in before[done:])
+        yield self._gone(before[done:])
 
     def _edited(self, old: _Node, new: _Node) -> str:
         if new.name:
             inner = "".join(html for html, _ in self.blocks(old.children, new.children))
-            return f"{new.start}{inner}{new.end}"
+            return f"{_unfolded(new)}{inner}{new.end}"
         before, after = list(_words(old.children)), list(_words(new.children))
         parts, was, now = [], list[_Word](), list[_Word]()
         runs = list(self._runs(before, after))
@@ -204,7 +245,7 @@ class _Comparison:
                 parts += [_written(was, _REMOVED), _written(now, _ADDED), _written(after[other])]
                 was, now = [], []
             else:
-                was += before[one]
+                was += before[one] if self._removals else []
                 now += after[other]
         return "".join([*parts, _written(was, _REMOVED), _written(now, _ADDED)])
 
@@ -235,6 +276,11 @@ class _Comparison:
 def _vocabulary(block: _Node) -> set[str]:
     text = " ".join(part[0] for part in _PART.finditer(block.html) if not part[2])
     return {word for word in _WORD.findall(text.casefold()) if word.isalnum()}
+
+
+def _kind(block: _Node) -> str:
+    """Return what an edit keeps of a block. One empty line turns all entries of a list into paragraphs."""
+    return _without_ids(block.start) or "<p>"
 
 
 def _is_prose(block: _Node) -> bool:

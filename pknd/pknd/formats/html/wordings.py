@@ -11,6 +11,7 @@ from markupsafe import Markup
 from pkn_protocol.text.conflicts import Dispute, disputes_in, named_disputes, split_lines
 
 NOTHING = "<p><em>(nothing)</em></p>"
+FRAME, SIDE = '<div class="callout-wordings">', '<div class="callout-wording">'
 _BUTTON = Markup('<button form="tasks" formaction="/items/{}/merge" name="keep" value="{}">{}</button>')
 
 
@@ -22,10 +23,9 @@ def frame(place: Dispute, mark: str) -> list[str]:
         return f'<p><input value="{mark}-keep-{place.begin}-{choice}"></p>' if mark else ""
 
     title = f"<p><strong>{'Two' if count == 2 else count} wordings, written at the same time</strong></p>"
-    side = '<div class="callout-wording">'
     return [
-        f'<div class="callout-wordings">{title}{side}',
-        *(f"{button(at)}</div>{side}" for at in range(count - 1)),
+        f"{FRAME}{title}{SIDE}",
+        *(f"{button(at)}</div>{SIDE}" for at in range(count - 1)),
         f"{button(count - 1)}</div>{button('all')}</div>\n",
     ]
 
