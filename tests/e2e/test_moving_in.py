@@ -92,10 +92,16 @@ def test_an_xml_export_shares_what_its_readers_saw(team: Team, circle: str, tmp_
     assert said.stdout.startswith("0 imported, 8 unchanged")
     assert '2 restricted pages ("Bonus", "Pay qqsecret"): kept private' in said.stderr
 
+    # A page that was restricted since goes to no reader in its new version.
+    xml = str(made.WORKSHOP["entities.xml"]).replace("[Edit]", "[View]").replace("reads it", "qqsecret")
+    done = _bring(ann, _zip(tmp_path / "new.zip", {**made.WORKSHOP, "entities.xml": xml}), circle)
+    assert [(Path(one["path"]).name, one["now"]) for one in done["left"]] == [("Saw.md", "private")]
+    assert "qqsecret" not in str(_items(ben, circle))
+
 
 def test_a_newer_export_continues_its_pages(team: Team, circle: str, tmp_path: Path) -> None:
     ann, ben = team
-    link = '<a href="https://old.example/wiki/spaces/H/pages/3/Lathe#Oil-it">x</a>'
+    link = '<a href="https://old.example/wiki/pages/viewpage.action?pageId=3#Oil-it">x</a>'
     steps = '<h2 id="Lathe-Oilit">Oil it</h2><p>Weekly.</p><p>Then sweep.</p><p>Lock up.</p>'
     pages = [(1, 0, "Shop", link), (2, 1, "Machines", ""), (3, 2, "Lathe", steps), (4, 1, "Tools", "")]
     done = _bring(ann, _zip(tmp_path / "a.zip", made.html_export(pages, "H")), circle)
@@ -127,7 +133,7 @@ def test_exports_within_a_folder_stay_private(team: Team, circle: str, tmp_path:
     files = {
         **made.SLACK,
         "dump.md": made.WORKSHOP["entities.xml"],
-        "links.txt": others.LINKDING.partition("\n")[2],
+        "links.html": others.LINKDING.partition("\n")[2],
         "blog.bak": '<!-- a --><!-- b --><rss xmlns:wp="http://wordpress.org/export/1.2/"></rss>',
         "Plan.md": "# Plan\n\n`<hibernate-generic>` begins an export.",
         "data/prices.json": '{"text": 1}',

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import re
+import sqlite3
 from collections import Counter
 from collections.abc import Mapping
+from functools import cache
 
 from pkn_protocol.control.work import ImportAccount
 from pkn_protocol.file_formats import NOTE_SUFFIXES
+from pknd.library.links.titles import Origin, Titles, names_file
 from pknd.library.sources.planning import Plan
 from pknd.social.trust.audiences import widens
 from pknd.social.trust.view import PeopleView
@@ -18,9 +21,12 @@ _NO_FILE = re.compile(r"[a-zA-Z][\w+.-]+:|\[\[(?:\w+://|#|\d{1,3}\]\])")
 """Addresses for other programs, places in the same text, and citations such as [[1]]."""
 
 
-def account_of(survey: Survey, plans: Mapping[int, Plan], people: PeopleView) -> ImportAccount:
-    """Count what the readers get of the files that are items now, or would be after a dry run; blocking."""
+def account_of(
+    db: sqlite3.Connection, survey: Survey, plans: Mapping[int, Plan], people: PeopleView
+) -> ImportAccount:
+    """Count what the readers get of the files that are items now, or would be after a dry run."""
     counts, pages = Counter[tuple[bool, bool]](), 0
+    titles = cache(lambda audience: Titles(db, Origin(people.me, audience), friends=True))
     for number, plan in plans.items():
         one = survey.files[number]
         if one.is_shown or not (one.targets or plan.file.path.suffix.lower() in NOTE_SUFFIXES):
@@ -30,6 +36,8 @@ def account_of(survey: Survey, plans: Mapping[int, Plan], people: PeopleView) ->
             if target is None and _NO_FILE.match(href):
                 continue
             is_alive = target is not None
+            if target is None and href.startswith("[[") and not names_file(href):
+                is_alive = titles(plan.audience).find(href) is not None
             if isinstance(target, int) and target in survey.files:
                 other = plans.get(target)
                 is_alive = other is not None and not widens(other.audience, plan.audience, people)

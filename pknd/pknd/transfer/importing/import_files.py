@@ -309,7 +309,7 @@ class Importer:
             continued=tuple(planned.continued.values()),
             unconfirmed=tuple(planned.unconfirmed),
             cautions=planned.cautions,
-            account=await asyncio.to_thread(account_of, survey, planned.same | new, people),
+            account=await self._env.store.read(lambda db: account_of(db, survey, planned.same | new, people)),
         )
 
     def _plan(self, survey: Survey, request: ImportRequest) -> _Planned:

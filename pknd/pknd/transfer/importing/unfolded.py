@@ -31,6 +31,7 @@ from pknd.formats.capture.exports.formats import Format
 from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.exports.unpacked import ExportFolders, Unpacked
 from pknd.formats.capture.exports.unread import (
+    is_archive_or_export,
     kept_private,
     part_of_export,
     unpacked_omission,
@@ -124,6 +125,8 @@ class Unfolded:
             if (
                 one.suffix == ".mediawiki" if self._within(one) else not self._export_folders.around(str(one))
             )
+            # As a page, a file of bookmarks would no longer say which of them are private.
+            and not is_archive_or_export(one)
         ]
 
     def place(self, path: Path) -> Path:

@@ -22,7 +22,7 @@ from pkn_system import system
 from pknd.formats.capture.captured import CaptureError, first_line
 from pknd.formats.capture.fields.audience import readers_of
 from pknd.formats.capture.fields.front_matter import read_front_matter
-from pknd.formats.capture.omissions import Omissions
+from pknd.formats.capture.omissions import OmissionKind, Omissions
 
 MOST_ENTRIES = 1_000_000
 """Limit on the files of one export."""
@@ -33,6 +33,7 @@ _ROOM_STEP = 64 * 1024 * 1024
 _NOT_IN_NAMES = re.compile(r"[\x00-\x1f\x7f/\\]+")
 _NOT_IN_HREFS = re.compile(r"[\s%()<>#?\"'\[\]]")
 _TITLE_CHARS, _BEGINNING_CHARS = 80, 500
+_HELD_BACK = OmissionKind("private entry", "private entries", "kept private, as in the old program")
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
@@ -105,6 +106,8 @@ class Unfolding:
             stated = readers_of(read_front_matter(note.body.lstrip()).entries).audience
             if stated not in (None, "public"):
                 note.held_back = ("private", "true")
+        if note.held_back is not None and path not in self.private:
+            self.omissions.add(_HELD_BACK, note.title or note.url or path)
         self.written.append(NoteFacts(path, note.title, note.created, note.body[:_BEGINNING_CHARS]))
         self.write(path, key, note_text(note).encode("utf-8", "replace"))
         self.notes += 1

@@ -81,6 +81,11 @@ def with_archive_private(captured: Captured, path: Path) -> Captured:
     return captured if found is None else kept_private(captured, *found)
 
 
+def is_archive_or_export(path: Path) -> bool:
+    """Tell whether a file would stay private as an archive or an export. Blocking."""
+    return _described(path, read_head(path)) is not None
+
+
 def kept_private(captured: Captured, what: str, advice: str = "") -> Captured:
     """Mark an imported file as private. Add a warning that tells the user why."""
     reason = f"{what} {_RISK}"  # `what` is a phrase such as "an archive"

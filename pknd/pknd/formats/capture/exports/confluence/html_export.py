@@ -25,6 +25,7 @@ from pknd.formats.capture.exports.confluence.links import note_anchors
 from pknd.formats.capture.exports.confluence.space import (
     MOST_PAGE_BYTES,
     MOST_TAGS,
+    TITLE_CHARS,
     Attachment,
     Page,
     arrange,
@@ -161,7 +162,7 @@ class _Reader:
         title = words(root.find(".//*[@id='title-text']")) or words(root.find(".//title")) or file
         title = title.removeprefix(f"{space} : ") if space else title.partition(" : ")[2] or title
         number = _ID.fullmatch(file)
-        page = Page(number[1] if number else file, self._keys.get(folder) or space, title)
+        page = Page(number[1] if number else file, self._keys.get(folder) or space, title[:TITLE_CHARS])
         page.is_home = self._listed.get(name) == "home"
         page.created = _moment(words(root.find(".//*[@class='page-metadata']")))
         self._pages[name], self._names[page] = page, name

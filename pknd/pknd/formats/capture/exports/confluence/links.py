@@ -73,7 +73,11 @@ class Targets:
     def find(self, href: str) -> Page | Attachment | None:
         """Find what a link means, if it is in the export."""
         host = _host(href)
-        return self._at(href) if not host or host in self._hosts else None
+        if not host or host in self._hosts:
+            return self._at(href)
+        # No other site has the same id in a space of the same key.
+        page = self._at(href) if _BY_ID.search(href.partition("#")[0].partition("?")[0]) else None
+        return page if isinstance(page, Page) and f"/spaces/{page.space}/" in href else None
 
     def would_find(self, href: str) -> str:
         """Return the host of a link that would lead to a page, if the wiki had been there."""

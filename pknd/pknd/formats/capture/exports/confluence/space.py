@@ -16,6 +16,8 @@ MOST_PAGE_BYTES = 32 * 1024 * 1024
 MOST_TAGS = 400_000
 """Limit on the tags of one page, which take some 100 MiB once they are parsed."""
 MOST_PAGES = 100_000
+TITLE_CHARS = 255
+"""Confluence's own limit."""
 _FOLDER_CHARS = 60
 """A folder shows the whole title of its front page, so its name may be short."""
 _PATH_BYTES, _MOST_LEVELS = 600, 24
@@ -80,7 +82,8 @@ def arrange(pages: Iterable[Page], out: Unfolding) -> list[Page]:
             page.path = out.place(folders, "index", ".md")
         elif page.children and has_room:
             name = out.place(folders, page.title[:_FOLDER_CHARS], ".md").rpartition("/")[2]
-            folders = (*folders, file_name(name.removesuffix(".md")))
+            # An attachment without a suffix must not get the folder's name.
+            folders = tuple(out.place(folders, name.removesuffix(".md")).split("/"))
             page.path = out.place(folders, "index", ".md")
         else:
             page.path = out.place(folders, _unreserved(page.title), ".md")

@@ -34,6 +34,8 @@ _LAYOUT = ("section", "column", "excerpt", "details", "div", "span", "center", "
 _FILES = ("view-file", "viewpdf", "viewdoc", "viewxls", "viewppt", "multimedia")
 _HIDDEN = ("show-if", "hide-if", "show-to", "hide-from", "restrict", "secure", "secret", "hide")
 _PANELS = {**CALLOUTS, "note": "note", "success": "tip", "error": "warning"}
+_MOST_LISTED = 500
+"""Limit on the child pages that one page lists. Its record has room for about so many links."""
 _SAID = ("", "title", "text", "label", "name", "key", "body", "jqlQuery", "url")
 """Parameters that a reader sees."""
 
@@ -53,6 +55,7 @@ class StorageConverter:
 
     def __init__(self, page: Page, targets: Targets, people: Mapping[str, str], omissions: Omissions) -> None:
         self._page, self._targets, self._people, self._omissions = page, targets, people, omissions
+        self._room = _MOST_LISTED
 
     def convert(self, body: Element) -> None:
         # The innermost come first, so that a macro finds its content converted.
@@ -171,6 +174,10 @@ class StorageConverter:
 
     def _list(self, element: Element, pages: Sequence[Page]) -> None:
         become(element, "ul", "")
+        if len(pages) > self._room:
+            self._omissions.add(MACROS, "children")
+            return
+        self._room -= len(pages)
         for one in pages:
             if self._page.private or not one.private:
                 add(add(element, "li"), "a", one.title, href=f"/pages/viewpage.action?pageId={one.id}")

@@ -61,6 +61,9 @@ class PageWriter:
                 for one in others:
                     add(add(listed, "li"), "a", one.name, href=href(one.path, page.path))
             text = markdown_of_document(body, lambda one: one.get("data-formula"))
+            if page.private:
+                paths = (page.path, *(one.path for one in page.attachments))
+                out.private.update(dict.fromkeys(paths, page.private))
             held_back = ("private", "true") if page.private else None
             note = Note(page.title, text, page.created, page.labels, held_back=held_back)
             out.write_note(page.path, key_of(page.space, page.id), note)
@@ -68,9 +71,6 @@ class PageWriter:
                 with out.create(one.path, key_of(page.space, "attachment", one.id)) as file:
                     copy_entry(archive, one.entry, file, out)
                 yield out.notes
-            if page.private:
-                paths = (page.path, *(one.path for one in page.attachments))
-                out.private.update(dict.fromkeys(paths, page.private))
             yield out.notes
 
     def _relink(self, element: Element, page: Page) -> Page | Attachment | None:

@@ -14,7 +14,14 @@ from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.confluence.elements import add, become
 from pknd.formats.capture.exports.confluence.entities import Entities, Fields
 from pknd.formats.capture.exports.confluence.links import Targets, note_anchors
-from pknd.formats.capture.exports.confluence.space import MOST_TAGS, Attachment, Page, arrange
+from pknd.formats.capture.exports.confluence.space import (
+    MOST_PAGE_BYTES,
+    MOST_TAGS,
+    TITLE_CHARS,
+    Attachment,
+    Page,
+    arrange,
+)
 from pknd.formats.capture.exports.confluence.storage import StorageConverter, fill_contents, parsed_storage
 from pknd.formats.capture.exports.confluence.writing import PageWriter
 from pknd.formats.capture.exports.unfolding import Unfolding
@@ -36,7 +43,12 @@ _CLOSED = OmissionKind(
 )
 _DRAFTS = OmissionKind("draft", "drafts", "kept private", _SHARE)
 _CHANGES = OmissionKind("unpublished change", "unpublished changes", "left out", "publish and export again")
-_TRASH = OmissionKind("page or file in the trash", "pages and files in the trash", "left out")
+_TRASH = OmissionKind(
+    "page or file in the trash",
+    "pages and files in the trash",
+    "left out",
+    "delete any that an earlier import brought",
+)
 _TEMPLATES = OmissionKind("template", "templates", "left out")
 _LOST_FILES = OmissionKind(
     "attachment",
@@ -127,7 +139,7 @@ class _Site:
                 continue
             if status == "draft" and not title and not self._entities.body(number, one)[0]:
                 continue
-            page = Page(number, space.get("key", ""), title or "Untitled")
+            page = Page(number, space.get("key", ""), title[:TITLE_CHARS] or "Untitled")
             page.is_home, page.created = space.get("homePage") == number, _moment(one)
             section = (
                 "Blog" if number in self._entities.of["BlogPost"] else "Archive" * (status == "archived")
@@ -221,6 +233,7 @@ class _Site:
 
     def body_of(self, page: Page, targets: Targets, omissions: Omissions) -> Element:
         """Convert the text and the comments of a page to plain HTML."""
+        self._check_size(page)
         converter = StorageConverter(page, targets, self._people, omissions)
         body = self._parsed(page.id, self._fields[page.id], page, omissions)
         converter.convert(body)
@@ -236,11 +249,17 @@ class _Site:
         note_anchors(page, body)
         return body
 
+    def _check_size(self, page: Page) -> None:
+        size = tags = 0
+        for number, fields in ((page.id, self._fields[page.id]), *self._comments.get(page.id, ())):
+            text = self._entities.body(number, fields)[0]
+            size, tags = size + len(text), tags + text.count("<") + 1
+            if size > MOST_PAGE_BYTES or tags > MOST_TAGS:
+                problem = f'the page "{page.title}" in {self._out.name} is too large'
+                raise CaptureError("too-large", problem, "split it and export again")
+
     def _parsed(self, number: str, fields: Fields, page: Page, omissions: Omissions) -> Element:
         text, is_markup = self._entities.body(number, fields)
-        if text.count("<") > MOST_TAGS:
-            problem = f'the page "{page.title}" in {self._out.name} is too large'
-            raise CaptureError("too-large", problem, "split it and export again")
         if is_markup and text:
             omissions.add(_OLD_MARKUP, page.title)
         return parsed_storage(f"<pre>{html.escape(text)}</pre>" if is_markup else text)
