@@ -52,6 +52,7 @@ async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: i
             tree.key_of(entries[0]), fetch=True, timeout_s=_FETCH_SECONDS, related=False
         )
         context |= {"front": front, "text": await rendered(face, front), "may_edit": may_edit(front)}
+        context["marks"] = await face.services.shelf.marks(front.item)
     return context
 
 

@@ -22,6 +22,8 @@ from pknd.storage.store.records.trees import Folder
 _MARK = b"<!--sidebar-->"
 """Its place in base.html."""
 _MOST_OPENED, _MOST_BROWSERS = 8, 32
+_READ = {"item.html": "item", "collection/folder.html": "front"}
+"""The views that count as a look at a page, each with its name for that page."""
 _Place = tuple[Root, str]
 
 
@@ -119,8 +121,8 @@ async def _sidebar(request: web.Request) -> str:
     branch = [(Root(one.name), TOP) for one in teams[:1]] if opened.branch is None else opened.branch
     favourites: list[Shelved] = []
     try:
-        if template == "item.html" and item is not None and is_read(request):
-            await face.services.shelf.note_view(item.item)
+        if (read := context.get(_READ.get(template, ""))) is not None and is_read(request):
+            await face.services.shelf.note_view(read.item)
         favourites = await face.services.shelf.favourites()
         levels |= await _levels(request, [one for one in {*branch, *opened.unfolded} if one not in levels])
     except Exception as error:

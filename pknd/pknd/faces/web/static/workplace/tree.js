@@ -34,11 +34,11 @@ scroller?.addEventListener("click", ({ target }) => {
 scroller?.addEventListener("keydown", (event) => {
   const row = event.target;
   if (event.ctrlKey || event.metaKey || event.altKey || event.shiftKey) return;
-  if (!(row instanceof HTMLElement && row.matches(".entry"))) return;
+  if (!(row instanceof HTMLAnchorElement && row.matches(".entry"))) return;
   const rows = [...scroller.querySelectorAll("a")].filter(
     (one) => one.matches(".entry") && one.checkVisibility(),
   );
-  const at = rows.findIndex((one) => one === row);
+  const at = rows.indexOf(row);
   const folder = folderOf(row);
   const opens = event.key === "ArrowRight";
   /** @type {Element | null | undefined} */
