@@ -36,10 +36,16 @@ from pknd.social.trust.audiences import audience_label, find_audience
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.references import find_person
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.folder_settings import setting_of, split_path
 from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.places import name_order, place_of
 from pknd.storage.store.records.trees import Child, Entry, TreeReader, in_order
+
+_TREE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
+_KNOWN_MS = 60_000
+"""Items also expire without a change of the store, so a folder is read again after this time."""
+_MOST_KNOWN = 256
 
 
 @value_class
@@ -77,10 +83,14 @@ class TeamTree:
     read_only: frozenset[str]
 
 
+_Levels = dict[TreeRequest, Level]
+
+
 class Collections:
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
         self._publisher = publisher
+        self._known: tuple[object, _Levels] = None, {}
 
     def circle_names(self) -> list[str]:
         """List the names of the user's circles (teams), without reading the database."""
@@ -106,12 +116,16 @@ class Collections:
     async def levels(self, requests: Sequence[TreeRequest]) -> list[Level | None]:
         """List the contents of single folders. None stands for one whose collection is gone."""
 
+        known = self._known_levels()
+
         def level(db: sqlite3.Connection, request: TreeRequest) -> Level | None:
             try:
-                return _level(self._reader(db, request), checked_folder(request.folder), request.limit)
+                return self._level(db, known, request)
             except DomainError:
                 return None
 
+        if all(one in known for one in requests):
+            return [known[one] for one in requests]
         return await self._env.store.read(lambda db: [level(db, one) for one in requests])
 
     async def tree(self, request: TreeRequest) -> Tree:
@@ -151,11 +165,12 @@ class Collections:
     async def branch(self, request: TreeRequest, *, skip: int = 0) -> Branch:
         """List the contents of a folder and of every folder above it."""
         # `skip` is an offset into the contents of the deepest folder.
-        return await self._env.store.read(lambda db: self._branch(db, request, skip))
+        known = self._known_levels()
+        return await self._env.store.read(lambda db: self._branch(db, known, request, skip))
 
     async def branch_of(self, ref: str, *, limit: int) -> Branch | None:
         """List the contents of an item's folder and of every folder above it."""
-        view = self._publisher.people
+        view, known = self._publisher.people, self._known_levels()
 
         def work(db: sqlite3.Connection) -> Branch | None:
             held = find_item(db, ref)
@@ -164,10 +179,12 @@ class Collections:
             place = place_of(db, record.item_id)
             folder = TOP if place is None else place.path or TOP
             if record.audience in view.circles:
-                return self._branch(db, TreeRequest(record.audience, folder=folder, limit=limit))
+                return self._branch(db, known, TreeRequest(record.audience, folder=folder, limit=limit))
             if place is None:
                 return None
-            return self._branch(db, TreeRequest(author=did_key(place.owner), folder=folder, limit=limit))
+            return self._branch(
+                db, known, TreeRequest(author=did_key(place.owner), folder=folder, limit=limit)
+            )
 
         return await self._env.store.read(work)
 
@@ -241,9 +258,27 @@ class Collections:
             one.rank,
         )
 
-    def _branch(self, db: sqlite3.Connection, request: TreeRequest, skip: int = 0) -> Branch:
-        reader, folder, limit = self._reader(db, request), checked_folder(request.folder), request.limit
-        levels = [_level(reader, path, limit, skip if path == folder else 0) for path in trail(folder)]
+    def _known_levels(self) -> _Levels:
+        """Return the folders that were read since the last change. Every view of the browser has some."""
+        stamp = self._env.store.changes.count(*_TREE_TOPICS), self._env.now() // _KNOWN_MS
+        if stamp != self._known[0] or len(self._known[1]) > _MOST_KNOWN:
+            self._known = stamp, {}
+        return self._known[1]
+
+    def _level(self, db: sqlite3.Connection, known: _Levels, request: TreeRequest, skip: int = 0) -> Level:
+        if not skip and request in known:
+            return known[request]
+        reader, path, limit = self._reader(db, request), checked_folder(request.folder), request.limit
+        found = reader.children(path, limit=limit + 1, skip=skip)
+        level = Level(path, reader.folder(path).label, found[:limit], len(found) > limit)
+        return level if skip else known.setdefault(request, level)
+
+    def _branch(self, db: sqlite3.Connection, known: _Levels, request: TreeRequest, skip: int = 0) -> Branch:
+        folder = checked_folder(request.folder)
+        levels = [
+            self._level(db, known, replace(request, folder=path), skip if path == folder else 0)
+            for path in trail(folder)
+        ]
         view = self._publisher.people
         audience = None if request.circle is None else find_audience(view, request.circle)
         circle = None if audience is None else audience_label(view, audience)
@@ -259,8 +294,3 @@ class Collections:
             clean_tags(request.tags), None, request.kind, request.since, audience, self._env.now()
         )
         return TreeReader(db, replace(wanted, private=request.private), owner)
-
-
-def _level(reader: TreeReader, path: str, limit: int, skip: int = 0) -> Level:
-    found = reader.children(path, limit=limit + 1, skip=skip)
-    return Level(path, reader.folder(path).label, found[:limit], len(found) > limit)
