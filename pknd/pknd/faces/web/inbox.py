@@ -9,7 +9,7 @@ from aiohttp.typedefs import Handler
 
 from pkn_protocol.control.news import MOST_LINES, NewsLine
 from pknd.faces.web.events import send_changes
-from pknd.faces.web.face import COOKIE, FACE, UNREAD, digest
+from pknd.faces.web.face import COOKIE, FACE, UNREAD, digest, number
 from pknd.faces.web.words import entry, worded
 from pknd.storage.store.changes import Topic
 
@@ -48,16 +48,20 @@ def _is_navigation(request: web.Request) -> bool:
 async def _inbox(request: web.Request) -> web.StreamResponse:
     face, every = request.app[FACE], "all" in request.query
     feed = face.services.news
-    news = await feed.news(limit=MOST_LINES, bundled=True)
-    personal = await feed.personal(limit=MOST_LINES, bundled=not every)
+    news, skip = await feed.news(limit=MOST_LINES, bundled=True), number(request.query, "skip")
+    personal = await feed.personal(limit=_LINES, bundled=not every, skip=skip)
+    shown = min(max(number(request.query, "earlier"), _LINES), MOST_LINES)
     return face.render(
         request,
         "inbox.html",
         near=await face.speakers(),
         personal=personal,
+        skip=skip,
+        total=await feed.unread(bundled=not every),
+        more_earlier=min(2 * shown, MOST_LINES) if shown < MOST_LINES else None,
         others=[line for line in news.lines if not line.personal],
         upto=news.upto,
-        earlier=await feed.news(limit=MOST_LINES if every else _LINES, bundled=not every, seen=True),
+        earlier=await feed.news(limit=shown, bundled=not every, seen=True),
         every=every,
         digest=digest((news.upto, news.total)),
     )

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from aiohttp import web
@@ -17,13 +18,15 @@ from pknd.faces.web.inbox import is_read
 from pknd.faces.web.trees import SIDEBAR_ROWS, Root, TreeView
 from pknd.library.reading.collections import Level
 from pknd.library.reading.shelf import Shelved
-from pknd.storage.store.records.trees import Folder
+from pknd.storage.store.records.trees import Child, Folder
 
 _MARK = b"<!--sidebar-->"
 """Its place in base.html."""
 _MOST_OPENED, _MOST_BROWSERS = 8, 32
 _READ = {"item.html": "item", "collection/folder.html": "front"}
 """The views that count as a look at a page, each with its name for that page."""
+_MOST_ROWS = 1024
+"""Rows that stay rendered. Most views repeat those of the view before."""
 _Place = tuple[Root, str]
 
 
@@ -49,6 +52,19 @@ class Row(NamedTuple):
     is_current: bool
 
 
+@lru_cache(maxsize=_MOST_ROWS)
+def _row(root: Root, path: str, child: Child) -> Row:
+    key = TreeView.key_of(child)
+    if isinstance(child, Folder):
+        return Row(key, child.label, "folder", root.address(child.path), child.path, False)
+    return Row(key, child.title or "Untitled", child.kind, f"/items/{key}", path, False)
+
+
+@lru_cache(maxsize=_MOST_ROWS)
+def _rendered(macro: Callable[[Root, Row], str], root: Root, row: Row) -> str:
+    return macro(root, row)
+
+
 class Trees:
     """The open levels of all trees, for the template."""
 
@@ -57,6 +73,8 @@ class Trees:
     ) -> None:
         self._levels, self._tree = levels, tree
         self._item = None if item is None or item.attached_to or item.trashed else item
+
+    rendered = staticmethod(_rendered)
 
     def level_of(self, root: Root, path: str) -> Level | None:
         return self._levels.get((root, path))
@@ -67,16 +85,13 @@ class Trees:
     def rows_of(self, root: Root, level: Level) -> Iterator[Row]:
         """Yield a level's first rows. The way to the current view is among them, however late it comes."""
         current = self._current(root, level.path)
-        children = level.children[:SIDEBAR_ROWS]
-        for child in children:
-            key = TreeView.key_of(child)
-            if current is not None and key == current.key:
+        for child in level.children[:SIDEBAR_ROWS]:
+            row = _row(root, level.path, child)
+            if current is not None and row.key == current.key:
                 yield current
                 current = None
-            elif isinstance(child, Folder):
-                yield Row(key, child.label, "folder", root.address(child.path), child.path, False)
-            elif not child.is_front:
-                yield Row(key, child.title or "Untitled", child.kind, f"/items/{key}", level.path, False)
+            elif isinstance(child, Folder) or not child.is_front:
+                yield row
         if current is not None:
             yield current
 

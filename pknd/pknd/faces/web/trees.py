@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
@@ -24,15 +25,20 @@ class Root(NamedTuple):
 
     @property
     def query(self) -> str:
-        return urlencode({name: value for name, value in self._asdict().items() if value})
+        return _query(self)
 
     def address(self, path: str = TOP) -> str:
         # Paths stand in the query, where no browser shortens them.
         if path != TOP:
             return f"/folder?{self.query}{'&' if any(self) else ''}path={quote(path)}"
         if self.circle is not None:
-            return "/circle?" + urlencode({"name": self.circle})
+            return "/circle?name=" + self.query.partition("=")[2]
         return "/mine" if self.author is None else f"/people/{self.author}"
+
+
+@lru_cache(maxsize=256)
+def _query(root: Root) -> str:
+    return urlencode({name: value for name, value in root._asdict().items() if value})
 
 
 class TreeView:
