@@ -63,8 +63,8 @@ def xlsx(text: str, cells: str = "") -> bytes:
     )
 
 
-def odf(text: str, more: Mapping[str, str | bytes] = {}) -> bytes:
-    body = f"<p>{text[:3]}<span>{text[3:].replace(' ', '<s/>')}</span></p>"
+def odf(text: str, more: Mapping[str, str | bytes] = {}, body: str = "") -> bytes:
+    body = body or f"<p>{text[:3]}<span>{text[3:].replace(' ', '<s/>')}</span></p>"
     return zipped({"meta.xml": _STATED, "content.xml": xml(body), **more})
 
 
@@ -113,3 +113,56 @@ MAKERS: dict[str, Callable[[str], bytes]] = {
     ".eml": eml,
     ".ipynb": ipynb,
 }
+
+
+_WORD = (
+    'xmlns:w="http://schemas.openxmlformats.org/wordprocessingml/2006/main"'
+    ' xmlns:v="urn:schemas-microsoft-com:vml"'
+    ' xmlns:r="http://schemas.openxmlformats.org/officeDocument/2006/relationships"'
+)
+_RELATED = "http://schemas.openxmlformats.org/officeDocument/2006/relationships/"
+
+
+def said(text: str, paragraph: str = "", run: str = "") -> str:
+    """Write a paragraph of Word with the given properties."""
+    return f"<w:p><w:pPr>{paragraph}</w:pPr><w:r><w:rPr>{run}</w:rPr><w:t>{text}</w:t></w:r></w:p>"
+
+
+def handbook(last: str, picture: bytes) -> bytes:
+    """Make a Word file with a heading, clauses, hidden and struck-out text, a table and a picture."""
+    clause = '<w:numPr><w:ilvl w:val="{}"/><w:numId w:val="1"/></w:numPr>'.format
+    wide = '<w:tcPr><w:gridSpan w:val="2"/></w:tcPr>'
+    body = (
+        said("Rules", '<w:pStyle w:val="H"/>')
+        + said("Lock up", clause(0))
+        + said("qqclause", clause(0) + "<w:rPr><w:vanish/></w:rPr>", "<w:vanish/>")
+        + said("Twice", clause(1))
+        + said("Smoking", "", "<w:dstrike/>")
+        + said("Sweep", clause(0))
+        + said("qqstyle", '<w:pStyle w:val="Child"/>')
+        + "<w:p><w:del><w:r><w:delText>qqdeleted</w:delText></w:r></w:del></w:p>"
+        + f"<w:tbl><w:tr>{''.join(f'<w:tc>{said(one)}</w:tc>' for one in ('Day', 'Early', 'Night'))}</w:tr>"
+        + f"<w:tr><w:tc>{wide}{said('Monday')}</w:tc><w:tc>{said('Ida')}</w:tc></w:tr></w:tbl>"
+        + '<w:p><w:r><w:pict><v:shape><v:imagedata r:id="a"/></v:shape></w:pict></w:r></w:p>'
+        + said(last)
+    )
+    levels = "".join(
+        f'<w:lvl w:ilvl="{at}"><w:start w:val="1"/><w:numFmt w:val="{style}"/>'
+        f'<w:lvlText w:val="{label}"/></w:lvl>'
+        for at, (style, label) in enumerate([("decimal", "%1."), ("lowerLetter", "%1(%2)")])
+    )
+    return zipped(
+        {
+            "word/document.xml": f"<w:document {_WORD}><w:body>{body}</w:body></w:document>",
+            "word/styles.xml": f'<w:styles {_WORD}><w:style w:type="paragraph" w:styleId="H">'
+            '<w:name w:val="heading 1"/></w:style><w:style w:type="paragraph" w:styleId="Base">'
+            '<w:rPr><w:vanish/></w:rPr></w:style><w:style w:type="paragraph" w:styleId="Child">'
+            '<w:basedOn w:val="Base"/></w:style></w:styles>',
+            "word/numbering.xml": f'<w:numbering {_WORD}><w:abstractNum w:abstractNumId="0">{levels}'
+            '</w:abstractNum><w:num w:numId="1"><w:abstractNumId w:val="0"/></w:num></w:numbering>',
+            "word/_rels/document.xml.rels": '<Relationships xmlns="http://schemas.openxmlformats.org/'
+            'package/2006/relationships">'
+            f'<Relationship Id="a" Type="{_RELATED}image" Target="media/a.png"/></Relationships>',
+            "word/media/a.png": picture,
+        }
+    )

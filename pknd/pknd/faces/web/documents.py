@@ -7,7 +7,6 @@ import html
 import re
 
 from aiohttp import web
-from markupsafe import Markup
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ItemDetail, TextState
@@ -16,8 +15,10 @@ from pkn_protocol.records.ids import cid_text
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
+from pknd.faces.web.formatted import Formatted
 from pknd.formats.html.anchors import anchor
 from pknd.formats.html.csv_tables import csv_table
+from pknd.formats.html.outline import contents
 from pknd.formats.html.texts import WIDE, cleaned
 from pknd.library.editing.document_pages import CONVERTIBLE
 
@@ -28,9 +29,9 @@ _TAG = re.compile("<[^<>]*>")
 
 @value_class
 class Document:
-    """`markup` is None for a file without a layout. `warnings` are for the person who shared it."""
+    """`text` is None for a file without a layout. `warnings` are for the person who shared it."""
 
-    markup: Markup | None = None
+    text: Formatted | None = None
     warnings: tuple[str, ...] = ()
     may_become_page: bool = False
 
@@ -47,9 +48,7 @@ async def document_of(face: Face, item: ItemDetail) -> Document:
     items, name, is_own = face.services.items, (item.name or "").lower(), item.trust is Trust.SELF
     if item.text is not None and (item.media_type == "text/csv" or name.endswith(".tsv")):
         table = await asyncio.to_thread(csv_table, item.text, is_whole=item.text_state is TextState.WHOLE)
-        return Document(
-            await asyncio.to_thread(cleaned, _scrolling(table), lambda _: None) if table else None
-        )
+        return Document(await asyncio.to_thread(_formatted, table, item) if table else None)
     facts = await items.documents.layout(item.id) if item.document_text or item.missing_text else None
     may_become_page = (
         name.endswith(CONVERTIBLE)
@@ -59,19 +58,18 @@ async def document_of(face: Face, item: ItemDetail) -> Document:
     )
     if facts is None or not facts.html:
         return Document(may_become_page=may_become_page)
+    text = await asyncio.to_thread(_formatted, facts.html, item)
+    return Document(text, facts.warnings if is_own else (), may_become_page)
 
+
+def _formatted(markup: str, item: ItemDetail) -> Formatted:
     def picture(number: str) -> str | None:
         return f"/items/{item.id}/pictures/{number}" if number.isdecimal() else None
 
-    def clean() -> Markup:
-        return cleaned(_scrolling(_with_anchors(facts.html, item.title)), lambda _: None, picture)
-
-    return Document(await asyncio.to_thread(clean), facts.warnings if is_own else (), may_become_page)
-
-
-def _scrolling(markup: str) -> str:
-    begin = f'<div class="{WIDE}" tabindex="0"><table>'
-    return markup.replace("<table>", begin).replace("</table>", "</table></div>")
+    markup = markup.replace("<table>", f'<div class="{WIDE}" tabindex="0"><table>')
+    markup = _with_anchors(markup.replace("</table>", "</table></div>"), item.title)
+    clean = cleaned(markup, lambda _: None, picture)
+    return Formatted(clean, contents(clean))
 
 
 def _with_anchors(markup: str, title: str) -> str:

@@ -147,7 +147,11 @@ class Conversions:
 
     def place(self, path: Path) -> Path:
         """Return the place by which a file is known from one import to the next."""
-        return _PLACES / key_of(str(path)) / path.name if path in self._attached else path
+        if path not in self._attached:
+            return path
+        file, stored = self._attached[path]
+        # A changed original has another name in its page, and is the same item.
+        return _PLACES / key_of(str(file.parent)) / stored.name
 
     def is_page(self, path: Path) -> bool:
         return path in self._pages

@@ -90,7 +90,12 @@ def finished(root: Element) -> str:
         empty.getparent().remove(empty)
     for parent in dict.fromkeys(one.getparent() for one in root.iter("p")):
         _nest_lists(parent)
-    return _labelled(etree.tostring(root, method="html", encoding="unicode"))
+    # The style sheet spaces the outermost blocks, and a cell needs no paragraph.
+    etree.strip_tags(root, "div")
+    for only in root.xpath("//td[count(*) = 1]/p | //th[count(*) = 1]/p"):
+        only.tag = "span"
+    blocks = (etree.tostring(one, method="html", encoding="unicode") for one in root)
+    return _labelled("".join(blocks))
 
 
 def _nest_lists(parent: Element) -> None:

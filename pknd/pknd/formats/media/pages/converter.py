@@ -106,7 +106,7 @@ class PageConverter:
         ):
             title = title or _words(first)
         text = markdown_of_document(with_footnotes(root), as_markdown)
-        original = None if syntax in MARKUPS else f"{pictures.stem}-original{suffix_of(path.name)}"
+        original = None if syntax in MARKUPS else pictures.name(data, suffix_of(path.name))
         if original is not None:
             text += f"\n\n*Made from [{document_text(file_name(path))}]({quote(original)}).*"
         content = f"{text.strip()}\n".encode("utf-8", "replace")
@@ -152,7 +152,7 @@ class PageConverter:
         if syntax == "dokuwiki":
             return dokuwiki.linked(converted(dokuwiki.prepared(source, unconverted)), path)
         if syntax == "mediawiki":
-            return mediawiki.linked(converted(mediawiki.prepared(source, unconverted)))
+            return mediawiki.linked(converted(mediawiki.prepared(source, unconverted)), path.suffix)
         project = self._project_of(path.parent, path.suffix)
         labels = self._labels(project, path.suffix)
         if syntax == "rst":
@@ -168,13 +168,16 @@ class _Pictures:
     """Pictures of one page. Each is named after its content, so that an unchanged one stays one item."""
 
     def __init__(self, stem: str) -> None:
-        self.stem = _NOT_IN_NAMES.sub("-", stem)[:40].strip("-") or "document"
+        self._stem = _NOT_IN_NAMES.sub("-", stem)[:40].strip("-") or "document"
         self.by_name: dict[str, bytes] = {}
         self._left = MOST_BYTES
 
+    def name(self, data: bytes, suffix: str) -> str:
+        return f"{self._stem}-{blake2b(data, digest_size=5).hexdigest()}{suffix}"
+
     def add(self, data: bytes | None, suffix: str) -> str:
         """Keep a picture, and return its href. A missing one is reported as a dead link."""
-        name = f"{self.stem}-{blake2b(data or b'', digest_size=5).hexdigest()}{suffix}"
+        name = self.name(data or b"", suffix)
         if data and len(data) <= self._left:
             self.by_name[name] = data
             self._left -= len(data)

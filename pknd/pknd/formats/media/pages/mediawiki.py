@@ -37,13 +37,14 @@ def prepared(source: str, unconverted: list[str]) -> str:
     return re.sub(r"__[A-Z]+__", "", _LITERAL_OR_BRACES.sub(escaped, source))
 
 
-def linked(root: Element) -> Element:
+def linked(root: Element, suffix: str) -> Element:
     """Lead links to the files that are named after their titles."""
     for link in root.xpath("//a[contains(@class, 'wikilink') or @title = 'wikilink']"):
         title, _, anchor = unquote(link.get("href", "")).partition("#")
         if title.lower().startswith("category:"):
             become(link, "em", title.replace("_", " ").replace(":", ": ", 1))
             continue
-        name = _FILE.sub("", title) if _FILE.match(title) else file_name(title.strip(":").replace("_", " "))
+        page = title and file_name(title.strip(":").replace("_", " ")) + suffix
+        name = _FILE.sub("", title) if _FILE.match(title) else page
         link.set("href", quote(name) + (f"#{quote(anchor)}" if anchor else ""))
     return tidied(root)
