@@ -15,6 +15,7 @@ from tests.support.chromium import chromium as chromium
 from tests.support.harness import running, trust_each_other
 from tests.support.inside_node import InsideNode, settle
 from tests.support.photos import photo
+from tests.support.writing import markdown
 
 pytestmark = pytest.mark.needs("chromium")
 Friends = tuple[InsideNode, InsideNode]
@@ -44,7 +45,7 @@ def test_two_people_write_read_comment_and_rate(chromium: Browser, friends: Frie
         page = hers.page
         page.get_by_role("link", name="New page").click()
         page.get_by_label("Title").fill("Starlings before the rain")
-        page.get_by_label("Text, in Markdown").fill("Each bird minds its *seven* neighbours.")
+        markdown(page).fill("Each bird minds its *seven* neighbours.")
         expect(page.locator("[data-shown] em")).to_have_text("seven")
         page.get_by_role("button", name="Publish for Bruno").click()
         expect(page.get_by_role("heading", name="Starlings before the rain")).to_be_visible()
@@ -84,7 +85,7 @@ def test_a_pasted_picture_travels_with_its_note_and_appears_by_itself(
         page.get_by_label("Title").fill("A flock over the reeds")
         # The toolbar appears with the script that takes pasted files.
         expect(page.get_by_role("toolbar")).to_be_visible()
-        page.get_by_label("Text, in Markdown").evaluate(PASTE, list(photo("PNG")))
+        markdown(page).evaluate(PASTE, list(photo("PNG")))
         expect(page.locator("[data-shown] img")).to_have_js_property("naturalWidth", PHOTO_WIDTH)
         page.get_by_role("button", name="Publish for Bruno").click()
         expect(page.get_by_role("img", name="flock")).to_have_js_property("naturalWidth", PHOTO_WIDTH)
@@ -136,8 +137,8 @@ def test_a_picture_is_pasted_into_an_edit(chromium: Browser, friends: Friends) -
     with closing(Visit(chromium, anna)) as visit:
         page = visit.page
         page.goto(f"{page.url}items/{item}/edit")
-        page.get_by_label("Text, in Markdown").evaluate(PASTE, list(photo("PNG")))
-        page.get_by_role("button", name="Publish the new version").click()
+        markdown(page).evaluate(PASTE, list(photo("PNG")))
+        page.get_by_role("button", name="Done").click()
         expect(page.locator("#note img")).to_have_js_property("naturalWidth", PHOTO_WIDTH)
     [picture] = anna.pkn("show", item)["links"]
     assert anna.pkn("show", picture)["audience"] == "private"
@@ -168,7 +169,7 @@ def test_everything_that_matters_works_without_scripts(chromium: Browser, friend
         page.get_by_label("Title").fill("Rye bread")
         page.get_by_label("Text, in Markdown").fill("Rye needs more water than wheat.")
         page.get_by_text("Only me").click()
-        page.get_by_role("button", name="Keep it for myself").click()
+        page.get_by_role("button", name="Publish").click()
         expect(page.get_by_text("Only you can read this.")).to_be_visible()
         page.get_by_label("Search").fill("rye")
         page.keyboard.press("Enter")

@@ -1,4 +1,4 @@
-"""The editor in a real browser: keys, completion, files, drafts and tasks."""
+"""The Markdown editor in a real browser: keys, completion, files, drafts and tasks."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from tests.support.chromium import chromium as chromium
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import InsideNode
 from tests.support.photos import photo
+from tests.support.writing import markdown
 
 pytestmark = pytest.mark.needs("chromium")
 
@@ -24,7 +25,7 @@ def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: 
         item = anna.publish("# Trip\n\nAt nine.\n\nBring:\n\n")
         page, address = visit.page, f"{visit.page.url}items/{item}/edit"
         go(page, address)
-        text, keys = page.locator("#text"), page.keyboard
+        text, keys = markdown(page), page.keyboard
         before = text.input_value()
         text.focus()
         keys.type("- [ ] Boots\nSocks")
@@ -39,7 +40,7 @@ def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: 
             text.evaluate(PASTE, list(photo("PNG")))
         keys.press("ControlOrMeta+z")
         page.set_input_files("#files", {"name": "tides (1).csv", "mimeType": "text/csv", "buffer": b"a,b"})
-        expect(page.get_by_text("Draft saved")).to_be_visible()
+        expect(page.get_by_text("Saved", exact=True)).to_be_visible()
         page.close()
 
         (tmp_path / "trip.md").write_text(before.replace("nine", "ten"))
@@ -62,7 +63,7 @@ def test_a_draft_outlasts_its_tab_and_another_edit(chromium: Browser, tmp_path: 
 
         expect(page.get_by_role("toolbar")).to_be_visible()
         page.locator("#text").fill("By boat.")
-        expect(page.get_by_text("Draft saved")).to_be_visible()
+        expect(page.get_by_text("Saved", exact=True)).to_be_visible()
         anna.pkn("retract", item, "--yes")
         page.goto(address.partition("items/")[0] + "write")
         page.get_by_text("Unfinished edits").click()
@@ -79,7 +80,7 @@ def test_enter_takes_only_a_completion_of_the_typed_words(chromium: Browser, tmp
             anna.publish(f"# {title}")
         page, keys = visit.page, visit.page.keyboard
         go(page, f"{page.url}write")
-        text, options = page.locator("#text"), page.get_by_role("option").filter(has=page.locator("bdi"))
+        text, options = markdown(page), page.get_by_role("option").filter(has=page.locator("bdi"))
         for begun, offered, more, written in (
             ("[[T", ["Trip", "Tide tables"], "id", "[[Tide tables]]"),
             ("[[T", ["Trip", "Tide tables"], "ea", "[[Tea\n"),

@@ -100,6 +100,6 @@ def work(phone):
     phone.locator("#files").set_input_files(
         {"name": "image.jpg", "mimeType": "image/jpeg", "buffer": photo("JPEG")}
     )
-    phone.locator("button.main").tap()
+    phone.locator("button.done").tap()
     phone.wait_for_url("**/items/*")
     expect(phone.locator(".prose img")).to_have_js_property("naturalWidth", 64)

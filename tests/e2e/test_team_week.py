@@ -15,13 +15,13 @@ from playwright.sync_api import Browser, Page, expect
 from tests.support.chromium import PASTE, Visit, chromium, go
 from tests.support.harness import running, wait_for
 from tests.support.inside_node import InsideNode, settle
+from tests.support.writing import choose_readers, markdown
 
 __all__ = ["chromium"]
 
 pytestmark = pytest.mark.needs("chromium")
 HANDBOOK = Path(__file__).parents[2] / "demo" / "handbook"
 AERO = "/circle?name=aero"
-TEXT = "textarea#text"
 
 
 def test_a_team_keeps_its_handbook(chromium: Browser, tmp_path: Path) -> None:
@@ -69,10 +69,10 @@ def edit_at_once(chiara: Page, dario: Page, anna: InsideNode) -> None:
         follow(page, "Wind tunnel")
         expect(page.get_by_role("link", name="Edit", exact=True)).to_be_in_viewport()
         follow(page, "Edit")
-        page.fill(TEXT, page.input_value(TEXT).replace(old, new))
+        markdown(page).fill(markdown(page).input_value().replace(old, new))
     paste_picture(dario)
     for page in (chiara, dario):
-        press(page, "Publish the new version")
+        press(page, "Done")
     for page in (chiara, dario):
         visit(page, page.url, "10:00", "Vacuum")
         assert "“" not in page.inner_text(".byline"), "colleagues are named like strangers"
@@ -90,8 +90,8 @@ def edit_at_once(chiara: Page, dario: Page, anna: InsideNode) -> None:
 def write_and_mention(chiara: Page, dario: Page) -> None:
     follow(chiara, "New page")
     chiara.fill("#title", "Wing repair")
-    chiara.fill(TEXT, "![[Glue]]\n\n```mermaid\nno diagram\n```\n\n[Plans](../../plans.pdf) for @Dario. ")
-    chiara.locator(TEXT).press_sequentially("[[Expen")
+    markdown(chiara).fill("![[Glue]]\n\n```mermaid\nno diagram\n```\n\n[Plans](../../plans.pdf) for @Dario. ")
+    markdown(chiara).press_sequentially("[[Expen")
     chiara.get_by_role("option", name="Expenses").click()
     chiara.get_by_label("Folder").fill("../Workshop")
     press(chiara, "Publish for aero")
@@ -99,7 +99,7 @@ def write_and_mention(chiara: Page, dario: Page) -> None:
     chiara.get_by_label("Folder").fill("Workshop")
     press(chiara, "Publish for aero")
     follow(chiara, "Glue+")
-    chiara.fill(TEXT, "Use epoxy.\n\n![[Wing repair]]")
+    markdown(chiara).fill("Use epoxy.\n\n![[Wing repair]]")
     press(chiara, "Publish for aero")
 
     expect(dario).to_have_title(re.compile(r"^\(\d\)"))
@@ -116,7 +116,7 @@ def suggest_and_ask(dario: Page, bruno: InsideNode) -> None:
     visit(dario, AERO, "Wifi")
     follow(dario, "Wifi")
     follow(dario, "Suggest a change")
-    dario.fill(TEXT, dario.input_value(TEXT).replace("pasword", "password"))
+    markdown(dario).fill(markdown(dario).input_value().replace("pasword", "password"))
     press(dario, "Send the suggestion")
     settle()
     bruno.pkn("merge", bruno.pkn("show", note)["comments"][0]["id"])
@@ -138,7 +138,7 @@ def share_and_delete(chiara: Page, dario: Page) -> None:
     visit(chiara, "/write")
     chiara.fill("#title", "Budget")
     paste_picture(chiara)
-    chiara.get_by_label("Only me").check()
+    choose_readers(chiara, "Only me")
     press(chiara, "Keep it for myself")
     follow(chiara, "Share with…")
     chiara.get_by_label("Share with").select_option("aero")
@@ -158,7 +158,7 @@ def share_and_delete(chiara: Page, dario: Page) -> None:
     settle()
     assert not dario.request.get(picture).ok
     visit(chiara, "/write")
-    chiara.fill(TEXT, f"Costs: ![last year](pkn:{picture.split('/')[-2]})")
+    markdown(chiara).fill(f"Costs: ![last year](pkn:{picture.split('/')[-2]})")
     read(chiara, "Picture not available: last year")
 
 
@@ -186,7 +186,7 @@ def visit(page: Page, address: str, *phrases: str) -> None:
 
 def paste_picture(page: Page) -> None:
     Image.new("RGB", (40, 20), "teal").save(picture := io.BytesIO(), "PNG")
-    page.locator(TEXT).evaluate(PASTE, list(picture.getvalue()))
+    markdown(page).evaluate(PASTE, list(picture.getvalue()))
     read(page, "flock.png")
 
 

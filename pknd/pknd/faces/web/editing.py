@@ -13,8 +13,9 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import BY_SUGGESTION, NOT_AT_ALL, EditRequest, ItemDetail, TextState
 from pkn_protocol.text.conflicts import MOST_WORDINGS, after_choice
 from pknd.base.errors import DomainError
-from pknd.faces.web.editor import Sheet, submitted, takes_files, values_of
+from pknd.faces.web.editor import Sheet, has_visual_editor, submitted, takes_files, values_of
 from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.faces.web.trees import tree_around
 from pknd.faces.web.writing import as_new
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.headings import heading_of
@@ -49,9 +50,7 @@ async def editable(face: Face, ref: str) -> ItemDetail:
     if item.text is None or item.text_state is not TextState.WHOLE:
         raise DomainError(ErrorCode.CONFLICT, "Its text cannot be edited here: it is too long, or none.")
     if item.editing == NOT_AT_ALL:
-        raise DomainError(
-            ErrorCode.NOT_YOURS, "You cannot change it, because you are no longer in its circle."
-        )
+        raise DomainError(ErrorCode.NOT_YOURS, "You cannot change it, because you are no longer in its team.")
     return item.for_editor()
 
 
@@ -100,18 +99,32 @@ async def _edit(request: web.Request) -> web.StreamResponse:
 async def change_in(sheet: Sheet, item: ItemDetail) -> EditRequest:
     """Read the edit of an item in a form."""
     return EditRequest(
-        text=await sheet.attach(item),
+        text=_with_line_ends_of(item.text or "", await sheet.attach(item)),
         title=sheet.title or None,
         tags=sheet.tags,
         shown=tuple(sheet.values["base"].split()),
     )
 
 
+def _with_line_ends_of(old: str, text: str) -> str:
+    """Give a text from Windows its line ends again. A form cannot tell them apart."""
+    is_windows = 2 * old.count("\r\n") > old.count("\n")
+    return text.replace("\n", "\r\n") if is_windows else text
+
+
 async def context_of(face: Face, item: ItemDetail) -> dict[str, Any]:
     """Gather what editor.html shows of the item that is edited."""
     near = await face.speakers()
     readers = await face.readers(item, near)
-    return {"near": near, "item": item, "readers": readers, "takes_no_files": not takes_files(item)}
+    return {
+        "near": near,
+        "item": item,
+        "readers": readers,
+        "tree": await tree_around(face, item, near),
+        "team": next((one.name for one in await face.circles() if one.name == item.audience), ""),
+        "takes_no_files": not takes_files(item),
+        "has_visual": takes_files(item) and await has_visual_editor(),
+    }
 
 
 def may_tick(item: ItemDetail) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from pathlib import Path
 from typing import Any
 
 from aiohttp import web
@@ -39,6 +40,8 @@ BLANK = dict.fromkeys(
     "",
 )
 """The fields of an empty editor."""
+VISUAL_EDITOR = Path(__file__).with_name("static") / "built" / "editor.js"
+"""It is missing if npm's packages could not be had when pkn was built."""
 
 
 class Sheet:
@@ -127,6 +130,10 @@ def values_of(item: ItemDetail) -> Mapping[str, str]:
     """Fill the editor with an item."""
     base = " ".join(item.shown)
     return BLANK | {"title": item.title, "text": item.text or "", "tags": ", ".join(item.tags), "base": base}
+
+
+async def has_visual_editor() -> bool:
+    return await asyncio.to_thread(VISUAL_EDITOR.is_file)
 
 
 def takes_files(item: ItemDetail) -> bool:

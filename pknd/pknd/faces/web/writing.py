@@ -13,10 +13,15 @@ from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.status import SettingSource
 from pknd.base.errors import DomainError
-from pknd.faces.web.editor import BLANK, Sheet, submitted
+from pknd.faces.web.editor import BLANK, Sheet, has_visual_editor, submitted
 from pknd.faces.web.face import FACE, Face
+from pknd.faces.web.words import few
+from pknd.formats.capture.captured import first_line
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.notes.typed_fields import unsaved_fields
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.marks import plain_markdown, plain_prose
+from pknd.library.publishing.uploads import hidden_names
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 
 _KINDS = {"note": Kind.NOTE, "question": Kind.QUESTION, "page": Kind.PAGE}
@@ -67,7 +72,7 @@ async def _write(request: web.Request) -> web.StreamResponse:
         is_for_circle = any(one.name == audience for one in await face.circles())
         wanted = PublishRequest(
             text=text if text.strip() else sheet.title,
-            title=sheet.title or None,
+            title=sheet.title or await asyncio.to_thread(_title_from_words, sheet),
             tags=sheet.tags,
             folder=sheet.values["folder"] or None,
             kind=_KINDS.get(sheet.values["kind"], Kind.PAGE if is_for_circle else None),
@@ -96,7 +101,19 @@ async def as_new(request: web.Request, reason: str) -> web.StreamResponse:
 
 
 async def _context(face: Face) -> dict[str, Any]:
-    return {"near": await face.speakers(), "circles": await face.writable_circles()}
+    circles = await face.writable_circles()
+    return {"near": await face.speakers(), "circles": circles, "has_visual": await has_visual_editor()}
+
+
+def _title_from_words(sheet: Sheet) -> str | None:
+    """Name an untitled text by its first words as they are read, or else by its files."""
+    note = capture_markdown(sheet.text, fallback_title="")
+    if note.title:
+        return None
+    # The text has the names of its files only until they are signed.
+    seen, hidden = without_comments(note.excerpt or note.text or ""), hidden_names(sheet.text)
+    names = [one.name for one in sheet.files if one.name not in hidden]
+    return first_line(plain_prose(seen)) or few(names) or first_line(plain_markdown(seen)) or None
 
 
 def _check_same_readers(text: str, chosen: str) -> None:

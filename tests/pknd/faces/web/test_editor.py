@@ -146,3 +146,18 @@ async def test_writer_and_reader_are_told_of_missing_pictures(browser: Browser) 
     assert 'Picture not available: Plan "<b>"' in shown.text_content()
     assert [one.get("alt") for one in shown.iter("img")] == ["Here", "Diagram"]
     assert not shown.xpath(".//a[@href]"), "no page can be made in a folder called .."
+
+
+async def test_an_untitled_text_is_named_by_its_words_or_files(anna: Inside, browser: Browser) -> None:
+    _, page = await browser.get("/write")
+    files = [(name, name.encode()) for name in ("Rota.csv", "Keys.csv")]
+    await submit(browser, page, *files, text="![Rota.csv](<Rota.csv>)\n\n![Keys.csv](<Keys.csv>)")
+    await submit(browser, page, ("Plan.csv", b"1"))
+    await submit(browser, page, text="![](map.png) %%Rye%%\n\n- **Ask** [Ida](https://example.org)")
+    assert {"Rota.csv and Keys.csv", "Plan.csv", "Ask Ida"} <= set(await titles(anna))
+
+
+async def test_an_edit_keeps_the_line_ends_of_windows(anna: Inside, browser: Browser) -> None:
+    item = await published(anna, "# Rye\r\n\r\nSalt.\r\n")
+    await submit(browser, (await browser.get(f"/items/{item}/edit"))[1], text="# Rye\n\nWater.\n")
+    assert (await seen(anna.daemon, item)).text == "# Rye\r\n\r\nWater.\r\n"

@@ -4,6 +4,7 @@ import { action, element, replace } from "./tools.js";
 
 export class Attachments {
   all = []; // of { id, file, chosen }
+  visual = null; // the visual editor, while it shows the text
 
   constructor(field) {
     const { form } = field;
@@ -52,12 +53,14 @@ export class Attachments {
   say(words) {
     const note = this.field.form.querySelector("[data-file-trouble]");
     note.textContent = words;
-    if (words) note.scrollIntoView({ block: "nearest" });
   }
 
-  add(files, chosen = false) {
-    if (!this.input) return this.say("The file was not attached.");
-    this.say("");
+  // Attach files, and return their names. With `placed` the caller puts them into the text.
+  add(files, chosen = false, placed = false) {
+    const names = [];
+    this.say(this.input ? "" : "The file was not attached.");
+    if (!this.input) return names;
+    this.visual?.flush();
     for (const given of files) {
       if (this.all.reduce((sum, one) => sum + one.file.size, given.size) > Number(this.input.dataset.most)) {
         this.say(`${given.name} was not attached. ${this.input.dataset.tooLarge}`);
@@ -65,7 +68,8 @@ export class Attachments {
       }
       const one = { id: newId(), chosen, file: new File([given], this.freeName(given.name, chosen), { type: given.type }) };
       this.all.push(one);
-      if (!Attachments.names(this.field.value, one.file.name)) this.insert(one);
+      names.push(one.file.name);
+      if (!placed && !Attachments.names(this.field.value, one.file.name)) this.insert(one);
       // A browser refuses to send a file that has changed on the disk, so it is copied now.
       one.copied = given.arrayBuffer().then(
         (bytes) => (one.file = new File([bytes], one.file.name, { type: given.type })),
@@ -76,6 +80,7 @@ export class Attachments {
       );
     }
     this.changed();
+    return names;
   }
 
   // A chosen file may fill a link that was just typed. It never replaces a picture that the text had.
@@ -93,7 +98,14 @@ export class Attachments {
     return `![${type.startsWith("image/") && !name.includes(" ") ? name.replace(/\.\w+$/, "") : name}](<${name}>)`;
   }
 
+  // The address of a picture that only the browser has.
+  pictureOf(name) {
+    const one = this.all.find(({ file }) => file.name === name);
+    return one?.file.type.startsWith("image/") ? (one.url ??= URL.createObjectURL(one.file)) : null;
+  }
+
   insert({ file }) {
+    if (this.visual) return this.visual.insert(Attachments.markdown(file));
     const { value, selectionEnd: at } = this.field;
     const gap = /\S/.test(value.charAt(at - 1)) ? (value.slice(at).trim() ? " " : "\n\n") : "";
     replace(this.field, at, at, gap + Attachments.markdown(file));
@@ -103,7 +115,8 @@ export class Attachments {
     this.all = this.all.filter((other) => other !== one);
     const written = Attachments.markdown(one.file);
     const at = this.field.value.indexOf(written);
-    if (at >= 0) replace(this.field, at, at + written.length, "");
+    if (this.visual) this.visual.removeFile(one.file.name);
+    else if (at >= 0) replace(this.field, at, at + written.length, "");
     this.changed();
   }
 

@@ -1,9 +1,9 @@
 // Keep a form as a draft while it is filled, and bring it back.
 // A draft includes the versions that it began with, so the daemon merges it with what others wrote since.
 import * as drafts from "./drafts.js";
-import { action, element } from "./tools.js";
+import { action, element, showState } from "./tools.js";
 
-const NOT_KEPT = ["", "token", "draft", "item", "files", "kept", "widen", "secret"];
+const NOT_KEPT = ["", "token", "draft", "item", "files", "kept", "widen", "secret", "editor"];
 const isChoice = (field) => field.type === "radio" || field.type === "checkbox";
 const fieldsOf = (form) => [...form.querySelectorAll("input, textarea, select")].filter((one) => !NOT_KEPT.includes(one.name));
 const valuesOf = (form) => fieldsOf(form).filter((one) => !isChoice(one) || one.checked).map((one) => [one.name, one.value]);
@@ -62,7 +62,6 @@ export async function autosave(form, attachments) {
   // Two homes may use one port in turn.
   const place = form.dataset.editor + location.pathname;
   const id = form.elements.draft;
-  const state = form.querySelector("[data-draft-state]");
   const returned = "returned" in form.dataset;
   const untouched = returned ? null : wordsOf(form);
   const stored = new Set();
@@ -83,7 +82,7 @@ export async function autosave(form, attachments) {
       }
       if (!isChanged()) {
         draft = null;
-        state.textContent = "";
+        showState("");
         return await drafts.forget(id.value);
       }
       if (history.state?.draft !== id.value) history.replaceState({ draft: id.value }, "");
@@ -92,7 +91,7 @@ export async function autosave(form, attachments) {
       drafts.write(next);
       draft = next;
       for (const one of attachments.all.filter((one) => !stored.has(one.id))) {
-        state.textContent = "Saving the draft…";
+        showState("Saving…");
         await one.copied;
         if (draft !== next) return;
         await (one.writing ??= drafts.writeFile(one.id, one.file).finally(() => delete one.writing));
@@ -100,9 +99,9 @@ export async function autosave(form, attachments) {
       }
       if (draft !== next) return;
       safe = true;
-      state.textContent = "Draft saved in this browser.";
+      showState("Saved");
     } catch {
-      state.textContent = "This browser cannot keep the draft. Leave the tab open until you publish.";
+      showState("Not saved", "This browser cannot keep the draft. Leave the tab open until you publish.");
     }
   }
 

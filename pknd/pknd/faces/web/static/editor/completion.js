@@ -2,7 +2,7 @@
 import { element, inCodeBlock, lineStart, replace } from "./tools.js";
 
 const SOURCES = { titles: /\[\[([^[\]|]{0,100})$/, people: /(?<![\p{L}\p{N}/`])@((?:[^\s@]{1,40}(?: [^\s@]{1,40})?)?)$/u };
-const popup = element("ul", { id: "completions", role: "listbox", ariaLabel: "Completions" });
+const popup = element("ul", { id: "completions", className: "menu", role: "listbox", ariaLabel: "Completions" });
 let open = null; // { field, now, choices, at, chosen }
 let asked = 0;
 
@@ -72,7 +72,7 @@ function show(field, now, choices) {
   // New rows would lose a click that has begun.
   if (!same(choices, open?.choices)) {
     popup.replaceChildren(...choices.map((one, index) =>
-      element("li", { id: `completion-${index}`, role: "option", onclick: () => accept(one) }, element("bdi", {}, one.label), " ", element("small", {}, one.detail ?? "")),
+      element("li", { id: `completion-${index}`, className: "entry", role: "option", onclick: () => accept(one) }, element("bdi", {}, one.label), " ", element("small", {}, one.detail ?? "")),
     ));
   }
   // A late answer does not undo the arrow keys.

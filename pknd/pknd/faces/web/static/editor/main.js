@@ -2,7 +2,10 @@
 import { Attachments } from "./attachments.js";
 import { autosave } from "./autosave.js";
 import { formatting } from "./formatting.js";
-import { preview } from "./preview.js";
+import { preview, warnings } from "./preview.js";
+import { readers } from "./readers.js";
+import { switching } from "./switching.js";
+import { showState } from "./tools.js";
 
 const form = document.querySelector("[data-editor]");
 const { text, title } = form.elements;
@@ -12,12 +15,16 @@ text.setSelectionRange(text.value.length, text.value.length);
 formatting(text, form.querySelector("[role=toolbar]"));
 autosave(form, attachments);
 preview(text, attachments);
+warnings(form, attachments);
+readers(form);
+switching(form, attachments);
 
-form.querySelector("[data-attach]")?.addEventListener("click", () => attachments.input.click());
+for (const button of form.querySelectorAll("[data-attach]")) button.addEventListener("click", () => attachments.input.click());
 title?.addEventListener("keydown", (event) => {
   if (event.key !== "Enter" || event.isComposing) return;
   event.preventDefault();
-  text.focus();
+  if (event.ctrlKey || event.metaKey) form.requestSubmit();
+  else (attachments.visual ?? text).focus();
 });
 
 // A double click must not publish twice.
@@ -27,5 +34,5 @@ form.addEventListener("submit", (event) => {
   if (event.timeStamp - sent < DOUBLE_CLICK_MS) event.preventDefault();
   if (event.defaultPrevented) return;
   sent = event.timeStamp;
-  form.querySelector("[data-draft-state]").textContent = "Sending…";
+  showState("Sending…");
 });

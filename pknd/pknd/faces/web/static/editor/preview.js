@@ -1,8 +1,52 @@
-// The preview follows the text: beside it on wide screens, in its place on narrow ones.
+// The preview follows the Markdown: beside it on wide screens, in its place on narrow ones.
 import { element } from "./tools.js";
 
 const PENDING = "/pending/"; // a file that is no item yet
 const PAUSE_MS = 200;
+const LINKS = /\[\[[^[\]\n]*|\]\([^()\n]*|@\S*/g;
+
+function fragmentOf(innerHTML, attachments) {
+  // Nothing in a template is loaded yet.
+  const fragment = element("template", { innerHTML }).content;
+  for (const picture of fragment.querySelectorAll(`img[src^="${PENDING}"]`)) {
+    const name = decodeURIComponent(picture.getAttribute("src").split("/")[2]);
+    const address = attachments.pictureOf(name);
+    if (address) picture.src = address;
+    else if (attachments.all.some(({ file }) => file.name === name)) picture.replaceWith(element("a", { href: PENDING }, name));
+  }
+  for (const link of fragment.querySelectorAll(`a[href^="${PENDING}"]`)) link.href = "#files";
+  for (const link of fragment.querySelectorAll('a[href]:not([href^="#"])')) link.target = "_blank";
+  return fragment;
+}
+
+function requestOf(form, attachments) {
+  const body = new URLSearchParams([...new FormData(form)].filter(([, value]) => typeof value === "string"));
+  body.set("attached", attachments.all.map(({ file }) => file.name).join("\n"));
+  return body;
+}
+
+// Ask the daemon how readers will see some parts of the text. It may answer only for the first ones.
+export async function rendered(form, attachments, parts) {
+  const body = requestOf(form, attachments);
+  body.delete("text");
+  for (const part of parts) body.append("part", part);
+  const answer = await fetch("/preview", { method: "POST", body });
+  return (await answer.json()).map((one) => fragmentOf(one, attachments));
+}
+
+// The visual editor needs no preview, but its warnings. They change only with links, mentions and readers.
+export function warnings(form, attachments) {
+  const shown = form.querySelector("[data-warnings]");
+  const subject = () => JSON.stringify([form.elements.text.value.match(LINKS), form.elements.to?.value, form.elements.folder?.value]);
+  let last = subject();
+  form.addEventListener("input", async () => {
+    if (form.dataset.mode !== "visual" || last === subject()) return;
+    const asked = (last = subject());
+    const body = requestOf(form, attachments);
+    const innerHTML = await fetch("/preview", { method: "POST", body }).then((answer) => (answer.ok ? answer.text() : "")).catch(() => "");
+    if (asked === last) shown.replaceChildren(...element("template", { innerHTML }).content.querySelectorAll(".warning"));
+  });
+}
 
 export function preview(field, attachments) {
   const { form } = field;
@@ -14,29 +58,16 @@ export function preview(field, attachments) {
   let asking = false;
   let last = "";
 
-  function withFiles(fragment) {
-    for (const picture of fragment.querySelectorAll(`img[src^="${PENDING}"]`)) {
-      const name = decodeURIComponent(picture.getAttribute("src").split("/")[2]);
-      const one = attachments.all.find(({ file }) => file.name === name);
-      if (one?.file.type.startsWith("image/")) picture.src = one.url ??= URL.createObjectURL(one.file);
-      else if (one) picture.replaceWith(name);
-    }
-    for (const link of fragment.querySelectorAll(`a[href^="${PENDING}"]`)) link.href = "#files";
-    for (const link of fragment.querySelectorAll('a[href]:not([href^="#"])')) link.target = "_blank";
-    return fragment;
-  }
-
   // One request at a time; what is typed meanwhile makes the next one.
   async function show() {
-    const body = new URLSearchParams([...new FormData(form)].filter(([, value]) => typeof value === "string"));
-    body.set("attached", attachments.all.map(({ file }) => file.name).join("\n"));
-    if (asking || pane.hidden || String(body) === last) return;
+    if (asking || pane.hidden) return;
+    const body = requestOf(form, attachments);
+    if (String(body) === last) return;
     asking = true;
     last = String(body);
     const innerHTML = await fetch("/preview", { method: "POST", body }).then((answer) => answer.ok && answer.text()).catch(() => "");
     const open = [...shown.querySelectorAll("details")].map((one) => one.open);
-    // Nothing in a template is loaded yet.
-    if (innerHTML) shown.replaceChildren(withFiles(element("template", { innerHTML }).content));
+    if (innerHTML) shown.replaceChildren(fragmentOf(innerHTML, attachments));
     else shown.replaceChildren(element("p", { className: "warning" }, "pkn sends no preview just now."));
     shown.querySelectorAll("details").forEach((one, index) => (one.open ||= open[index]));
     follow();
@@ -52,8 +83,7 @@ export function preview(field, attachments) {
   function arrange(inPlace) {
     toggle.hidden = wide.matches;
     toggle.ariaPressed = field.hidden = inPlace;
-    pane.hidden = !(inPlace || wide.matches);
-    (inPlace ? field : form).after(pane);
+    pane.hidden = form.dataset.mode !== "markdown" || !(inPlace || wide.matches);
     show();
   }
 
@@ -65,5 +95,5 @@ export function preview(field, attachments) {
   field.addEventListener("click", follow);
   toggle.addEventListener("click", () => arrange(!field.hidden));
   wide.addEventListener("change", () => arrange(false));
-  arrange(false);
+  form.addEventListener("switched", () => arrange(false));
 }

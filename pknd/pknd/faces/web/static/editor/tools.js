@@ -6,7 +6,16 @@ export function element(tag, properties, ...children) {
   return made;
 }
 
-export const action = (words, onclick) => element("button", { type: "button", className: "plain", onclick }, words);
+export const action = (words, onclick) => element("button", { type: "button", className: "button plain", onclick }, words);
+
+// Say in the top bar whether the draft is saved. Screen readers speak each change.
+export function showState(words, trouble = "") {
+  for (const [name, text] of [["state", words], ["trouble", trouble]]) {
+    const place = document.querySelector(`[data-draft-${name}]`);
+    if (place.textContent !== text) place.textContent = text;
+  }
+  document.querySelector("[data-draft-state]").dataset.draftState = words;
+}
 
 // Change a text as typing would. Only execCommand keeps the browser's history for undo.
 export function replace(field, start, end, text, from = start + text.length, to = from) {

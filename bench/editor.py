@@ -1,0 +1,109 @@
+"""The visual editor with a page of 150 kB, beside a bare ProseMirror with the same text in the same form.
+
+Times are CPU times of Chromium's main thread, with scripts, styles and layout. The opening does not count
+what the form costs without any editor. The keys count the draft that follows them.
+"""
+
+from __future__ import annotations
+
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+from statistics import median
+
+from playwright.sync_api import Browser, Page, Route
+
+from bench.report import Figure
+from tests.support.chromium import Visit, _launched
+from tests.support.harness import Node, running
+from tests.support.writing import caret_behind, visual
+
+PAGE_BYTES = 150_000
+MOST_RATIO = 2.0
+_ROUNDS = 5
+_ROOT = Path(__file__).resolve().parent.parent
+_PLACE = "The typing goes here."
+_TYPED = " and sixty more keys follow, as they do in any usual sentence"
+_KEY_MS, _PAUSE_MS = 40, 800
+_NO_EDITOR = 'document.querySelector("[data-editor]").dataset.mode = "visual"'
+
+
+def run() -> list[Figure]:
+    bundling = [shutil.which("npx") or "npx", "esbuild", "--bundle", "--minify", "--format=esm"]
+    bare = subprocess.run([*bundling, "bench/bare_editor.ts"], cwd=_ROOT, capture_output=True, check=True)
+    scripts = {"pkn": None, "bare": bare.stdout.decode(), "none": _NO_EDITOR}
+    openings: dict[str, list[float]] = {name: [] for name in scripts}
+    keys: dict[str, list[float]] = {name: [] for name in scripts}
+    with tempfile.TemporaryDirectory(prefix="pkn-bench-") as temporary:
+        node = Node("Anna", Path(temporary))
+        with running(node), _launched(shutil.which("chromium")) as browser:
+            item = node.publish(_page(), "--to", "private")
+            for _ in range(_ROUNDS):
+                for name, script in scripts.items():
+                    opening, key = _measure(browser, node, item, script)
+                    openings[name].append(opening)
+                    keys[name].append(key)
+    form = median(openings.pop("none"))
+    net = {name: [one - form for one in times] for name, times in openings.items()}
+    return [*_figures("opening", net), *_figures("a key", keys)]
+
+
+def _page() -> str:
+    """Take the manual as the text, with its lists, tables, links and code."""
+    manual = "\n\n".join(one.read_text("utf-8") for one in sorted(_ROOT.glob("docs/*.md")))
+    text = manual.encode()[:PAGE_BYTES].decode(errors="ignore")
+    middle = text.index("\n## ", len(text) // 2)
+    return f"{text[:middle]}\n{_PLACE}\n{text[middle:]}"
+
+
+def _measure(browser: Browser, node: Node, item: str, script: str | None) -> tuple[float, float]:
+    """Return the milliseconds of the opening and of one key. `script` replaces the form's own."""
+    visit = Visit(browser, node, viewport={"width": 1400, "height": 900})
+    page = visit.page
+    if script is not None:
+        for address, body in (("**/editor/main.js", script), ("**/built/editor.js", "")):
+            page.route(address, _answer(body))
+    clock = _clock(page)
+    page.goto(f"{page.url}items/{item}/edit")
+    page.wait_for_function("() => document.querySelector('[data-mode=visual]')")
+    page.wait_for_timeout(_PAUSE_MS)
+    opening, key = clock(), 0.0
+    if script != _NO_EDITOR:
+        caret_behind(page, _PLACE)
+        page.keyboard.type(" First")
+        page.wait_for_timeout(_PAUSE_MS)
+        before = clock()
+        page.keyboard.type(_TYPED, delay=_KEY_MS)
+        page.wait_for_timeout(_PAUSE_MS)
+        key = (clock() - before) / len(_TYPED)
+        if _TYPED not in (visual(page).text_content() or ""):
+            raise RuntimeError("the keys did not reach the text")
+    visit.context.close()
+    return opening, key
+
+
+def _answer(body: str) -> Callable[[Route], None]:
+    return lambda route: route.fulfill(body=body, content_type="text/javascript")
+
+
+def _clock(page: Page) -> Callable[[], float]:
+    """Make a clock of the main thread's CPU time, in milliseconds. Each navigation starts it again."""
+    session = page.context.new_cdp_session(page)
+    session.send("Performance.enable", {"timeDomain": "threadTicks"})
+
+    def read() -> float:
+        metrics = session.send("Performance.getMetrics")["metrics"]
+        return 1000 * float(next(one["value"] for one in metrics if one["name"] == "TaskDuration"))
+
+    return read
+
+
+def _figures(what: str, times: dict[str, list[float]]) -> list[Figure]:
+    ours, bare = median(times["pkn"]), median(times["bare"])
+    return [
+        Figure(f"{what}, pkn's editor", ours, "ms", samples=times["pkn"]),
+        Figure(f"{what}, bare ProseMirror", bare, "ms", samples=times["bare"]),
+        Figure(f"{what}, ratio", ours / bare, "", MOST_RATIO),
+    ]

@@ -1,0 +1,152 @@
+// The visual editor: a view of one text, and what its form asks of it.
+
+import { dropCursor } from "prosemirror-dropcursor";
+import { gapCursor } from "prosemirror-gapcursor";
+import { closeHistory, history } from "prosemirror-history";
+import type { Node } from "prosemirror-model";
+import { EditorState, Selection } from "prosemirror-state";
+import { isInTable, tableEditing } from "prosemirror-tables";
+import { EditorView } from "prosemirror-view";
+import { formatBar } from "./bar.ts";
+import { insertBlock } from "./blocks.ts";
+import { completion } from "./completion.ts";
+import { inlineOf } from "./dialogs.ts";
+import { handles } from "./handles.ts";
+import { caretHints, linkHints } from "./hints.ts";
+import type { Host } from "./host.ts";
+import { keys } from "./keys.ts";
+import { open, parse, schema } from "./markdown/index.ts";
+import { Menu } from "./menu.ts";
+import { pastePlugin } from "./paste/index.ts";
+import { pointer } from "./pointer.ts";
+import { shortcuts } from "./rules.ts";
+import { tidyTables } from "./tables.ts";
+import { type Parted, withoutTitle } from "./title.ts";
+import { nodeViews } from "./views.ts";
+
+/** The top bar and a phone's format bar cover this much of the window. */
+const COVERED_PX = { top: 72, bottom: 72, left: 8, right: 8 };
+
+/** Make the state of an editor. Of two plugins that handle an event, the first one wins. */
+function stateOf(doc: Node, menu: Menu, host: Host): EditorState {
+  const plugins = [
+    menu.plugin,
+    completion(menu, host),
+    shortcuts,
+    ...keys(host),
+    pointer(host),
+    pastePlugin(),
+    history(),
+    gapCursor(),
+    dropCursor({ class: "drop-cursor", color: false, width: 2 }),
+    tableEditing({ allowTableNodeSelection: true }),
+    tidyTables,
+    caretHints,
+    linkHints,
+    formatBar(menu, host),
+    ...handles(menu, host),
+  ];
+  return EditorState.create({ doc, plugins });
+}
+
+export class Editor {
+  readonly view: EditorView;
+  private readonly host: Host;
+  private readonly menu = new Menu();
+  private parted!: Parted;
+  private source!: ReturnType<typeof open>;
+  private hasCaret = false;
+
+  constructor(place: HTMLElement, text: string, host: Host) {
+    this.host = host;
+    this.view = new EditorView(place, {
+      state: this.read(text),
+      nodeViews: nodeViews(this.menu, host),
+      attributes: {
+        class: "prose",
+        role: "textbox",
+        "aria-multiline": "true",
+        "aria-label": "Text of the page",
+        dir: "auto",
+      },
+      scrollMargin: COVERED_PX,
+      scrollThreshold: COVERED_PX,
+      dispatchTransaction: (tr) => {
+        this.view.updateState(this.view.state.apply(tr));
+        if (tr.docChanged) host.changed();
+      },
+    });
+    this.view.dom.addEventListener("focus", () => {
+      this.hasCaret = true;
+    });
+  }
+
+  /** Show another text, which begins a new history. */
+  load(text: string): void {
+    this.view.updateState(this.read(text));
+    this.hasCaret = false;
+  }
+
+  /** Write the Markdown. Untouched parts keep their spelling. */
+  text(): string {
+    return this.parted.whole(this.source.write(this.view.state.doc), this.host.title());
+  }
+
+  /** Read the Markdown back. If it differs from what is shown, put the caret there and return its words. */
+  difference(): string | null {
+    const { doc, tr } = this.view.state;
+    const { difference } = this.source.save(doc);
+    if (!difference) return null;
+    this.view.dispatch(
+      tr.setSelection(Selection.near(doc.resolve(Math.min(difference.pos, doc.content.size)))),
+    );
+    return difference.seen;
+  }
+
+  /** Replace what is shown by what its Markdown says, as a step that can be undone. */
+  showAsSaved(): void {
+    const { doc, tr, selection } = this.view.state;
+    const text = this.text();
+    tr.replaceWith(0, doc.content.size, parse(this.source.write(doc)).content);
+    tr.setSelection(Selection.near(tr.doc.resolve(Math.min(selection.from, tr.doc.content.size))));
+    this.view.dispatch(closeHistory(tr).scrollIntoView());
+    if (this.source.save(this.view.state.doc).difference) this.load(text);
+    this.focus();
+  }
+
+  focus(): void {
+    this.view.focus();
+  }
+
+  /** Put an attachment on a line of its own at the caret, or at the end if the text never had the caret. */
+  insert(markdown: string): void {
+    const { view } = this;
+    const content = inlineOf(markdown);
+    view.dispatch(
+      closeHistory(
+        this.hasCaret ? view.state.tr : view.state.tr.setSelection(Selection.atEnd(view.state.doc)),
+      ),
+    );
+    if (isInTable(view.state) && this.hasCaret)
+      view.dispatch(view.state.tr.insert(view.state.selection.$head.pos, content));
+    else insertBlock(schema.nodes.paragraph.create(null, content), "behind")(view.state, view.dispatch);
+    // Undoing the next words must not take the file away.
+    view.dispatch(closeHistory(view.state.tr));
+    this.focus();
+  }
+
+  removeFile(name: string): void {
+    const { tr, doc } = this.view.state;
+    doc.descendants((node, pos) => {
+      if (node.type === schema.nodes.image && node.attrs.src === name)
+        tr.delete(tr.mapping.map(pos), tr.mapping.map(pos + 1));
+    });
+    this.view.dispatch(tr);
+  }
+
+  private read(text: string): EditorState {
+    this.parted = withoutTitle(text, this.host.title());
+    this.source = open(this.parted.body);
+    return stateOf(this.source.doc, this.menu, this.host);
+  }
+}

@@ -1,0 +1,65 @@
+// Decorations. They change how the text looks, and never the text.
+
+import type { Node } from "prosemirror-model";
+import { Plugin } from "prosemirror-state";
+import { Decoration, DecorationSet } from "prosemirror-view";
+import { around, isDrawn } from "./blocks.ts";
+import { schema } from "./markdown/index.ts";
+
+const { nodes } = schema;
+/** Plain words that readers get as links. */
+const LINKED = /(?<![\p{L}\p{N}/`])(?:@\p{L}[\p{L}\p{N}_-]*|https?:\/\/[^\s<>]*[^\s<>.,;:!?)])/gu;
+
+/** Mark the caret's empty line, cell or source. */
+export const caretHints = new Plugin({
+  props: {
+    decorations({ doc, selection: { $head, empty } }) {
+      const { parent } = $head;
+      const cell = around($head, nodes.table_cell, nodes.table_header);
+      const mark = (pos: number, node: Node, name: string) =>
+        DecorationSet.create(doc, [Decoration.node(pos, pos + node.nodeSize, { class: name })]);
+      if (cell) return mark(cell.pos, cell.node, "current");
+      if (isDrawn(parent)) return mark($head.before(), parent, "opened");
+      const isBlank = empty && $head.depth === 1 && parent.type === nodes.paragraph && !parent.content.size;
+      return isBlank ? mark($head.before(), parent, "blank") : null;
+    },
+  },
+});
+
+function linkedWords(doc: Node, from: number, to: number): Decoration[] {
+  const found: Decoration[] = [];
+  doc.nodesBetween(from, to, (node, pos) => {
+    if (
+      node.text &&
+      /[@/]/.test(node.text) &&
+      !node.marks.some(({ type }) => /^(?:code|link)$/.test(type.name))
+    ) {
+      for (const { 0: words, index } of node.text.matchAll(LINKED)) {
+        const attrs = { class: words[0] === "@" ? "mention" : "address", spellcheck: "false" };
+        found.push(Decoration.inline(pos + index, pos + index + words.length, attrs));
+      }
+    }
+    return !node.type.spec.code;
+  });
+  return found;
+}
+
+/** Show mentions and bare addresses as readers see them. Only changed blocks are searched again. */
+export const linkHints: Plugin<DecorationSet> = new Plugin({
+  state: {
+    init: (_, { doc }) => DecorationSet.create(doc, linkedWords(doc, 0, doc.content.size)),
+    apply({ doc, before, docChanged, mapping }, old) {
+      const start = docChanged ? before.content.findDiffStart(doc.content) : null;
+      if (start === null) return old;
+      const end = Math.max(start, before.content.findDiffEnd(doc.content)?.b ?? 0);
+      const [$start, $end] = [doc.resolve(start), doc.resolve(end)];
+      const [from, to] = [
+        $start.parent.isTextblock ? $start.start() : start,
+        $end.parent.isTextblock ? $end.end() : end,
+      ];
+      const mapped = old.map(mapping, doc);
+      return mapped.remove(mapped.find(from, to)).add(doc, linkedWords(doc, from, to));
+    },
+  },
+  props: { decorations: (state) => linkHints.getState(state) },
+});

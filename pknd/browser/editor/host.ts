@@ -1,0 +1,23 @@
+// The services that the editor needs from the form around it.
+
+export interface Offer {
+  label: string;
+  detail: string;
+  /** Markdown. */
+  insert: string;
+}
+
+export interface Host {
+  title(): string;
+  /** Called after each change. The Markdown is written only when the form asks for it. */
+  changed(): void;
+  submit(): void;
+  /** Ask the daemon for the clean HTML of some Markdown. It may answer only for the first parts. */
+  render(parts: string[]): Promise<DocumentFragment[]>;
+  complete(source: "titles" | "people", typed: string): Promise<Offer[]>;
+  chooseFiles(): void;
+  /** Send a file with the form. Returns its name in the text, unless it is refused. */
+  attach(file: File): string | undefined;
+  /** The address of an attached picture that is not published yet. */
+  pictureOf(name: string): string | null;
+}

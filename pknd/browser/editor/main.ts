@@ -1,0 +1,4 @@
+// The visual editor's bundle. The form's own scripts (static/editor/switching.js) load it.
+
+export { Editor } from "./editor.ts";
+export { markdownOfClipboard } from "./paste/index.ts";

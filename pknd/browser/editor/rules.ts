@@ -1,0 +1,119 @@
+// Markdown's shortcuts: typed marks become formats. Backspace right afterwards brings the marks back.
+
+import { InputRule, inputRules, textblockTypeInputRule, wrappingInputRule } from "prosemirror-inputrules";
+import type { MarkType } from "prosemirror-model";
+import { type EditorState, Selection, type Transaction } from "prosemirror-state";
+import { findWrapping } from "prosemirror-transform";
+import { parse, schema } from "./markdown/index.ts";
+
+const { nodes, marks } = schema;
+const OUTSIDE_CODE = { inCodeMark: false };
+
+/** Within an open ` the signs are code. */
+function isInOpenCode(state: EditorState, pos: number): boolean {
+  const $pos = state.doc.resolve(pos);
+  return $pos.parent.textBetween(0, $pos.parentOffset).split("`").length % 2 === 0;
+}
+
+/** The pattern's first group is the sign on both sides of the words. */
+function markRule(pattern: RegExp, type: MarkType): InputRule {
+  const apply = (state: EditorState, [whole, sign]: RegExpMatchArray, start: number, end: number) => {
+    if (type !== marks.code && isInOpenCode(state, start)) return null;
+    const last = start + whole.length;
+    return state.tr
+      .insertText(whole.slice(end - start), end)
+      .delete(last - sign.length, last)
+      .delete(start, start + sign.length)
+      .addMark(start, last - 2 * sign.length, type.create())
+      .removeStoredMark(type);
+  };
+  return new InputRule(pattern, apply, OUTSIDE_CODE);
+}
+
+/** Let the parser read what was typed, so that it means the same as in the Markdown editor. */
+function parsedRule(pattern: RegExp): InputRule {
+  const apply = (state: EditorState, [whole]: RegExpMatchArray, start: number, end: number) => {
+    const block = whole.includes("\ufffc") || isInOpenCode(state, start) ? null : parse(whole).firstChild;
+    if (block?.type !== nodes.paragraph || block.textContent === whole) return null;
+    return state.tr.replaceWith(start, end, block.content);
+  };
+  return new InputRule(pattern, apply, OUTSIDE_CODE);
+}
+
+function task(
+  state: EditorState,
+  [, tick]: RegExpMatchArray,
+  start: number,
+  end: number,
+): Transaction | null {
+  const tr = state.tr.delete(start, end);
+  const $start = tr.doc.resolve(start);
+  const checked = tick.toLowerCase() === "x";
+  if ($start.node(-1).type === nodes.list_item && $start.index(-1) === 0) {
+    return tr.setNodeAttribute($start.before(-1), "checked", checked);
+  }
+  const range = $start.blockRange();
+  if (!range || !findWrapping(range, nodes.bullet_list)) return null;
+  tr.wrap(range, [{ type: nodes.bullet_list }, { type: nodes.list_item, attrs: { checked } }]);
+  return tr.doc.resolve(range.start).nodeBefore?.type === nodes.bullet_list ? tr.join(range.start) : tr;
+}
+
+function divider(state: EditorState, _: RegExpMatchArray, start: number, end: number): Transaction | null {
+  const $start = state.doc.resolve(start);
+  const index = $start.index(-1);
+  if (!$start.node(-1).canReplaceWith(index, index, nodes.horizontal_rule)) return null;
+  return state.tr.delete(start, end).insert($start.before(), nodes.horizontal_rule.create());
+}
+
+function callout(
+  state: EditorState,
+  [, kind]: RegExpMatchArray,
+  start: number,
+  end: number,
+): Transaction | null {
+  const $start = state.doc.resolve(start);
+  const quote = $start.node(-1);
+  if (quote.type !== nodes.blockquote || quote.content.size !== end - start + 2) return null;
+  const made = nodes.callout.create({ kind }, [nodes.callout_title.create(), nodes.paragraph.create()]);
+  const tr = state.tr.replaceWith($start.before(-1), $start.after(-1), made);
+  return tr.setSelection(Selection.near(tr.doc.resolve(start)));
+}
+
+/** Blocks begin only in a paragraph: "1. " at the start of a heading is a part of the heading. */
+function inParagraph(rule: InputRule): InputRule {
+  const { match, handler } = rule as unknown as { match: RegExp; handler: typeof task };
+  return new InputRule(match, (state, found, start, end) =>
+    state.selection.$from.parent.type === nodes.paragraph ? handler(state, found, start, end) : null,
+  );
+}
+
+export const shortcuts = inputRules({
+  rules: [
+    textblockTypeInputRule(/^(#{1,6})\s$/, nodes.heading, ([, signs]) => ({ level: signs.length })),
+    ...[
+      wrappingInputRule(/^[-*+•]\s$/, nodes.bullet_list),
+      wrappingInputRule(
+        /^(\d{1,3})[.)]\s$/,
+        nodes.ordered_list,
+        ([, number]) => ({ order: Number(number) }),
+        ([, number], list) => list.childCount + list.attrs.order === Number(number),
+      ),
+      wrappingInputRule(/^>\s$/, nodes.blockquote),
+      textblockTypeInputRule(/^```([\w+#-]*)\s$/, nodes.code_block, ([, language]) => ({ language })),
+      textblockTypeInputRule(/^\$\$\s$/, nodes.math_block),
+      new InputRule(/^\[([ xX]?)\]\s$/, task),
+      new InputRule(/^(?:---|—-)$/, divider),
+      new InputRule(/^\[!(\w+)\]\s$/, callout),
+    ].map(inParagraph),
+    markRule(/(?<!`)(`)[^`\s\ufffc](?:[^`\ufffc]*[^`\s\ufffc])?`$/, marks.code),
+    markRule(/(?<![*\w])(\*\*)[^*\s](?:[^*]*[^*\s])?\*\*$/, marks.strong),
+    markRule(/(?<![*\w])(\*)[^*\s](?:[^*]*[^*\s])?\*$/, marks.em),
+    markRule(/(?<![^\s(])(_)[^_\s](?:[^_]*[^_\s])?_$/, marks.em),
+    markRule(/(?<!~)(~~)[^~\s](?:[^~]*[^~\s])?~~$/, marks.strike),
+    markRule(/(?<![=\w])(==)[^=\s](?:[^=]*[^=\s])?==$/, marks.highlight),
+    parsedRule(/!?\[\[[^[\]]+\]\]$/),
+    parsedRule(/!?\[[^[\]]+\]\([^()\s]+\)$/),
+    parsedRule(/(?<![^\s(])\$[^\s\d$](?:[^$]*[^\s$])?\$$/),
+    parsedRule(/%%.+%%$|<!--.*-->$/),
+  ],
+});

@@ -1,0 +1,230 @@
+// Node views: the blocks that have buttons, and the parts that the daemon draws.
+
+import type { Node } from "prosemirror-model";
+import { Selection } from "prosemirror-state";
+import type { EditorView, NodeView, NodeViewConstructor, ViewMutationRecord } from "prosemirror-view";
+import { isDiagram } from "./blocks.ts";
+import { calloutChoices, capitalised, languageChoices, TONE_ICONS } from "./choices.ts";
+import { conflictIn } from "./conflicts.ts";
+import { commentWords } from "./dialogs.ts";
+import { element, icon, tool } from "./dom.ts";
+import { Drawings } from "./drawings.ts";
+import type { Host } from "./host.ts";
+import { markdownOf, parse, schema, sourceOf, toneOf } from "./markdown/index.ts";
+import type { Choice, Menu } from "./menu.ts";
+import { add } from "./tables.ts";
+
+const { nodes } = schema;
+const FIXED = { contenteditable: "false" };
+const SOURCE_NAMES: Record<string, string> = {
+  front_matter: "Properties",
+  definition: "Addresses of links",
+  footnote: "Footnote",
+  html: "HTML",
+};
+
+type GetPos = () => number | undefined;
+
+/** Make a view whose frame, around the content, is none of ProseMirror's business. */
+function framed(dom: HTMLElement, contentDOM: HTMLElement, more: Partial<NodeView> = {}): NodeView {
+  return {
+    dom,
+    contentDOM,
+    ignoreMutation: (change: ViewMutationRecord) =>
+      change.type !== "selection" && !contentDOM.contains(change.target),
+    stopEvent: ({ target, type }) =>
+      !type.startsWith("dr") && (target as Element).closest?.("button, input, .drawn") != null,
+    ...more,
+  };
+}
+
+/** Put the caret at the end of a node, unless it is within already. */
+function enter(view: EditorView, getPos: GetPos): void {
+  const pos = getPos() ?? 0;
+  const end = pos + (view.state.doc.nodeAt(pos)?.nodeSize ?? 0);
+  const { from, to } = view.state.selection;
+  if (from <= pos || to >= end)
+    view.dispatch(view.state.tr.setSelection(Selection.near(view.state.doc.resolve(end), -1)));
+  view.focus();
+}
+
+const hasContent = (drawn: DocumentFragment) =>
+  Boolean(drawn.textContent?.trim() || drawn.querySelector("img, hr, audio, video"));
+
+const task: NodeViewConstructor = (node, view, getPos) => {
+  const content = element("div");
+  const box = element("input", { type: "checkbox", tabindex: "-1", "aria-label": "Done", ...FIXED });
+  box.checked = node.attrs.checked;
+  box.addEventListener("mousedown", (event) => event.preventDefault());
+  box.addEventListener("change", () =>
+    view.dispatch(view.state.tr.setNodeAttribute(getPos() ?? 0, "checked", box.checked)),
+  );
+  return framed(element("li", { "data-checked": `${node.attrs.checked}` }, box, content), content);
+};
+
+const table: NodeViewConstructor = (_, view, getPos) => {
+  const body = element("tbody");
+  const buttons = (["row", "column"] as const).map((axis) => {
+    const act = () => {
+      enter(view, getPos);
+      add(axis, "last")(view.state, view.dispatch);
+    };
+    return tool(`add of-${axis}`, `Add a ${axis}`, act, icon("plus"));
+  });
+  const frame = element("div", { class: "table" }, element("table", {}, body));
+  return framed(element("div", { class: "grid" }, frame, ...buttons), body);
+};
+
+export function nodeViews(menu: Menu, host: Host): Record<string, NodeViewConstructor> {
+  const drawings = new Drawings(host);
+
+  function opener(
+    view: EditorView,
+    getPos: GetPos,
+    label: string,
+    choices: () => Choice[],
+    content: Element | string,
+  ) {
+    const act = (button: HTMLElement) => {
+      const box = button.getBoundingClientRect();
+      enter(view, getPos);
+      menu.open(label, choices(), box);
+    };
+    return tool("button plain corner", label, act, content);
+  }
+
+  const callout: NodeViewConstructor = ({ attrs: { kind } }, view, getPos) => {
+    const content = element("div");
+    const button = opener(view, getPos, "Kind of callout", calloutChoices, icon(TONE_ICONS[toneOf(kind)]));
+    const dom = element("div", { class: `box box-${toneOf(kind)}`, role: "note" }, button, content);
+    // Readers see the kind in place of an empty title.
+    dom.style.setProperty("--kind", JSON.stringify(capitalised(kind)));
+    return framed(dom, content);
+  };
+
+  const code: NodeViewConstructor = (node, view, getPos) => {
+    const content = element("code");
+    const name = node.attrs.language || "Code";
+    const button = opener(view, getPos, `${name}: choose the language`, languageChoices, name);
+    return framed(
+      element("div", { class: "code" }, button, element("pre", { spellcheck: "false" }, content)),
+      content,
+    );
+  };
+
+  /** The choice among a conflict's wordings. */
+  function wordings(node: Node, view: EditorView, getPos: GetPos): HTMLElement | null {
+    const conflict = node.attrs.kind === "conflict" ? conflictIn(sourceOf(node)) : null;
+    if (!conflict) return null;
+    const button = (label: string, act: () => void) =>
+      Object.assign(tool("button", label, act, label), { tabIndex: 0 });
+    const keep = (label: string, index: number | "all") =>
+      button(label, () => {
+        const pos = getPos() ?? 0;
+        const tr = view.state.tr.replaceWith(
+          pos,
+          pos + node.nodeSize,
+          parse(conflict.keeping(index)).content,
+        );
+        view.dispatch(tr.setSelection(Selection.near(tr.doc.resolve(pos))));
+        view.focus();
+      });
+    const sides = conflict.samples.map((sample, index) => {
+      const words = element("div", {}, sample || element("i", {}, "Nothing"));
+      if (sample) drawings.draw(words, sample, (drawn) => hasContent(drawn) && words.replaceChildren(drawn));
+      return element("div", {}, words, keep("Keep this", index));
+    });
+    const header = element(
+      "p",
+      {},
+      element("b", {}, "This place has more than one wording."),
+      " Choose now, or leave it for later.",
+    );
+    const footer = element(
+      "p",
+      { class: "row" },
+      keep(sides.length > 2 ? "Keep all" : "Keep both", "all"),
+      button("Edit the source", () => enter(view, getPos)),
+    );
+    return element("div", { class: "wordings" }, header, element("div", {}, ...sides), footer);
+  }
+
+  /** A block that shows its rendering, and its source while the caret is within. */
+  const drawnBlock: NodeViewConstructor = (first, view, getPos) => {
+    const content = element("code");
+    const shown = element("div", { class: "drawn", ...FIXED });
+    const name =
+      first.type === nodes.math_block
+        ? "Formula"
+        : isDiagram(first)
+          ? "Diagram"
+          : (SOURCE_NAMES[first.attrs.kind] ?? "Source");
+    const source = element("pre", { spellcheck: "false", "data-name": name }, content);
+    const dom = element("div", { class: "sourced" }, source, shown);
+    shown.addEventListener("click", (event) => {
+      if ((event.target as Element).closest(".wordings :not(a), summary, audio, video")) return;
+      event.preventDefault();
+      enter(view, getPos);
+    });
+    let drawnNode: Node | null = null;
+    const update = (node: Node) => {
+      if (!node.sameMarkup(first)) return false;
+      if (node === drawnNode) return true;
+      drawnNode = node;
+      const choice = wordings(node, view, getPos);
+      drawings.forget(dom);
+      if (choice) shown.replaceChildren(choice);
+      else
+        drawings.draw(dom, markdownOf(node), (drawn) =>
+          shown.replaceChildren(...(hasContent(drawn) ? [drawn] : [])),
+        );
+      return true;
+    };
+    update(first);
+    return framed(dom, content, { update, destroy: () => drawings.forget(dom) });
+  };
+
+  /** An inline node that shows `words` until its rendering arrives. */
+  function drawnInline(node: Node, words: string): NodeView {
+    const dom = element("span", { class: "atom" }, words);
+    const address = node.type === nodes.image && host.pictureOf(node.attrs.src);
+    if (address)
+      dom.replaceChildren(element("img", { src: address, alt: node.attrs.alt, draggable: "false" }));
+    else {
+      drawings.draw(dom, markdownOf(nodes.paragraph.create(null, node.mark([]))), (drawn) => {
+        const only =
+          drawn.children.length === 1 && drawn.firstElementChild?.matches("p")
+            ? drawn.firstElementChild
+            : drawn;
+        if (hasContent(drawn)) dom.replaceChildren(...only.childNodes);
+      });
+    }
+    dom.addEventListener(
+      "click",
+      (event) => (event.target as Element).closest("a") && event.preventDefault(),
+    );
+    return { dom, destroy: () => drawings.forget(dom) };
+  }
+
+  // Without a view of its own a node is drawn as the schema says.
+  const plain = undefined as unknown as NodeView;
+  return {
+    callout,
+    table,
+    list_item: (node, ...more) => (node.attrs.checked === null ? plain : task(node, ...more)),
+    code_block: (node, ...more) => (isDiagram(node) ? drawnBlock : code)(node, ...more),
+    math_block: drawnBlock,
+    raw_block: drawnBlock,
+    image: (node) => drawnInline(node, node.attrs.alt || "Picture"),
+    math: (node) => drawnInline(node, node.attrs.tex),
+    wiki_link: (node) => (node.attrs.embed ? drawnInline(node, node.attrs.target) : plain),
+    comment: ({ attrs }) => ({
+      dom: element(
+        "span",
+        { class: "hidden-comment", title: "Only you see this" },
+        icon("lock"),
+        commentWords(attrs.text),
+      ),
+    }),
+  };
+}

@@ -1,0 +1,173 @@
+// The switch between the visual editor and Markdown.
+// The form always sends its textarea. The visual editor writes into it when typing pauses, and before anything reads it.
+import { rendered } from "./preview.js";
+import { action, element, inCodeBlock, replace, showState } from "./tools.js";
+
+const CHOICE = "editor";
+const PAUSE_MS = 500;
+const LONGEST_MS = 5000; // of typing without a pause
+const EXCERPT_CHARS = 60;
+
+function remembered(mode) {
+  try {
+    if (mode) localStorage.setItem(CHOICE, mode);
+    return localStorage.getItem(CHOICE);
+  } catch {
+    return null; // the browser stores nothing
+  }
+}
+
+// The visual editor in its form. `module` is the built script.
+class Visual {
+  timer = 0;
+  changedAt = 0; // of the first change that the textarea lacks
+
+  constructor(module, form, attachments) {
+    const { text, title } = form.elements;
+    const item = form.elements.namedItem("item");
+    this.field = text;
+    this.known = text.value;
+    this.alert = form.querySelector("[data-read-back]");
+    const place = form.querySelector("[data-visual]");
+    // The form would keep its whole draft at each key.
+    place.addEventListener("input", (event) => event.stopPropagation());
+    this.editor = new module.Editor(place, text.value, {
+      title: () => title?.value ?? form.querySelector("h1").textContent,
+      changed: () => this.changed(),
+      submit: () => form.requestSubmit(),
+      render: (parts) => rendered(form, attachments, parts),
+      complete: async (source, q) => {
+        const to = form.elements.to?.value ?? text.dataset.to;
+        const query = new URLSearchParams({ q, ...(to && { to }), ...(item && { item: item.value }) });
+        return (await fetch(`/complete/${source}?${query}`)).json();
+      },
+      chooseFiles: () => attachments.input.click(),
+      attach: (file) => attachments.add([file], false, true)[0],
+      pictureOf: (name) => attachments.pictureOf(name),
+    });
+  }
+
+  changed() {
+    clearTimeout(this.timer);
+    this.changedAt ||= performance.now();
+    const left = this.changedAt + LONGEST_MS - performance.now();
+    this.timer = setTimeout(() => this.flush(), Math.min(PAUSE_MS, left));
+    showState("Saving…");
+  }
+
+  flush() {
+    clearTimeout(this.timer);
+    if (!this.changedAt) return;
+    this.field.value = this.editor.text();
+    this.known = this.field.value;
+    this.changedAt = 0;
+    this.field.dispatchEvent(new Event("input", { bubbles: true }));
+  }
+
+  // Take over what was written into the textarea. An unchanged text keeps its steps for undo.
+  follow() {
+    if (this.field.value !== this.known) this.editor.load((this.known = this.field.value));
+  }
+
+  // Tell whether the Markdown reads as the writer sees it. If not, say where it differs.
+  readsBack() {
+    this.alert.replaceChildren();
+    const words = this.editor.difference();
+    if (words === null) return true;
+    const place = words ? `The part that begins with “${words.slice(0, EXCERPT_CHARS)}”` : "A part of the text";
+    const show = () => {
+      this.alert.replaceChildren();
+      this.editor.showAsSaved();
+    };
+    this.alert.append(
+      element("p", {}, element("b", {}, "Nothing was published. "), `${place} cannot be saved as you see it. Change it, or look at what readers would get.`),
+      Object.assign(action("Show it as it would be saved", show), { className: "button" }),
+    );
+    return false;
+  }
+
+  focus() {
+    this.editor.focus();
+  }
+
+  insert(markdown) {
+    this.editor.insert(markdown);
+    this.flush();
+  }
+
+  removeFile(name) {
+    this.editor.removeFile(name);
+    this.flush();
+  }
+}
+
+// Formatted text and cells of a spreadsheet become Markdown in the textarea too.
+function pasteAsMarkdown(field, { markdownOfClipboard }) {
+  field.addEventListener("paste", (event) => {
+    const { value, selectionStart: start, selectionEnd: end } = field;
+    const markdown = event.defaultPrevented || inCodeBlock(value, start) ? null : markdownOfClipboard(event.clipboardData);
+    if (markdown === null) return;
+    event.preventDefault();
+    // Blocks need empty lines around them.
+    const gap = (beside) => (markdown.trim().includes("\n") && beside.trim() ? "\n\n" : "");
+    replace(field, start, end, gap(value.slice(Math.max(0, start - 2), start)) + markdown + gap(value.slice(end, end + 2)));
+  });
+}
+
+export async function switching(form, attachments) {
+  const { text, title } = form.elements;
+  const radios = [...document.querySelectorAll("input[name=editor]")];
+  const built = radios.length ? import("/static/built/editor.js") : null;
+  let visual = null;
+  built?.then((module) => pasteAsMarkdown(text, module), () => {});
+
+  function show(mode) {
+    attachments.visual = mode === "visual" ? visual : null;
+    form.dataset.mode = mode;
+    for (const radio of radios) radio.checked = radio.value === mode;
+    form.dispatchEvent(new Event("switched"));
+  }
+
+  async function choose(mode) {
+    if (mode === "markdown") {
+      attachments.visual?.flush();
+      return show(attachments.visual?.readsBack() === false ? "visual" : mode);
+    }
+    try {
+      const module = await built;
+      visual ??= new Visual(module, form, attachments);
+      visual.follow();
+      show(mode);
+    } catch (error) {
+      attachments.say("The visual editor cannot open this text. You can edit its Markdown.");
+      show("markdown");
+      reportError(error);
+    }
+  }
+
+  const flush = () => attachments.visual?.flush();
+  // These come before the listeners that keep the draft.
+  for (const type of ["beforeunload", "pagehide", "visibilitychange", "focusout"]) addEventListener(type, flush, true);
+  form.addEventListener("submit", (event) => {
+    flush();
+    if (attachments.visual?.readsBack() !== false) return;
+    event.preventDefault();
+    event.stopImmediatePropagation();
+  }, true);
+  text.addEventListener("input", () => attachments.visual?.follow());
+  // The text may begin with a heading that repeats the title.
+  title?.addEventListener("input", () => {
+    attachments.visual?.changed();
+    flush();
+  });
+  for (const radio of radios) {
+    radio.addEventListener("change", async () => {
+      await choose(radio.value);
+      remembered(form.dataset.mode);
+    });
+  }
+
+  await choose(radios.length && remembered() !== "markdown" ? "visual" : "markdown");
+  // Only a new text takes the caret. A phone's keyboard would cover an old one.
+  if (document.activeElement === document.body && !text.value) (title?.value === "" ? title : (attachments.visual ?? text)).focus();
+}

@@ -1,0 +1,226 @@
+"""The visual editor in a real browser, with real keys."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import closing, contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+from axe_playwright_python.sync_playwright import Axe
+from playwright.sync_api import Browser, Page, expect
+
+from tests.support.chromium import PASTE, Visit, go
+from tests.support.chromium import chromium as chromium
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+from tests.support.photos import photo
+from tests.support.writing import caret_behind, choose, markdown, paste, select, visual
+
+pytestmark = [pytest.mark.needs("chromium"), pytest.mark.needs("editor")]
+
+NEW = """\
+Ask @Bruno **first**, and read [[Safety rules]]. It costs 2 * 3_000 at [the shop](https://example.org/shop).
+
+## Duties
+
+- [x] Plants
+- [ ] Post
+  - [ ] Parcels
+
+> [!warning]
+> Mind the step
+
+| Who | Day |
+| ---: | --- |
+| Tom | Friday |
+| Ida | Monday |
+
+![flock](pkn:{picture})
+"""
+OLD = """\
+# Oven
+
+Heat it  __slowly__, and
+read [the manual][m]. %%ask Ben%%
+
+* [ ] Clean
+* [ ] Test
+
+|Resin|Hours|
+|-|-:|
+|Slow|24|
+|Fast|12|
+
+<<<<<<<
+Bake at 250 degrees.
+=======
+Bake at 210 degrees.
+>>>>>>>
+
+```mermaid
+graph LR
+  A --> B
+```
+
+<p align="center">Made by <b>us</b></p>
+
+Area: $r^2$ ![[Rules]]
+
+[m]: https://example.org/manual
+"""
+
+
+@contextmanager
+def writer(chromium: Browser, node: InsideNode, path: str, **options: Any) -> Iterator[Page]:
+    with closing(Visit(chromium, node, **options)) as visit:
+        go(visit.page, visit.page.url + path)
+        expect(visual(visit.page)).to_be_visible()
+        yield visit.page
+
+
+def published(page: Page, node: InsideNode, button: str) -> dict[str, Any]:
+    page.get_by_role("button", name=button, exact=True).click()
+    page.wait_for_url(lambda url: "/items/" in url and not url.endswith(("/edit", "/suggest")))
+    return dict(node.pkn("show", page.url.rpartition("/")[2]))
+
+
+def test_a_colleague_writes_a_page_without_markdown(chromium: Browser, tmp_path: Path) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    with running(anna, bruno):
+        anna.pkn("circle", "new", "aero")
+        bruno.pkn("join", anna.run("invite", "--circle", "aero").stdout.strip())
+        anna.publish("# Safety rules", "--to", "aero")
+        settle()
+        with writer(chromium, anna, "write?to=aero") as page:
+            keys = page.keyboard
+            keys.type("Kitchen\nAsk @Br")
+            expect(page.get_by_role("option", name="Bruno")).to_be_visible()
+            keys.type("\nfirst, and read [[Saf")
+            choose(page, "Safety rules")
+            keys.type(". It costs 2 * 3_000 at the shop.\n/head\nDuties\n/task\nPlants\nPost\n")
+            keys.press("Tab")
+            keys.type("Parcels\n\n\n/warn\nMind the step\n\n/table\n")
+            for words in ("Day", "Who", "What", "Monday", "Ida", "Tea", "Friday"):
+                keys.type(words)
+                keys.press("Tab")
+            keys.type("Tom")
+            page.get_by_role("button", name="Move or change this row").click()
+            assert Axe().run(page).response["violations"] == []
+            choose(page, "Move the row up")
+            keys.type(" /align r\n")
+            handle = page.get_by_role("button", name="Move or change this column")
+            handle.drag_to(visual(page).get_by_text("Day", exact=True))
+            caret_behind(page, "Tea")
+            keys.type(" /delete the c\n")
+            page.get_by_role("button", name="Add a row").click()
+            keys.press("Enter")
+            visual(page).evaluate(PASTE, list(photo("PNG")))
+            expect(visual(page).locator("img[src^=blob]")).to_be_visible()
+            keys.type("Typo")
+            keys.press("ControlOrMeta+z")
+            visual(page).get_by_role("checkbox").first.click()
+            select(page, "first")
+            page.get_by_role("button", name="Bold").click()
+            select(page, "the shop")
+            keys.press("ControlOrMeta+k")
+            keys.type("example.org/shop\n")
+
+            made = published(page, anna, "Publish for aero")
+            [picture] = (one["id"] for one in made["linked"] if one["name"] == "flock.png")
+            assert (made["title"], made["audience"]) == ("Kitchen", "aero")
+            assert made["text"] == NEW.format(picture=picture)
+            expect(page.locator(".prose")).to_contain_text("It costs 2 * 3_000")
+            scripts = page.evaluate("performance.getEntriesByType('resource').map((one) => one.name)")
+            assert not [one for one in scripts if "/built/" in one], "readers load none of the editor"
+
+
+def test_an_edit_changes_only_what_was_touched(chromium: Browser, tmp_path: Path) -> None:
+    anna = InsideNode("Anna", tmp_path)
+    with running(anna):
+        anna.publish("# Rules\n\nGloves on.")
+        item = anna.publish(OLD)
+        with writer(chromium, anna, f"items/{item}/edit", color_scheme="dark") as page:
+            keys, text = page.keyboard, visual(page)
+            expect(text.get_by_role("heading")).to_have_count(0)
+            for part in ("img[alt=Diagram]", "math", ".embed:has-text('Gloves on.')", "b:text-is('us')"):
+                expect(text.locator(part)).to_be_visible()
+            assert Axe().run(page).response["violations"] == []
+            expect(markdown(page)).to_have_value(OLD)
+            page.get_by_text("Visual", exact=True).click()
+
+            page.get_by_label("Title").fill("Big oven")
+            caret_behind(page, "Slow")
+            keys.type("er")
+            caret_behind(page, "Test")
+            keys.type("\nUse **it**")
+            text.get_by_role("button", name="Keep this").last.click()
+            text.locator("img[alt=Diagram]").click()
+            keys.type(" --> C")
+            text.locator("math").click()
+            keys.type("\nr^3\n")
+            expect(page.get_by_role("status").get_by_text("Saved")).to_be_visible()
+            new = OLD.replace("# Oven", "# Big oven").replace("Slow|", "Slower|").replace("r^2", "r^3")
+            new = new.replace("Test\n", "Test\n* [ ] Use **it**\n").replace("> B\n", "> B --> C\n")
+            new = new.replace("<<<<<<<\nBake at 250 degrees.\n=======\n", "").replace(">>>>>>>\n", "")
+
+            # An open fence would make code of the rest.
+            text.get_by_text("us", exact=True).click()
+            keys.type("\n\n```")
+            keys.press("ControlOrMeta+Enter")
+            expect(page.get_by_role("alert").get_by_text("Nothing was published.")).to_be_visible()
+            keys.press("ControlOrMeta+z")
+
+            # The last keys reach the draft although the page is left at once.
+            caret_behind(page, "Clean")
+            keys.type(" up")
+            page.reload()
+            expect(text).to_contain_text("Clean up")
+            expect(markdown(page)).to_have_value(new := new.replace("Clean", "Clean up"))
+            page.reload()
+            page.get_by_label("Text, in Markdown").fill(new := new.replace("24", "36"))
+            page.get_by_text("Visual", exact=True).click()
+            expect(text.get_by_role("cell", name="36")).to_be_visible()
+            made = published(page, anna, "Done")
+            assert (made["title"], made["hidden_comments"]) == ("Big oven", ["%%ask Ben%%"])
+            assert made["text"] == new
+
+
+def test_a_phone_takes_cells_files_and_other_alphabets(chromium: Browser, tmp_path: Path) -> None:
+    anna = InsideNode("Anna", tmp_path)
+    phone = {"viewport": {"width": 390, "height": 800}, "has_touch": True, "is_mobile": True}
+    with running(anna), writer(chromium, anna, "write?to=private", **phone) as page:
+        address, keys = page.url, page.keyboard
+        names = ("Rota (1).csv", "a_b&c.csv")
+        page.set_input_files(
+            "#files", [{"name": one, "mimeType": "text/csv", "buffer": one.encode()} for one in names]
+        )
+        made = published(page, anna, "Keep it for myself")
+        assert made["title"] == "Rota (1).csv and a_b&c.csv"
+        assert sorted(one["name"] for one in made["linked"]) == list(names)
+        assert made["text"].count("![") == 2
+
+        go(page, address)
+        visual(page).tap()
+        keys.insert_text("שלום עולם")
+        line = visual(page).evaluate("() => getSelection().getRangeAt(0).getBoundingClientRect().x")
+        assert line > 200, "the line begins at the right"
+        keys.press("Enter")
+        page.get_by_role("button", name="Insert", exact=True).tap()
+        choose(page, "Numbered list")
+        page.get_by_role("button", name="Bold").tap()
+        method = page.context.new_cdp_session(page)
+        for half in ("に", "にほ", "にほん"):
+            method.send(
+                "Input.imeSetComposition",
+                {"text": half, "selectionStart": len(half), "selectionEnd": len(half)},
+            )
+        method.send("Input.insertText", {"text": "日本"})
+        keys.type("\n\n")
+        cells = "<table><tr><td>Day</td><td>Who</td></tr><tr><td>Monday</td><td>Ida</td></tr></table>"
+        paste(visual(page), "Day\tWho\r\nMonday\tIda\r\n", cells)
+        assert page.evaluate("document.documentElement.scrollWidth") == 390
+        made = published(page, anna, "Keep it for myself")
+        assert made["text"].startswith("שלום עולם\n\n1. **日本**\n\n|")
+        expect(page.locator(".prose td")).to_have_text(["Monday", "Ida"])

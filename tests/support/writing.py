@@ -1,0 +1,53 @@
+"""The editor in a real browser."""
+
+from __future__ import annotations
+
+from playwright.sync_api import Locator, Page, expect
+
+_PASTE = """(place, formats) => {
+    const clipboardData = new DataTransfer();
+    for (const [type, content] of Object.entries(formats)) clipboardData.setData(type, content);
+    place.dispatchEvent(new ClipboardEvent("paste", { clipboardData, bubbles: true, cancelable: true }));
+}"""
+_SELECT = """(place, [words, collapses]) => new Promise((done) => {
+    const texts = document.createTreeWalker(place, NodeFilter.SHOW_TEXT);
+    while (texts.nextNode() && !texts.currentNode.data.includes(words));
+    const text = texts.currentNode, start = text.data.indexOf(words), end = start + words.length;
+    document.addEventListener("selectionchange", () => setTimeout(done), { once: true });
+    getSelection().setBaseAndExtent(text, collapses ? end : start, text, end);
+})"""
+
+
+def visual(page: Page) -> Locator:
+    return page.get_by_role("textbox", name="Text of the page")
+
+
+def markdown(page: Page) -> Locator:
+    """Switch to the Markdown editor, which the browser remembers, and return its field."""
+    if page.locator("form[data-mode]").get_attribute("data-mode") == "visual":
+        page.get_by_role("radiogroup", name="Editor").get_by_text("Markdown").click()
+    return page.get_by_label("Text, in Markdown")
+
+
+def select(page: Page, words: str) -> None:
+    visual(page).focus()
+    visual(page).evaluate(_SELECT, [words, False])
+
+
+def caret_behind(page: Page, words: str) -> None:
+    visual(page).focus()
+    visual(page).evaluate(_SELECT, [words, True])
+
+
+def paste(place: Locator, plain: str, html: str = "") -> None:
+    place.evaluate(_PASTE, {"text/plain": plain} | ({"text/html": html} if html else {}))
+
+
+def choose(page: Page, name: str) -> None:
+    page.get_by_role("listbox").get_by_role("option", name=name).first.click()
+
+
+def choose_readers(page: Page, name: str) -> None:
+    expect(page.locator("#readers.more")).to_be_visible()
+    page.locator("#readers summary").click()
+    page.get_by_role("radio", name=name).check()
