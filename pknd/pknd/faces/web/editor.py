@@ -99,10 +99,12 @@ class Sheet:
                 text = f"{text.rstrip()}\n\n{embedded(name, item)}\n".lstrip("\n")
         return text
 
-    async def publish_files(self) -> None:
+    async def publish_files(self) -> list[str]:
+        """Store the files, and return the warnings on them."""
         for upload in self._uploads:
             await upload.publish()
         await asyncio.to_thread(self._face.pending.remove, self.files)
+        return [said for upload in self._uploads for said in upload.warnings]
 
 
 Save = Callable[[Sheet], Awaitable[tuple[str, Sequence[str]]]]
@@ -119,7 +121,7 @@ async def submitted(request: web.Request, save: Save, template: str, **context: 
             context["preview"] = await preview_of(face, sheet.values, sheet.files)
         else:
             address, warnings = await save(sheet)
-            await sheet.publish_files()
+            warnings = (*warnings, *await sheet.publish_files())
             return face.saved(request, address, warnings, draft=sheet.values["draft"])
     except (DomainError, OSError) as error:
         context["refusal"], status = explained(error, request), 422
