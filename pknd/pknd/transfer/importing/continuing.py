@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from pkn_protocol.control.work import FileNote
@@ -20,7 +20,7 @@ from pknd.library.sources.planning import Plan
 from pknd.library.versions.editors import may_edit
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.sources.source_files import paths_of
+from pknd.storage.store.sources.source_files import paths_of, sources_of
 from pknd.transfer.importing.placing import Placing
 from pknd.transfer.importing.survey import Survey
 
@@ -47,7 +47,9 @@ def continue_items(
 ) -> Continuing:
     """Give unknown files the sources of the items that they continue; blocking. They need new plans."""
     found, fed = Continuing(), set(survey.items.values())
-    for number, item in _matches(db, survey, plans, placing):
+    matches = list(_matches(db, survey, plans, placing))
+    is_copy = _is_newer_copy(db, survey, plans, matches)
+    for number, item in matches:
         place = survey.files[number].file.path
         if item in fed or any(are_other_entries(one, place) for one in paths_of(db, {item})[item]):
             continue
@@ -60,13 +62,23 @@ def continue_items(
         said = FileNote(shown(one.file.path), _YOU if owner == people.me else people.name(owner)[0])
         is_present = owner != people.me and owner in people.members(state.circle or "")
         # Two of the user's folders may each have a README.md.
-        is_asked = is_present or file_of(db, item) is not None
+        is_asked = is_present or (not is_copy and file_of(db, item) is not None)
         if is_asked and not confirmed and (may_edit(state, people) or source.digest == one.file.digest):
             found.unconfirmed.append(said)
             continue
         one.source, one.before, survey.items[number] = source, state.audience, item
         found.matched[number] = said
     return found
+
+
+def _is_newer_copy(
+    db: sqlite3.Connection, survey: Survey, plans: Mapping[int, Plan], matches: Sequence[tuple[int, Cid]]
+) -> bool:
+    """Tell whether a wiki was imported from another folder: most pages have namesakes, and half are equal."""
+    pages = {at for at, plan in plans.items() if plan.as_page and not survey.files[at].is_shown}
+    matched = [(survey.files[at].file.digest, item) for at, item in matches if at in pages]
+    equal = sum(any(one.digest == digest for one in sources_of(db, item)) for digest, item in matched)
+    return not survey.keeps and len(matched) > max(1, len(pages) / 2) and 2 * equal >= len(matched)
 
 
 def leave_in_place(placing: Placing, continued: Mapping[int, FileNote]) -> None:

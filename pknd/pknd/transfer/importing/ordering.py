@@ -11,7 +11,7 @@ import asyncio
 import json
 import os
 import sqlite3
-from collections.abc import AsyncGenerator, Container, Sequence
+from collections.abc import AsyncGenerator, Callable, Container, Sequence
 from contextlib import aclosing
 from difflib import SequenceMatcher
 from functools import cache, partial
@@ -58,6 +58,9 @@ _NAVIGATION = "the navigation"
 _MOST_UNFILED = 15
 """So few pages are taken in at a glance, and folders would only hide them."""
 
+_Plan = tuple[Filing, bytes, tuple[str, ...]]
+"""Settings to write, and the note of the applied contents with its keys."""
+
 
 async def order_tree(
     env: Environment,
@@ -77,7 +80,8 @@ async def order_tree(
     def is_new(db: sqlite3.Connection, item: Cid | None) -> bool:
         return item is not None and (state := state_of(db, item)).owner == people.me and state.begun >= since
 
-    def plan(db: sqlite3.Connection, file: Path, held: Held, key: str) -> tuple[Filing, bytes] | None:
+    def plan(db: sqlite3.Connection, file: Path, held: Held) -> _Plan | None:
+        key = f"contents:{held.record.item_id.hex()}"
         new, noted = _chapters(db, store.files, file, held), get_setting(db, key)
         if not new or (packed := _packed(new)) == noted:
             return None
@@ -86,24 +90,28 @@ async def order_tree(
             listed = _chapters(db, store.files, file, theirs)
             noted = _packed([one._replace(item=None) if is_new(db, one.item) else one for one in listed])
         old = None if noted is None else _unpacked(noted)
-        return _Planner(db, people, env.now()).plan(held.record.audience, old, new), packed
+        return _Planner(db, people, env.now()).plan(held.record.audience, old, new), packed, (key,)
 
-    def plan_site(db: sqlite3.Connection, entries: Sequence[Entry], key: str) -> tuple[Filing, bytes] | None:
-        new, noted = [_chapter(db, survey, one) for one in entries], get_setting(db, key)
-        if not new or (packed := _packed(new)) == noted:
+    def plan_site(db: sqlite3.Connection, entries: Sequence[Entry], place: Path) -> _Plan | None:
+        new = [_chapter(db, survey, one, place) for one in entries]
+        if (first := next((one.item for one in new if one.item), None)) is None:
+            return None
+        # A newer copy may lie in another folder, or begin with another page.
+        keys = f"navigation:{first.hex()}", f"navigation:{_hash(str(place))}"
+        noted = get_setting(db, keys[0]) or get_setting(db, keys[1])
+        if (packed := _packed(new)) == noted:
             return None
         old = None if noted is None else _unpacked(noted)
-        return _Planner(db, people, env.now(), hides_labels=True).plan(None, old, new), packed
+        return _Planner(db, people, env.now(), hides_labels=True).plan(None, old, new), packed, keys
 
     def sections(db: sqlite3.Connection, entries: Sequence[Entry]) -> dict[Cid, str]:
-        chapters = [_chapter(db, survey, one) for one in entries]
+        chapters = [_chapter(db, survey, one, Path()) for one in entries]
         new = {one.item for one in chapters if one.item and is_new(db, one.item)}
         return _Planner(db, people, env.now()).sections(chapters, new) if new else {}
 
-    plans = {}
+    plans: list[Callable[[sqlite3.Connection], _Plan | None]] = []
     for place, entries in await asyncio.to_thread(_navigations, survey) if roots else ():
-        key = f"navigation:{_hash(str(place))}"
-        plans[key] = partial(plan_site, entries=entries, key=key)
+        plans.append(partial(plan_site, entries=entries, place=place))
         pages = [one.page for one in entries if one.page]
         if makes_folders and len(pages) > _MOST_UNFILED and len({page.parent for page in pages}) == 1:
             async with aclosing(
@@ -113,12 +121,11 @@ async def order_tree(
                     if isinstance(move, Progress):
                         yield move
     for file, held in await store.read(partial(_contents_in, roots=roots)):
-        key = f"contents:{held.record.item_id.hex()}"
-        plans[key] = partial(plan, file=file, held=held, key=key)
-    for key, work in plans.items():
+        plans.append(partial(plan, file=file, held=held))
+    for work in plans:
         if (planned := await store.read(work)) is None:
             continue
-        filing, applied = planned
+        filing, applied, keys = planned
         for said in await set_folders(store, publisher, filing.folders):
             yield FileNote(_NAVIGATION, said)
         async with aclosing(place_items(store, publisher, filing.items)) as steps:
@@ -127,7 +134,8 @@ async def order_tree(
                     yield step
                 else:
                     yield FileNote(_NAVIGATION, f'"{step.title}" keeps its position: {step.reason}')
-        await store.write(partial(put_setting, key=key, value=applied))
+        for key in keys:
+            await store.write(partial(put_setting, key=key, value=applied))
 
 
 class _Planner:
@@ -236,7 +244,7 @@ def _navigations(survey: Survey) -> list[tuple[Path, list[Entry]]]:
     return found
 
 
-def _chapter(db: sqlite3.Connection, survey: Survey, entry: Entry) -> Chapter:
+def _chapter(db: sqlite3.Connection, survey: Survey, entry: Entry, top: Path) -> Chapter:
     label = plain_label(entry.label)
     if entry.page is None:
         return Chapter(entry.depth, label)
@@ -245,7 +253,12 @@ def _chapter(db: sqlite3.Connection, survey: Survey, entry: Entry) -> Chapter:
     # An export knows an entry by its key, so its folder tells that it has moved.
     folder = "" if source is None or place == entry.page else entry.page.parent.name
     is_top = entry.page.parent in survey.unfolded.folders
-    return Chapter(entry.depth, label, f"{place}{'' if is_top else folder}", source.item if source else None)
+    return Chapter(
+        entry.depth,
+        label,
+        f"{str(place).removeprefix(str(top))}/{'' if is_top else folder}",
+        source.item if source else None,
+    )
 
 
 def _contents_in(db: sqlite3.Connection, roots: Sequence[Path]) -> list[tuple[Path, Held]]:

@@ -141,7 +141,8 @@ async def test_the_sections_of_a_large_wiki_become_folders(team, tmp_path):
     tree = f"Home, Days/nights[{', '.join(days)}], House[Rooms[Rooms, Shed, Hall, Attic], Keys], Other"
     assert await outline(team) == tree
     sidebar = "\n".join(lines).replace("[[Hall]]", "[[Hall]]\n  * [[Yard]]")
-    await brought(team, write(wiki, {"_Sidebar.md": sidebar, "Yard.md": "New", "Shed.md": "Changed"}))
+    newer = files | {"_Sidebar.md": sidebar, "Yard.md": "New", "Shed.md": "Changed"}
+    assert (await brought(team, write(tmp_path / "newer", newer)))["imported"] == 2
     assert await outline(team) == tree.replace("Hall", "Hall, Yard")
 
 
