@@ -137,7 +137,7 @@ async def test_a_member_continues_a_colleagues_pages_after_a_yes(ann, ben, tmp_p
         _, page = await browser.send("/folders", do="plan", path=str(his), to="team")
         assert 'name="continue"' in page and '<option value="page" selected>' in page
         _, page = await browser.send("/folders", do="follow", path=str(his), to="team", **{"continue": "yes"})
-        assert "continue 3 items" in page
+        assert "continue 3 pages" in page
     assert (await ben.daemon.transfer.folders.unfollow(str(his))).pages
     await settle()
     assert await tree(ann) == sorted([*before, "/hr pay.csv"])
