@@ -129,6 +129,11 @@ function closingLine(state: StateBlock, first: number, end: number, isHint: bool
   return null;
 }
 
+const diagram: Extent = (state, text, line, end) => {
+  const last = /^:{3,} *mermaid$/.test(text) ? closingLine(state, line, end, false) : null;
+  return last && last + 1;
+};
+
 export interface CalloutHead {
   kind: string;
   fold: string;
@@ -167,7 +172,7 @@ const callout: Rule = (state, line, end, silent) => {
   const kind = hint?.[1] ?? colons?.[1] ?? "info";
   const head = {
     kind,
-    fold: kind === "details" ? "-" : "",
+    fold: kind === "details" || kind === "spoiler" ? "-" : "",
     title: colons?.[2] ?? colons?.[3] ?? "",
     indent: 0,
   };
@@ -181,6 +186,7 @@ export function blockRules(markdown: MarkdownIt): void {
   ruler.before("table", "conflict", block("raw", "conflict", "<>", conflict), interrupting);
   ruler.before("table", "comments", comments);
   ruler.before("fence", "callout", callout, interrupting);
+  ruler.before("fence", "diagram", block("raw", "other", ":", diagram), interrupting);
   ruler.before("fence", "formula", block("formula", "", "$", formula));
   ruler.before("reference", "footnote", footnote, { alt: ["paragraph", "reference"] });
   ruler.before("html_block", "tab", block("raw", "other", "=<", tab), { alt: ["paragraph"] });

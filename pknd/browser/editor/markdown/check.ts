@@ -2,7 +2,7 @@
 // a block or a mark, or the place where one list of bullets ends and the next begins. So these do not count.
 
 import type { Node } from "prosemirror-model";
-import { wordsOf } from "./comments.ts";
+import { commentSpans, wordsOf } from "./comments.ts";
 import { read } from "./read.ts";
 import { writtenMarks } from "./schema.ts";
 
@@ -118,23 +118,32 @@ function entriesOf(...blocks: Node[]): Entry[] {
   return entries;
 }
 
-function commentsIn(parent: Node): { words: string; pos: number }[] {
-  const found: { words: string; pos: number }[] = [];
+/** Reduce a comment to what all its spellings share. */
+const gistOf = (comment: string) => wordsOf(comment).replace(/[\s<!>%-]/g, "");
+
+function commentsIn(parent: Node): { text: string; pos: number }[] {
+  const found: { text: string; pos: number }[] = [];
   parent.descendants(({ type, attrs }, pos) => {
-    if (type.name === "comment")
-      found.push({ words: collapsed(wordsOf(attrs.text).replaceAll("-", "")), pos });
+    if (type.name === "comment") found.push({ text: attrs.text, pos });
   });
-  return found.filter(({ words }) => /[^<!>% ]/.test(words));
+  return found;
 }
 
-/** Find a hidden comment of `seen` that `readBack` lacks. */
-export function lostComment(seen: Node, readBack: Node): Difference | null {
-  const kept = new Set(commentsIn(readBack).map(({ words }) => words));
-  const lost = commentsIn(seen).find(({ words }) => !kept.has(words));
-  return lost ? { pos: lost.pos, seen: lost.words.slice(0, SHOWN_CHARS), read: "" } : null;
+/** List the comments of a document that other people would get with its text. */
+export function exposedComments(doc: Node, written: string): { text: string; pos: number }[] {
+  const comments = commentsIn(doc);
+  const spans = comments.length ? commentSpans(written) : [];
+  const hidden = new Map<string, number>();
+  for (const gist of spans.map((span) => gistOf(written.slice(...span))))
+    hidden.set(gist, (hidden.get(gist) ?? 0) + 1);
+  return comments.filter(({ text }) => {
+    const [gist, left] = [gistOf(text), hidden.get(gistOf(text)) ?? 0];
+    hidden.set(gist, left - 1);
+    return gist !== "" && left < 1;
+  });
 }
 
-/** Find the first place where a document differs from the one that was read from its text. */
+/** Find the first place where the visible part of a document differs from the one that was read from its text. */
 export function differenceOf(seen: Node, readBack: Node): Difference | null {
   const [ours, theirs] = [seen.children, readBack.children];
   let [head, i, j, pos] = [0, ours.length, theirs.length, 0];
@@ -148,5 +157,5 @@ export function differenceOf(seen: Node, readBack: Node): Difference | null {
     const place = pos + ((wanted[at] ?? wanted.at(-1))?.offset ?? 0);
     return { pos: Math.min(place, seen.content.size - 1), seen: words(wanted[at]), read: words(got[at]) };
   }
-  return lostComment(seen, readBack);
+  return null;
 }

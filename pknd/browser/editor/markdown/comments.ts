@@ -190,6 +190,10 @@ export function wordsOf(comment: string): string {
   return comment.slice(comment[0] === "%" ? 2 : 4).replace(comment[0] === "%" ? /%%$/ : /-->$/, "");
 }
 
+/** Spell a comment in HTML's way, which depends least on its surroundings. */
+export const asHtml = (comment: string) =>
+  `<!--${wordsOf(comment).replace(/(?<=<!)-+(?=-)|-+(?=->)|^(?=-?>)/g, " ")}-->`;
+
 /** Two rare signs of punctuation enclose a stand-in's number. */
 export const OPEN = "\u2e00";
 export const STAND_IN = /\u2e00(\d+)\u2e01/g;

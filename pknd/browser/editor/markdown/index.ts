@@ -1,12 +1,15 @@
 // Markdown as the editor's document, and back. Saving changes only the lines that an edit touched.
 
 import { Fragment, type Node } from "prosemirror-model";
-import { type Difference, differenceOf } from "./check.ts";
+import { Transform } from "prosemirror-transform";
+import { type Difference, differenceOf, exposedComments } from "./check.ts";
+import { asHtml } from "./comments.ts";
 import type { Line } from "./origin.ts";
 import { Pairing } from "./pairing.ts";
 import { expanded, type Reading, read } from "./read.ts";
 import { schema } from "./schema.ts";
 import { Writer } from "./write.ts";
+import type { Writing } from "./write-leaves.ts";
 
 export type { Difference } from "./check.ts";
 export { isSafeAddress, schema, toneOf } from "./schema.ts";
@@ -29,6 +32,7 @@ export class Source {
   readonly doc: Node;
   private readonly reading: Reading;
   private readonly pairing: Pairing;
+  private writing?: Writing & { definitions: string };
 
   constructor(readonly text: string) {
     this.reading = read(text);
@@ -39,11 +43,29 @@ export class Source {
   /** Write an edited document. Only changed blocks are read back, which is cheap enough for drafts. */
   write(doc: Node, afresh: ReadonlySet<Node> = new Set()): string {
     if (doc.eq(this.doc)) return this.text;
+    const text = this.written(doc, afresh);
+    const exposed = exposedComments(doc, text);
+    if (!exposed.length) return text;
+    // Signs in other blocks can undo a comment. Nothing can undo one that begins the text.
+    const change = new Transform(doc);
+    const start = doc.child(0).attrs.kind === "front_matter" ? doc.child(0).nodeSize : 0;
+    for (const { pos } of exposed.toReversed()) change.delete(pos, pos + 1);
+    const moved = exposed.map((one) => schema.node("comment", { text: asHtml(one.text) }));
+    return this.written(
+      change.insert(change.mapping.map(start), schema.node("paragraph", null, moved)).doc,
+      afresh,
+    );
+  }
+
+  private written(doc: Node, afresh: ReadonlySet<Node>): string {
     const { root, masks } = this.reading;
     const definitions = definitionsIn(doc);
     const areNew = definitions !== definitionsIn(this.doc);
-    const { references } = areNew ? read(definitions) : this.reading;
-    const writer = new Writer(this.pairing, { masks, references }, areNew, afresh);
+    if (this.writing?.definitions !== definitions) {
+      const { references } = areNew ? read(definitions) : this.reading;
+      this.writing = { definitions, masks, references, spelled: new WeakMap() };
+    }
+    const writer = new Writer(this.pairing, this.writing, areNew, afresh);
     return this.textOf(writer.content({ node: doc, origin: root, donors: [] }));
   }
 

@@ -9,8 +9,12 @@ const DESTINATION = /\((?:https?:\/\/|[#/]|[^\s()]{1,1000}\.[a-z]{2,5}[#)])/y;
 const MARKED = /==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==/y;
 const FORMULA =
   /(?<!\d)(?:\$\$(?!\$)((?:\\.|[^\\$]|\$(?!\$))+)\$\$|\$(?![\s$])((?:\\.|[^\\$])+)(?<!\s)\$)(?!\d)/sy;
+/** `$HOME/$USER` is no formula. */
+const VARIABLES =
+  /\$(?:\{\w+\}|[A-Z_][A-Z0-9_]+|[a-z_]{3,}(?=[/:]))(?:[^\s$]{0,200}?[/:\\.,;=_-]|(?<=\}))?\$(?=\{\w+\}|[A-Za-z_]\w)/y;
 const FOOTNOTE = /\[\^[^\]\s]+\]|\^\[(?:[^[\]]|\[[^[\]]*\])*\]/y;
-const ANCHOR = /\{:? ?#[\w.:-]+[^{}]*\}$|(?:(?<!\S)|(?<=\]\]))\^[A-Za-z0-9-]+$/y;
+const ANCHOR =
+  /\{:? ?#[\w.:-]+[^{}]*\}$|(?<!\S)\{:? ?\.[\w-][^{}\n]{0,200}\}$|(?:(?<!\S)|(?<=\]\]))\^[A-Za-z0-9-]+$/y;
 const ATTRIBUTES = /(?<=[)\]*`])\{:? ?(?:[.#][\w-]|[\w-]+=)[^{}\n]{0,200}\}/y;
 const ADDRESS = /(?<=(?:^|[\s*_~(])https?):\/\/[\p{L}\p{N}][^\s<\u2e00]*/uy;
 /** Destinations that CommonMark refuses: a file's name with spaces, a template's tag, a picture's size. */
@@ -52,7 +56,9 @@ const marked: Rule = (state, silent) => {
 };
 
 const formula: Rule = (state, silent) =>
-  state.src[state.pos] === "$" && take(state, silent, "math", match(FORMULA, state));
+  state.src[state.pos] === "$" &&
+  !match(VARIABLES, state) &&
+  take(state, silent, "math", match(FORMULA, state));
 
 /** Keep footnotes, anchors and the attributes of site generators as they are written. */
 const kept: Rule = (state, silent) => {

@@ -47,9 +47,9 @@ export class Origin {
   }
 
   /** Return the signs that this block puts before a line. */
-  margin(line: number | undefined): string | undefined {
+  margin(line: number): string | undefined {
     this.margins ??= this.findMargins();
-    return line === undefined ? undefined : this.margins[line - this.from];
+    return this.margins[line - this.from];
   }
 
   private findMargins(): string[] {

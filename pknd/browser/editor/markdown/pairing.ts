@@ -44,7 +44,8 @@ export class Pairing {
 
   /** Find an equal block anywhere, as after a move. */
   private moved(node: Node): Origin | undefined {
-    if (!node.textContent || node.type.name === "callout_title") return undefined;
+    // The lines of an origin have spaces for the tabs that begin them, which would change code.
+    if (!/^[^\t]+$/.test(node.textContent) || node.type.name === "callout_title") return undefined;
     this.everywhere ??= new Map(
       [...within(this.root)].reverse().map((one) => [this.numberOf(one.node), one]),
     );

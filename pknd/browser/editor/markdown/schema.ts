@@ -14,7 +14,7 @@ export const RAW_KINDS = ["front_matter", "html", "definition", "footnote", "con
 export const TAGS = ["u", "sub", "sup", "kbd", "small", "ins"];
 
 const TONES = {
-  note: "note info todo abstract summary tldr example quote cite question help faq seealso details",
+  note: "note info todo abstract summary tldr example quote cite question help faq seealso details spoiler",
   tip: "tip hint success check done",
   warning: "warning important caution attention danger error bug failure fail missing",
 };

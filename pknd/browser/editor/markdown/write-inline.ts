@@ -1,7 +1,7 @@
 // The content of an edited paragraph, heading or cell as Markdown. Words that were there before keep their spelling.
 
 import type { Mark, Node } from "prosemirror-model";
-import { OPEN, wordsOf } from "./comments.ts";
+import { asHtml, OPEN } from "./comments.ts";
 import { type Context, markdown } from "./dialect.ts";
 import { matches } from "./diff.ts";
 import { ALPHANUMERIC, needsEscape, signsOf, spellAtom } from "./escapes.ts";
@@ -106,13 +106,14 @@ interface Range extends Span {
   to: number;
 }
 
-function withSigns(texts: string[], ranges: Range[]): string[] {
-  const framed = [...texts];
-  for (const { from, to, open, close } of ranges.toReversed()) {
-    framed[from] = open + framed[from];
-    framed[to - 1] += close;
+/** Collect the signs of marks before and behind each unit. */
+function signsAround(count: number, ranges: Range[]): [opening: string[], closing: string[]] {
+  const [opening, closing] = [new Array<string>(count).fill(""), new Array<string>(count).fill("")];
+  for (const { from, to, open, close } of ranges) {
+    opening[from] += open;
+    closing[to - 1] = close + closing[to - 1];
   }
-  return framed;
+  return [opening, closing];
 }
 
 class Speller {
@@ -134,9 +135,7 @@ class Speller {
     const old = fits ? unit.spelling : undefined;
     if (isComment(unit)) {
       const { text } = unit.node.attrs;
-      return (
-        old ?? masks.standIn(afresh ? `<!--${wordsOf(text).replace(/-(?=->)|(?<=<!)-(?=-)/g, "")}-->` : text)
-      );
+      return old ?? masks.standIn(afresh ? asHtml(text) : text);
     }
     if (!isBreak(unit)) return old ?? masks.guard(unit.isCharacter ? unit.key : spellAtom(unit.node));
     // Two spaces make no break on an empty line, and a backslash makes none at the end.
@@ -154,20 +153,18 @@ class Speller {
     return inside;
   }
 
-  private escaped(ranges: Range[]): string[] {
+  private escaped(opening: string[], closing: string[]): string[] {
     const { units, texts, attempt } = this;
     const addresses = this.addresses();
-    const framed = withSigns(texts, ranges);
+    const framed = texts.map((text, at) => opening[at] + text + closing[at]);
     return texts.map((text, at) => {
       if (!units[at].isCharacter || text.length > 1 || ALPHANUMERIC.test(text)) return text;
       if (addresses.has(at) && !attempt.afresh) return text;
       if (addresses.has(at) && text === ":") return "\\:";
       if (units[at].spelling !== undefined && attempt.escaped !== "all") return text;
-      const before = framed.slice(Math.max(0, at - NEAR_UNITS), at).join("");
-      const after = framed.slice(at + 1, at + NEAR_UNITS).join("");
-      const thoroughly = attempt.escaped !== "none";
-      const isAtEdge = thoroughly && framed[at] !== text && "*_=".includes(text);
-      return isAtEdge || needsEscape(text, before, after, thoroughly) ? `\\${text}` : text;
+      const before = framed.slice(Math.max(0, at - NEAR_UNITS), at).join("") + opening[at];
+      const after = closing[at] + framed.slice(at + 1, at + NEAR_UNITS).join("");
+      return needsEscape(text, before, after, attempt.escaped !== "none") ? `\\${text}` : text;
     });
   }
 
@@ -231,7 +228,10 @@ class Speller {
 
   spell(): string {
     const ranges = this.ranges(0, this.units.length, [], []);
-    return withSigns(this.escaped(ranges), ranges).join("");
+    const [opening, closing] = signsAround(this.units.length, ranges);
+    return this.escaped(opening, closing)
+      .map((text, at) => opening[at] + text + closing[at])
+      .join("");
   }
 }
 

@@ -1,7 +1,7 @@
 // Blocks without blocks in them as lines: paragraphs, headings, titles, code and source.
 
 import type { Node } from "prosemirror-model";
-import { differenceOf, inlineForm, lostComment } from "./check.ts";
+import { differenceOf, inlineForm } from "./check.ts";
 import { commentSpans, Masks, OPEN, withoutStandIns } from "./comments.ts";
 import type { Context } from "./dialect.ts";
 import { matchTexts } from "./diff.ts";
@@ -11,6 +11,19 @@ import { CALLOUT, read } from "./read.ts";
 import { readInline } from "./read-inline.ts";
 import { schema } from "./schema.ts";
 import { type Earlier, spellings } from "./write-inline.ts";
+
+/** A context that remembers spellings. Else each draft would spell and read all new text again. */
+export interface Writing extends Context {
+  spelled: WeakMap<Node, { key: string; text: string }>;
+}
+
+function remembered(node: Node, circumstances: unknown, { spelled }: Writing, spell: () => string): string {
+  const key = JSON.stringify(circumstances);
+  const known = spelled.get(node);
+  const text = known?.key === key ? known.text : spell();
+  spelled.set(node, { key, text });
+  return text;
+}
 
 const textsOf = (lines: Line[]) => lines.map(({ text }) => text);
 
@@ -29,36 +42,38 @@ export function framing(origin: Origin): [head: string, words: string, tail: str
 }
 
 /** Take the first spelling that `reads` back, with its comments and as other people get it. Else take the last. */
-function firstSound(
-  offers: Iterable<string>,
-  { masks }: Context,
-  reads: (text: string, whole: boolean) => boolean,
-) {
+function firstSound(offers: Iterable<string>, { masks }: Context, reads: (text: string) => boolean) {
   let offer = "";
   for (offer of offers) {
-    if (!reads(masks.unmask(offer), true)) continue;
+    if (!reads(masks.unmask(offer))) continue;
     if (!offer.includes(OPEN) || masks.split(offer).length === 1) break;
     const shared = offer
       .replace(/^[ \t]*(?:\u2e00\d+\u2e01[ \t]*)+$\n?/gm, "")
       .replace(/^(?:\u2e00\d+\u2e01 ?)+/gm, "");
-    if (reads(withoutStandIns(shared), false)) break;
+    if (reads(withoutStandIns(shared))) break;
   }
   return offer;
 }
 
-/** Spell the paragraphs of a cell, or a callout's title, as a part of a line. */
-export function writePhrase(paragraphs: readonly Node[], earlier: Earlier, context: Context): string {
+function spellPhrase(paragraphs: readonly Node[], earlier: Earlier, context: Context): string {
   const content = paragraphs.flatMap((one, index) => [
     ...(index ? [schema.node("hard_break")] : []),
     ...one.children,
   ]);
   const wanted = schema.nodes.paragraph.create(null, content);
-  return firstSound(spellings(content, earlier, context, true), context, (text, whole) => {
+  return firstSound(spellings(content, earlier, context, true), context, (text) => {
     const masks = new Masks();
-    const masked = masks.mask(`| ${text}`).slice(2).trim();
+    const masked = masks.mask(`| ${text} |`).slice(2, -2).trim();
     const got = schema.nodes.paragraph.create(null, readInline(masked, { ...context, masks }));
-    return inlineForm(got) === inlineForm(wanted) && !(whole && lostComment(wanted, got));
+    return inlineForm(got) === inlineForm(wanted);
   });
+}
+
+/** Spell a cell or a callout's title as a part of a line. */
+export function writePhrase(node: Node, earlier: Earlier, context: Writing): string {
+  return remembered(node, earlier, context, () =>
+    spellPhrase(node.isTextblock ? [node] : node.children, earlier, context),
+  );
 }
 
 function* framedSpellings(node: Node, origin: Origin | undefined, earlier: Earlier, context: Context) {
@@ -85,13 +100,13 @@ export function writeText(
   node: Node,
   origin: Origin | undefined,
   earlier: Earlier,
-  context: Context,
+  context: Writing,
 ): Line[] {
   const wanted = schema.nodes.doc.create(null, node);
-  const text = firstSound(framedSpellings(node, origin, earlier, context), context, (offer, whole) => {
-    const difference = differenceOf(wanted, read(offer, context.references).root.node);
-    return !difference || (!whole && wanted.nodeAt(difference.pos)?.type.name === "comment");
-  });
+  const reads = (offer: string) => !differenceOf(wanted, read(offer, context.references).root.node);
+  const text = remembered(node, [origin?.from, earlier], context, () =>
+    firstSound(framedSpellings(node, origin, earlier, context), context, reads),
+  );
   if (!text) return [];
   // Only a further line may lack the margin of its quotation or list, so the first one stays the first.
   const [first, ...others] = text.split("\n");

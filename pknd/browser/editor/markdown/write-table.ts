@@ -2,11 +2,11 @@
 
 import type { Node } from "prosemirror-model";
 import { inlineForm } from "./check.ts";
-import type { Context } from "./dialect.ts";
 import { matchTexts } from "./diff.ts";
 import { escapeLineStart } from "./escapes.ts";
 import type { Line, Origin } from "./origin.ts";
-import { writePhrase } from "./write-leaves.ts";
+import { schema } from "./schema.ts";
+import { type Writing, writePhrase } from "./write-leaves.ts";
 
 /** A row's source: its cells with their padding, and the bars at its ends. */
 interface Row {
@@ -51,7 +51,7 @@ export function writeTable(
   table: Node,
   origin: Origin | undefined,
   rows: (Origin | undefined)[],
-  context: Context,
+  context: Writing,
   isKept: (source: string) => boolean,
 ): Line[] {
   const width = Math.max(1, ...table.children.map((row) => row.childCount));
@@ -75,17 +75,18 @@ export function writeTable(
     if (line && fits && from?.node.content.eq(row.content) && isKept(line.text)) return line;
     const found = from?.parent === origin ? columns : columnsOf(row, from?.node);
     const cells = Array.from({ length: width }, (_, at) => {
-      const paragraphs = row.maybeChild(at)?.children ?? [];
-      const isEqual = (one: Node) => row.maybeChild(at)?.content.eq(one.content);
+      const cell = row.maybeChild(at) ?? schema.nodes.table_cell.create();
+      const isEqual = (one: Node) => cell.content.eq(one.content);
       const old = from?.node.maybeChild(found[at]);
       const source =
         like.cells[old && isEqual(old) ? found[at] : (from?.node.children.findIndex(isEqual) ?? -1)];
       if (source?.trim() && isKept(source)) return source;
       const sources = line ? [(like.cells[found[at]] ?? "").trim().replaceAll("\\|", "|")] : [];
-      const words = writePhrase(paragraphs, { sources, isSameBlock: true }, context).replaceAll("|", "\\|");
+      const words = writePhrase(cell, { sources, isSameBlock: true }, context).replaceAll("|", "\\|");
+      const own = like.cells[found[at]];
       return padded(
         words,
-        isAligned ? rule.cells[columns[at]]?.replace(/^\S|\S$/g, " ") : like.cells[found[at]],
+        isAligned && !(line && own) ? rule.cells[columns[at]]?.replace(/./g, " ") : own,
         isAligned,
       );
     });

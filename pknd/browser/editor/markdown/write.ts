@@ -1,10 +1,9 @@
 // A document as lines. A block that equals one of the opened text gets that block's lines.
 
 import type { Node } from "prosemirror-model";
-import type { Context } from "./dialect.ts";
 import { BOX, type Line, MARKER, type Origin } from "./origin.ts";
 import type { Pair, Pairing } from "./pairing.ts";
-import { framing, writePhrase, writeSource, writeText } from "./write-leaves.ts";
+import { framing, type Writing, writePhrase, writeSource, writeText } from "./write-leaves.ts";
 import { writeTable } from "./write-table.ts";
 
 interface Written extends Pair {
@@ -18,15 +17,14 @@ const markerOf = (line?: Line) => MARKER.exec(line?.text ?? "");
 /** Tell whether a block's first line ends a paragraph directly above it. */
 const interrupts = ({ text }: Line) => /^ {0,3}(?:(?:[-*+]|1[.)]) +\S|```|~~~|#{1,6} |>)/.test(text);
 
-/** Put a margin before lines: the one that they had in `origin`, or else `fresh`. */
+/** Put a margin before lines. An unchanged one gets the margin that it had in `origin`, which may be none. */
 function withMargin(lines: Line[], fresh: string, origin?: Origin): Line[] {
   return lines.map((line) => {
-    const old =
-      line.from === origin?.from && origin?.kind === "list_item" ? undefined : origin?.margin(line.from);
-    const [before] =
-      old === undefined || line.from === undefined ? [] : (origin?.content(line.from, line.from + 1) ?? []);
-    const fits = before && (before.text === line.text || (before.text.trim() && line.text && !line.literal));
-    return { ...line, text: (fits ? old : line.text ? fresh : fresh.trimEnd()) + line.text };
+    const { from = -1, text } = line;
+    const hadMarker = from === origin?.from && origin.kind === "list_item";
+    const old = hadMarker ? undefined : origin?.margin(from);
+    const isUnchanged = old !== undefined && origin?.content(from, from + 1)[0].text === text;
+    return { ...line, text: (isUnchanged ? old : text ? fresh : fresh.trimEnd()) + text };
   });
 }
 
@@ -50,7 +48,7 @@ export class Writer {
    */
   constructor(
     private readonly pairing: Pairing,
-    private readonly context: Context,
+    private readonly context: Writing,
     private readonly hasNewDefinitions: boolean,
     private readonly afresh: ReadonlySet<Node>,
   ) {}
@@ -82,6 +80,7 @@ export class Writer {
       if (lines.length) written.push({ ...pair, lines });
     }
     const [first, last] = [origin?.children[0], origin?.children.at(-1)];
+    if (origin?.kind === "doc" && !first && !written.length) return origin.lines();
     if (!origin || !first || !last) return this.joined(written, node);
     const lead =
       origin.kind === "list_item" && written[0]?.origin !== first
@@ -130,7 +129,8 @@ export class Writer {
     const isTitle = above.node.type.name === "callout_title";
     if (old?.length || (old && this.isUntouched(above) && this.isUntouched(below))) return old;
     const endsOpenly = isParagraph(above.node) || isTitle;
-    if (old && above.origin?.kind !== "comments" && !(endsOpenly && isList(below.node))) return old;
+    const wasHidden = above.origin?.kind === "comments" && !this.isUntouched(above);
+    if (old && !wasHidden && !(endsOpenly && isList(below.node))) return old;
     if (isTitle && isParagraph(below.node)) return [];
     const isTight = old || (parent.type.name === "list_item" && isList(below.node));
     return isTight && endsOpenly && interrupts(below.lines[0]) ? [] : [BLANK];
@@ -187,7 +187,7 @@ export class Writer {
     // Other dialects are kept only while their first line is.
     const quoted = origin?.indent === undefined ? origin : undefined;
     const [head, source] = quoted && old ? framing(old) : [];
-    const words = writePhrase([title], { sources: source ? [source] : [], isSameBlock: true }, this.context);
+    const words = writePhrase(title, { sources: source ? [source] : [], isSameBlock: true }, this.context);
     const signs = hasOldHead && head ? head.trimEnd() : `[!${node.attrs.kind}]${node.attrs.fold}`;
     const first = isUntouched
       ? old.lines()

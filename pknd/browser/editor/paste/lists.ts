@@ -29,7 +29,7 @@ function nested(entries: Entry[]): Node[] {
       ...nested(entries.slice(at + 1, end)),
     ]);
     const list = lists.at(-1);
-    const startsAgain = entry.isOrdered && entry.number === 1;
+    const startsAgain = entry.isOrdered && entry.number === 1 && entry.level === list?.first.level;
     if (list?.first.isOrdered === entry.isOrdered && !startsAgain) list.items.push(item);
     else lists.push({ first: entry, items: [item] });
   }

@@ -1,0 +1,125 @@
+"""The visual editor keeps the source, reads it as the daemon does, and converts what is pasted."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Browser, Page
+
+from pknd.formats.capture.syntax.comments import comments_in
+from tests.browser.readings import HAS_PACKAGES, bundled, disagreement, run_node
+from tests.support.chromium import chromium as chromium
+
+pytestmark = pytest.mark.skipif(not HAS_PACKAGES, reason="needs Node and the packages of `npm ci`")
+HERE = Path(__file__).parent
+
+
+def _run(name: str, folder: Path, *arguments: str) -> str:
+    script = folder / "script.cjs"
+    script.write_text(bundled(HERE / name), encoding="utf-8")
+    return run_node(str(script), *arguments)
+
+
+def test_an_edit_changes_only_what_it_touched(tmp_path: Path) -> None:
+    assert "fail 0" in _run("markdown.test.ts", tmp_path)
+
+
+@pytest.mark.parametrize("count", [150, pytest.param(2000, marks=pytest.mark.long)])
+def test_the_daemon_renders_and_hides_what_the_editor_does(tmp_path: Path, count: int) -> None:
+    made = json.loads(_run("agreement.ts", tmp_path, str(count)))
+    assert [(text, found) for text, found in made["commented"] if list(comments_in(text)) != found] == []
+    assert [(words, text) for text, read in made["edited"] if (words := disagreement(text, read))] == []
+
+
+def _word_entry(level: int, sign: str, words: str) -> str:
+    return (
+        f"<p class=MsoListParagraph style='text-indent:-18pt;mso-list:l0 level{level} lfo1'>"
+        f"<![if !supportLists]><span style='mso-list:Ignore'>{sign}<span>&nbsp;&nbsp; </span></span>"
+        f"<![endif]>{words}<o:p></o:p></p>\n"
+    )
+
+
+def _docs(words: str, style: str = "") -> str:
+    return f'<span style="font-weight:400;white-space:pre-wrap;{style}">{words}</span>'
+
+
+PNG = "89504e470d0a1a0a"
+WORD = (
+    "<html><head><style><!-- p.MsoNormal {margin:0} --></style></head><body><h1><b>Rota</b></h1>"
+    "<p class=MsoNormal>Ask <b>Ida\nfirst</b> or <a href='https://example.org/a'><u>read</u></a>.</p>"
+    "<p class=MsoNormal><o:p>&nbsp;</o:p></p>"
+    + _word_entry(1, "3.", "Water")
+    + _word_entry(2, "o", "<i>ferns</i>")
+    + _word_entry(1, "4.", "Post")
+    + "<p><img src='file:///C:/Temp/clip_image002.png' alt='Plan'></p>"
+)
+DOCS = (
+    f'<b style="font-weight:normal" id="docs-internal-guid-1"><h2>{_docs("Plan")}</h2>'
+    f"<p>{_docs('Very ', 'font-weight:700')}{_docs('old', 'text-decoration:line-through')} "
+    f'<a href="https://www.google.com/url?q=https://example.org/&amp;sa=D">{_docs("site")}</a></p><br>'
+    f'<ul><li aria-level="1"><p>{_docs("one")}</p></li><ol><li aria-level="2"><p>{_docs("two")}</p></li></ol>'
+    f'<li role="checkbox" aria-checked="true" aria-level="1"><p>{_docs("done")}</p></li></ul></b>'
+)
+SHEET = (
+    "<style>.xl65 {font-weight:700}</style><table><tr><td colspan=2>Week</td><td>Who</td></tr>"
+    "<tr><td rowspan=2>1</td><td>Mon</td><td class=xl65>Ida</td></tr>"
+    "<tr><td>a|b</td><td><ul><li>Tom<li>Eva</ul></td></tr></table>"
+)
+WEB = (
+    "<p onclick='window.ran = 1'>*Not* <a href='javascript:window.ran = 1'>here</a> "
+    "<img src='https://example.org/a.png' alt='Map' onerror='window.ran = 1'><script>window.ran = 1</script>"
+    "<span style='display:none'>unseen</span></p><link rel=stylesheet href='https://example.org/a.css'>"
+    "<blockquote><ul><li>a<ul><li>b</ul></ul></blockquote>"
+    "<pre><code class=language-py>if a:\n  b\n</code></pre>"
+)
+PASTES = [
+    (
+        {"text/html": WORD, "text/rtf": rf"{{\pict\picw9\pngblip {PNG}}}"},
+        "# Rota\n\nAsk **Ida first** or [read](https://example.org/a).\n\n3. Water\n   - *ferns*\n4. Post\n\n"
+        "![Plan](data:image/png;base64,iVBORw0KGgo=)\n",
+    ),
+    (
+        {"text/html": DOCS},
+        "## Plan\n\n**Very** ~~old~~ [site](https://example.org/)\n\n- one\n  1. two\n- [x] done\n",
+    ),
+    (
+        {"text/html": SHEET},
+        "| Week |  | Who |\n| --- | --- | --- |\n| 1 | Mon | **Ida** |\n|  | a\\|b | • Tom<br>• Eva |\n",
+    ),
+    (
+        {"text/html": WEB},
+        "\\*Not\\* here [Map](https://example.org/a.png)\n\n> - a\n>   - b\n\n```py\nif a:\n  b\n```\n",
+    ),
+    ({"text/plain": 'A\tB\r\n"x\n""y"""\t\r\n'}, '| A | B |\n| --- | --- |\n| x<br>"y" |  |\n'),
+    ({"text/plain": "## A\n\n* **b** [[c]]\n"}, "## A\n\n- **b** [[c]]\n"),
+    ({"text/plain": "Ida Berg\nMain Street 1"}, "Ida Berg\\\nMain Street 1\n"),
+]
+
+
+@pytest.fixture
+def tab(chromium: Browser) -> Iterator[Page]:
+    """An empty page with the paste plugin. It must neither load nor run anything."""
+    tab, requests = chromium.new_context(offline=True).new_page(), list[str]()
+    tab.on("request", lambda request: requests.append(request.url))
+    tab.evaluate(bundled(HERE / "paste-page.ts", "browser"))
+    yield tab
+    assert (tab.evaluate("window.ran"), requests) == (None, [])
+
+
+def test_pasting_keeps_the_structure_and_copying_keeps_comments_private(tab: Page) -> None:
+    for formats, expected in PASTES:
+        assert tab.evaluate("formats => pasted(formats)", formats) == expected
+    assert tab.evaluate("() => pasted({'text/plain': ' and *b*'}, '- a')") == "- a and *b*"
+    assert tab.evaluate("() => pasted({'text/html': '<ul><li>b</ul>'}, 'a')") == "a\n\n- b"
+
+    text = "> [!tip]- A\n> b %%secret%% [[c|d]] ![e](f.png)\n\n- [x] $g$\n\n<hr>\n"
+    copied = tab.evaluate("text => copied(text)", text)
+    assert "secret" not in copied["text/plain"]
+    assert tab.evaluate("formats => pasted(formats)", copied) == text
+
+    in_form = "formats => pastedInForm(formats)"
+    assert tab.evaluate(in_form, {"text/plain": "A\tB\n1\t2"}) == "| A | B |\n| --- | --- |\n| 1 | 2 |"
+    assert tab.evaluate(in_form, {"text/html": "<p>*a*</p>", "text/plain": "*a*"}) is None
