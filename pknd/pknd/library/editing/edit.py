@@ -22,6 +22,7 @@ from pknd.formats.capture.notes.texts import capture_html
 from pknd.formats.capture.notes.typed_fields import unsaved_fields
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.excerpts import clipped
+from pknd.formats.capture.syntax.headings import retitled
 from pknd.formats.capture.syntax.html import title_and_text
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.contents.hidden_comments import own_text
@@ -49,6 +50,11 @@ def edited(
     captured = (
         with_circle(_written(item, request), view, was) if written else _unchanged(store, held, item, view.me)
     )
+    if request.title and held.record.kind == ItemKind.PAGE and captured.media_type == "text/markdown":
+        # The old title would show as a heading below the new one.
+        text = retitled(captured.text or "", item.title, request.title)
+        if captured.data is not None and text != captured.text:
+            captured = replace(captured, text=text, data=text.encode(), size=len(text.encode()))
     if captured.audience not in (None, was):
         raise DomainError(
             ErrorCode.CONFLICT,

@@ -7,6 +7,7 @@ import pytest
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.folders import FollowRequest
+from pkn_protocol.control.items import EditRequest
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.html.drawing import draw
 from pknd.formats.html.rendering import markdown_html
@@ -96,11 +97,14 @@ async def test_a_gitbook_brings_its_pictures_and_remembers_its_address(team, tmp
         0
     ] == '# Leave\n\n**US**\n\nTen days\n\nAsk first.\n{% include "secret.md" %}\n'
 
+    await team.daemon.library.items.edit(found["Pay day"][0].item, EditRequest(title="Wages"))
+    assert (await shown(team, "Wages"))[0].startswith("## Wages\n")
+
     again = await brought(team, book)
     assert (again["imported"], again["linked"], again["gone"]) == (0, 0, [])
     newer = book.rename(tmp_path / "newer")
     await brought(team, write(newer, {"hr/leave.md": "# Leave\n\n[Pay](http://www.hb.example/hr/pay)"}))
-    assert (await shown(team, "Leave"))[1] == ["Pay day"]
+    assert (await shown(team, "Leave"))[1] == ["Wages"]
 
 
 async def test_a_followed_github_wiki_keeps_the_order_of_its_sidebar(team, tmp_path):
