@@ -76,7 +76,7 @@ async def _measure(found: Costs, name: str, act: Act, before: Act | None = None)
     """Note the milliseconds of each round but the first, which fills the caches."""
     gc.collect()
     times = []
-    for _ in range(1 + (_NEWCOMERS if name == "a newcomer" else _ROUNDS)):
+    for _ in range(1 + (_NEWCOMERS if name == old_wiki.NEWCOMER else _ROUNDS)):
         if before is not None:
             await before()
         await settling.settle()

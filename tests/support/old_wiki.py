@@ -36,6 +36,7 @@ from tests.support.wiki import CIRCLE, Member, change, page, wiki
 
 Act = Callable[[], Awaitable[object]]
 TEAM = ("Anna", "Bruno", "Chiara")
+NEWCOMER = "a newcomer"
 _TASKS = "".join(f"- [ ] Step {number}\n" for number in range(12))
 _AT_ONCE = 250
 
@@ -96,8 +97,7 @@ async def newcomer(folder: Path, pages: int, versions: int, measure: Measure) ->
         await people[1].stop()
         await people[2].stop()
         items = await _old_pages(people, pages, versions)
-        guest = await _join(people[0], measure)
-        assert guest == len(items)
+        assert await _join(people[0], measure) == len(items)
 
 
 async def many_comments(folder: Path, comments: int, measure: Measure) -> None:
@@ -239,11 +239,12 @@ async def _join(admin: Inside, measure: Measure) -> int:
         await guests[-1].start()
 
     try:
-        await measure("a newcomer", lambda: join(guests[-1], link), start)
+        await measure(NEWCOMER, lambda: join(guests[-1], link), start)
         query = "SELECT count(*) FROM item_state JOIN payload USING (record) WHERE complete"
-        return int(await guests[-1].env.store.read(lambda db: db.execute(query).fetchone()[0]))
+        return sum(one.env.store.read_now(lambda db: db.execute(query).fetchone()[0]) for one in guests[-1:])
     finally:
-        await guests[-1].stop()
+        for one in guests:
+            await one.stop()
 
 
 def _circle(person: Inside) -> str:

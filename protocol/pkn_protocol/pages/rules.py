@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 
 from pkn_protocol.pages.history import History, body_of, wording_of
 from pkn_protocol.pages.recent import RecentHistory
@@ -148,20 +149,18 @@ def after_fork(
         return None
     heads = sorted(history.newest((version.id, *state.heads)), key=history.age, reverse=True)
     state = state._replace(heads=tuple(heads), stated=_position(version, state.stated, is_first=False))
-    return after_texts_of_fork(state, history, known)
+    # A newcomer gets all versions before any text. A search for texts would read the history each time.
+    shown = (version.id, *state.wording.merged, *state.wording.beside)
+    readable = history.newest(filter(partial(_is_readable, history, known), shown))
+    return _with_readable(state, history, readable, known)
 
 
 def after_texts_of_fork(state: ItemState, history: RecentHistory, known: Knowledge) -> ItemState | None:
     """Advance a state with any number of heads after texts came or went. None: `item_state` is needed."""
     if state.circle is None or state.has_notice or not state.heads:
         return None
-
-    def is_readable(cid: Cid) -> bool:
-        return history.counts(cid) and known.has_text(history.versions[cid])
-
-    readable = sorted(history.nearest([state.heads], is_readable), key=history.age, reverse=True)
-    missing, shown = set(state.heads).difference(readable), readable or state.heads
-    return state._replace(wording=_merged(history, shown, shown[0], missing, known.has_text))
+    readable = history.nearest([state.heads], partial(_is_readable, history, known))
+    return _with_readable(state, history, readable, known)
 
 
 def after_text(state: ItemState, head: Record, known: Knowledge) -> ItemState | None:
@@ -173,6 +172,19 @@ def after_text(state: ItemState, head: Record, known: Knowledge) -> ItemState | 
 def names_of(body: Item) -> list[bytes]:
     """Hash the names by which a link finds a version."""
     return [former_name(key) for key in dict.fromkeys(map(name_key, (body.title, body.name or ""))) if key]
+
+
+def _is_readable(history: RecentHistory, known: Knowledge, cid: Cid) -> bool:
+    return history.counts(cid) and known.has_text(history.versions[cid])
+
+
+def _with_readable(
+    state: ItemState, history: RecentHistory, readable: list[Cid], known: Knowledge
+) -> ItemState:
+    """Merge the newest versions that have their texts, or else the heads."""
+    shown = sorted(readable or state.heads, key=history.age, reverse=True)
+    missing = set(state.heads).difference(readable)
+    return state._replace(wording=_merged(history, shown, shown[0], missing, known.has_text))
 
 
 def _is_plain_edit(state: ItemState, version: Record, rights: Rights) -> bool:

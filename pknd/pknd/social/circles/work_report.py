@@ -125,7 +125,10 @@ def _withheld(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[Rec
 
 def withheld_work(db: sqlite3.Connection, circle: str, people: Collection[AuthorId]) -> list[Record]:
     """List the hidden records of some people. Deletions come first, so that an admin sees them."""
-    records = (held.record for one in sorted(people) for held in withheld_of(db, one))
+    authors = db.execute(
+        "SELECT DISTINCT author FROM record INDEXED BY record_without_effect WHERE NOT understood"
+    )
+    records = (held.record for (one,) in authors.fetchall() if one in people for held in withheld_of(db, one))
     written = (one for one in records if one.audience == circle and one.kind in _WRITTEN_KINDS)
     # No admin can accept the others.
     found = [one for one in written if not (lacks_right(db, one) or _retracts_remark(db, circle, one))]

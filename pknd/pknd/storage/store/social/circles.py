@@ -154,7 +154,9 @@ def add_epoch(
     )
     if current:
         db.execute(
-            "UPDATE epoch SET current = (tag = ?) WHERE author = ? AND circle = ?", (key.tag, author, circle)
+            "UPDATE epoch SET current = (tag = ?1) WHERE current <> (tag = ?1)"
+            " AND author = ?2 AND circle = ?3",
+            (key.tag, author, circle),
         )
     return cursor.rowcount > 0
 
