@@ -16,7 +16,7 @@ from statistics import median
 from playwright.sync_api import Browser, Page, Route
 
 from bench.report import Figure
-from tests.support.chromium import Visit, _launched
+from tests.support.chromium import Visit, launched
 from tests.support.harness import Node, running
 from tests.support.writing import caret_behind, visual
 
@@ -38,7 +38,7 @@ def run() -> list[Figure]:
     keys: dict[str, list[float]] = {name: [] for name in scripts}
     with tempfile.TemporaryDirectory(prefix="pkn-bench-") as temporary:
         node = Node("Anna", Path(temporary))
-        with running(node), _launched(shutil.which("chromium")) as browser:
+        with running(node), launched(shutil.which("chromium")) as browser:
             item = node.publish(_page(), "--to", "private")
             for _ in range(_ROUNDS):
                 for name, script in scripts.items():

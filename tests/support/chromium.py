@@ -50,7 +50,7 @@ def _shared(config: pytest.Config) -> tuple[Browser, asyncio.AbstractEventLoop]:
     # Not a fixture of the session: each module that imports one gets its own.
     closing = ExitStack()
     config.add_cleanup(closing.close)
-    browser = closing.enter_context(_launched(shutil.which("chromium")))
+    browser = closing.enter_context(launched(shutil.which("chromium")))
     loop = asyncio.get_running_loop()
     closing.callback(asyncio._set_running_loop, loop)
     return browser, loop
@@ -61,11 +61,11 @@ def chromium_in(namespace: str, folder: Path, *flags: str) -> AbstractContextMan
     program = folder / "chromium"
     program.write_text(f'#!/bin/sh\nexec ip netns exec {namespace} {shutil.which("chromium")} "$@"\n')
     program.chmod(0o755)
-    return _launched(str(program), "--no-proxy-server", *flags)
+    return launched(str(program), "--no-proxy-server", *flags)
 
 
 @contextmanager
-def _launched(program: str | None, *more: str) -> Iterator[Browser]:
+def launched(program: str | None, *more: str) -> Iterator[Browser]:
     with sync_playwright() as playwright:
         # Chromium's sandbox does not start for root.
         flags = [*_QUIET, *more, *(["--no-sandbox"] if os.geteuid() == 0 else [])]

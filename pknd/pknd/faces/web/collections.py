@@ -15,7 +15,7 @@ from pkn_protocol.control.collections import MoveRequest, MoveSummary, TreeReque
 from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, Near, field, go_to, number
-from pknd.faces.web.reading import rendered
+from pknd.faces.web.formatted import formatted
 from pknd.faces.web.recent_changes import recent_lines
 from pknd.faces.web.trees import TreeView
 from pknd.faces.web.versions import may_edit
@@ -51,7 +51,8 @@ async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: i
         front = await face.services.items.show(
             tree.key_of(entries[0]), fetch=True, timeout_s=_FETCH_SECONDS, related=False
         )
-        context |= {"front": front, "text": await rendered(face, front), "may_edit": may_edit(front)}
+        text = await formatted(face, front)
+        context |= {"front": front, "text": text.html, "contents": text.contents, "may_edit": may_edit(front)}
         context["marks"] = await face.services.shelf.marks(front.item)
     return context
 

@@ -45,7 +45,6 @@ from pknd.faces.web.words import (
     when,
     worded,
 )
-from pknd.formats.html.outline import outline
 from pknd.formats.html.renderer import Renderer
 from pknd.storage.store.changes import Changes
 
@@ -190,7 +189,6 @@ class Face:
             "when": lambda time: when(time, self.now()),
             "size": amounts.size,
             "day": day,
-            "outline": outline,
             "digest": digest,
             "listed": listed,
             "sentence": lambda message: sentence(message, services.collections.circle_names()),

@@ -14,7 +14,8 @@ from pknd.faces.web.advice import WAYS
 from pknd.faces.web.words import sentence
 
 JARGON = re.compile(
-    r"\b(sealed|horizon|distance|cuttings?|claimed|retract\w*|petname|taken? (it |them )?back)\b",
+    r"\b(sealed|horizon|distance|cuttings?|claimed|retract\w*|petname|circles?|items?|daemons?"
+    r"|taken? (it |them )?back)\b",
     re.IGNORECASE,
 )
 COMMAND = re.compile(r"<code>pkn ([a-z]+)")
