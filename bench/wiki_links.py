@@ -169,13 +169,15 @@ def _report(
 ) -> bool:
     pages = {one.id: one.title for one in tree.entries if one.kind == "page"}
     notes = {item: path for path, item in items.items() if path.is_relative_to(wiki) and item in pages}
-    files = _Files(wiki, addresses) if notes else None
+    files = (
+        _Files(wiki, addresses) if 2 * len(notes) > len(pages) else None
+    )  # An export may have notes beside it.
     is_served = cache(lambda address: not address.endswith("/content") or bool(get(address)))
     count, dead = 0, []
     for item, title in pages.items():
         shown = [one for one in _shown(get(f"/items/{item}")) if not re.match(r"\w+:|#", one[0])]
         alive = [found[1] for address, _ in shown if (found := _ITEM.match(address)) and is_served(address)]
-        if files is None or notes[item].suffix not in (".md", ".mdx"):
+        if files is None or notes.get(item, wiki).suffix not in (".md", ".mdx"):
             count += len(shown)
             dead += [f"{title} -> {words}" for to, words in shown if not (_ITEM.match(to) and is_served(to))]
             continue

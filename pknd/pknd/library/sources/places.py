@@ -18,12 +18,16 @@ def are_other_entries(one: Path, other: Path) -> bool:
 
     A wiki's entries have ids. The key of a zip's entry is "family-archive-entry", or only the last part.
     """
-    if one.parent != other.parent or one.parent.parent != EXPORTS or one.stem == other.stem:
+    if not one.parent.parent == other.parent.parent == EXPORTS or one.with_suffix("") == other.with_suffix(
+        ""
+    ):
         return False
+    if one.parent in _WIKIS or other.parent in _WIKIS:
+        return True
     first, second = one.stem.split("-"), other.stem.split("-")
     if len(first) != len(second):
         return first[-1] == second[-1]
-    return one.parent in _WIKIS or (len(first) == 3 and first[0] == second[0] and first[1] != second[1])
+    return len(first) == 3 and first[0] == second[0] and first[1] != second[1]
 
 
 def canonical(path: Path) -> Path:

@@ -29,7 +29,8 @@ def account_of(
     titles = cache(lambda audience: Titles(db, Origin(people.me, audience), friends=True))
     for number, plan in plans.items():
         one = survey.files[number]
-        if one.is_shown or not (one.targets or plan.file.path.suffix.lower() in NOTE_SUFFIXES):
+        is_text = not one.is_shown and (one.targets or plan.file.path.suffix.lower() in NOTE_SUFFIXES)
+        if not (is_text or survey.unfolded.conversions.is_page(survey.path(number))):
             continue
         pages += 1
         for href, target in one.targets:

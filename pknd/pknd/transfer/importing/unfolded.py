@@ -109,7 +109,11 @@ class Unfolded:
         for one in self.exports:
             found.update(one.out.omissions)
         for export, files in self._parts.items():
-            found.add(unpacked_omission(export.layout), self._named(shown(export.folder)), len(files))
+            found.add(
+                unpacked_omission(export.layout),
+                PurePath(self._named(f"{shown(export.folder)}/-")).parent.name,
+                len(files),
+            )
         found.update(self.omissions)
         return found
 
@@ -144,12 +148,13 @@ class Unfolded:
 
     def capture(self, path: Path) -> Captured:
         """Read a file. Notes of an export get their folders as a nested tag. Archives stay private."""
-        captured, found = with_archive_private(self.conversions.capture(path), path), self._within(path)
+        captured, found = self.conversions.capture(path), self._within(path)
         is_converted = found is not None and found[0].format.is_wiki
         if not is_converted and (export := self._export_folders.around(str(path))) is not None:
             parts = self._parts.setdefault(export, {})
             parts[path] = None
             captured = part_of_export(captured, export.layout, is_told=next(iter(parts)) != path)
+        captured = with_archive_private(captured, path)
         if found is None:
             return captured
         if reason := found[0].out.private.get(found[1]):

@@ -200,7 +200,7 @@ def _in_zip(path: Path) -> Format | None:
             if (
                 wiki
                 and wiki.is_wiki
-                and not any(re.fullmatch(r"(?!.*attachments/).*\.md", one) for one in names)
+                and not any(re.fullmatch(r"(?i)(?!.*attachments/|.*readme).*\.md", one) for one in names)
             ):
                 return wiki
             if is_notion(names):

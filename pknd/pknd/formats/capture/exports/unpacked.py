@@ -84,7 +84,9 @@ class ExportFolders:
         if folder not in self._folders:
             self._folders[folder] = self.around(folder), unpacked_in(Path(folder))
         outer, own = self._folders[folder]
-        return next((one for one in own if name in one.members), outer)
+        inner = next((one for one in own if name in one.members), None)
+        is_part = inner is None or (outer is not None and outer.layout.program == inner.layout.program)
+        return outer if is_part else inner
 
 
 @contextmanager

@@ -30,7 +30,7 @@ from pknd.formats.capture.exports.confluence.space import (
     Page,
     arrange,
 )
-from pknd.formats.capture.exports.confluence.writing import PageWriter
+from pknd.formats.capture.exports.confluence.writing import STRAYS, PageWriter
 from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import read_entry, visible_files
@@ -42,7 +42,6 @@ _ID = re.compile(r"(?:.*_)?(\d+)\.html?")
 _FILE = re.compile(r"attachments/(\d+)/(\d+)(\.[^/]*)?")
 _SCAFFOLDING = re.compile(r"(?:^|/)(?:index\.html$|images/|styles/|attachments/thumbnails/)")
 _LOST_PAGES = OmissionKind("page", "pages", "listed, but not in the export", "export the space again")
-_STRAYS = OmissionKind("file of no page", "files of no page", "left out", "import them by themselves")
 _DATE = re.compile(r"\b(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec) (\d\d?), (\d{4})")
 _CONTROLS_OF_MACROS = frozenset(
     {
@@ -113,7 +112,7 @@ class _Reader:
                 shown = self._shown_names.get(found[2]) or posixpath.basename(name)
                 page.attachments.append(Attachment(found[2], shown, entry, page))
             elif name not in self._pages and not _SCAFFOLDING.search(name):
-                self._out.omissions.add(_STRAYS, name)
+                self._out.omissions.add(STRAYS, name)
 
     def pages(self) -> list[Page]:
         """List the pages in the order of the index."""

@@ -16,6 +16,7 @@ from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.syntax.html_documents import markdown_of_document
 from pknd.formats.capture.syntax.html_markdown import Element
 
+STRAYS = OmissionKind("file of no page", "files of no page", "left out", "import them by themselves")
 _MISSING_FILES = OmissionKind(
     "picture or attachment",
     "pictures and attachments",

@@ -23,7 +23,7 @@ from pknd.formats.capture.exports.confluence.space import (
     arrange,
 )
 from pknd.formats.capture.exports.confluence.storage import StorageConverter, fill_contents, parsed_storage
-from pknd.formats.capture.exports.confluence.writing import PageWriter
+from pknd.formats.capture.exports.confluence.writing import STRAYS, PageWriter
 from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import head_of, visible_files
@@ -62,6 +62,7 @@ _REASONS = {
     _CLOSED: "its space in Confluence was not open to all",
     _DRAFTS: "it was a draft in Confluence",
 }
+_MACHINERY = re.compile(r"^[^/.]*$|\.(?:xml|properties)$|(?:^|/)(?:plugin-data|config|attachments)/")
 _FILE = re.compile(r"(?:^|/)attachments/(?:[^/]+/)*?(\d+)/(\d+)(?:/(\d+))?$")
 
 
@@ -215,6 +216,8 @@ class _Site:
         for entry in entries:
             if found := _FILE.search(entry.filename):
                 files[found[2]][int((found[3] or "0")[:9])] = entry
+            elif not _MACHINERY.search(entry.filename):
+                self._out.omissions.add(STRAYS, entry.filename)
         owners = {file: at for at, one in self._fields.items() for file in one.get("attachments", "").split()}
         for number, one in self._entities.of["Attachment"].items():
             name = one.get("title") or one.get("fileName") or number
