@@ -170,7 +170,7 @@ def test_everything_that_matters_works_without_scripts(chromium: Browser, friend
         page.get_by_label("Text, in Markdown").fill("Rye needs more water than wheat.")
         page.get_by_text("Only me").click()
         page.get_by_role("button", name="Publish").click()
-        expect(page.get_by_text("Only you can read this.")).to_be_visible()
+        expect(page.locator(".bar")).to_contain_text("Only you can read")
         page.get_by_label("Search").fill("rye")
         page.keyboard.press("Enter")
         expect(page.locator(".results").get_by_role("link", name="Rye bread")).to_be_visible()
@@ -183,6 +183,7 @@ def test_a_note_is_passed_on(chromium: Browser, friends: Friends) -> None:
     assert "Dunes" in anna.titles("dunes", "--local")
     with closing(Visit(chromium, anna)) as visit:
         visit.page.goto(f"{visit.page.url}items/{shared}")
+        visit.page.get_by_label("More", exact=True).click()
         visit.page.get_by_text("Share", exact=True).first.click()
         visit.page.get_by_label("A word with it").fill("Read this before winter")
         visit.page.get_by_role("button", name="Share").click()

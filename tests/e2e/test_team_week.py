@@ -78,7 +78,7 @@ def edit_at_once(chiara: Page, dario: Page, anna: InsideNode) -> None:
         assert "“" not in page.inner_text(".byline"), "colleagues are named like strangers"
     see_pictures(chiara, 2)
     chiara.get_by_label("Count the tools").click()
-    chiara.locator("summary", has_text="Copy link").click()
+    chiara.locator("#link > summary").click()
     read(chiara, "Copied.")
     address = chiara.evaluate("navigator.clipboard.readText()")
     wait_for("the tick", lambda: "[x] Count the tools" in anna.run("show", address).stdout)
@@ -140,6 +140,7 @@ def share_and_delete(chiara: Page, dario: Page) -> None:
     paste_picture(chiara)
     choose_readers(chiara, "Only me")
     press(chiara, "Keep it for myself")
+    chiara.get_by_label("More", exact=True).click()
     follow(chiara, "Share with…")
     chiara.get_by_label("Share with").select_option("aero")
     press(chiara, "Continue")

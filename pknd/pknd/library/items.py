@@ -48,6 +48,7 @@ from pknd.library.contents.previews import Media
 from pknd.library.contents.reader import ContentReader
 from pknd.library.contents.secret_check import check_secret
 from pknd.library.editing.attaching import Attaching, WithFiles
+from pknd.library.editing.document_pages import DocumentPages
 from pknd.library.editing.edit import edited, links_after
 from pknd.library.editing.erasing import Erasing
 from pknd.library.editing.file_merges import merge_with_edits
@@ -136,6 +137,7 @@ class Items:
         self.links = Linking(env.store, people)
         self.mentions = Mentions(env, people)
         self.attaching = Attaching(env, publisher, self.contents)
+        self.documents = DocumentPages(env, publisher, self.contents, self.attaching, media)
         self._related = related
         self._media = media
         self._web_pages = web_pages
@@ -151,6 +153,9 @@ class Items:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
         if has_mentions(request):
             request = await self._env.store.read(partial(self.mentions.publishable, request=request))
+        page = await self.documents.from_disk(request, default)
+        if page.record is not None:
+            return await self.told(page.record, page.notes, unchanged=page.is_unchanged)
         web_page = WebPage()
         if request.fetch and request.url is not None and request.kind in (None, Kind.BOOKMARK):
             web_page = await self._web_pages.fetch(request.url)
@@ -176,7 +181,9 @@ class Items:
         if made.draft.item is not None and made.draft.source is not None:
             said = await merge_with_edits(self._env, publisher, made.record.id)
             place += () if said is None or isinstance(said, Notice) else (said,)
-        return await self.told(made.record, (*notes_on(made.draft.captured), *planned.notes, *place))
+        return await self.told(
+            made.record, (*notes_on(made.draft.captured), *page.notes, *planned.notes, *place)
+        )
 
     async def _note_standalone(self, request: PublishRequest, record: Record) -> None:
         if request.path is not None and not request.path.lower().endswith(MARKUP):

@@ -16,6 +16,7 @@ from pkn_protocol.control.verdicts import Verdict
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.control.contents import byte_range, send_content
+from pknd.faces.web import documents
 from pknd.faces.web.differences import suggested_places
 from pknd.faces.web.events import send_changes
 from pknd.faces.web.face import FACE, Face, Near, digest
@@ -85,6 +86,7 @@ def routes() -> list[web.RouteDef]:
         web.get("/items/{item}/events", _events),
         web.get("/items/{item}/content", _content),
         web.get("/items/{item}/small", _small),
+        *documents.routes(),
     ]
 
 
@@ -109,7 +111,8 @@ async def _item(request: web.Request) -> web.StreamResponse:
     )
     await read_entries(request, detail.item)
     has_changed = await note_read(request, detail)
-    text = await formatted(face, detail, has_byline=True, since=since)
+    document = await documents.document_of(face, detail)
+    text = document.text or await formatted(face, detail, has_byline=True, since=since)
     digests = _digests(detail)
     suggests = any(one.suggestion for one in detail.comments)
     return face.render(
@@ -119,10 +122,12 @@ async def _item(request: web.Request) -> web.StreamResponse:
         near=near,
         tree=await tree_around(face, detail, near),
         by=by,
+        document=document,
         text=text.html,
         contents=text.contents,
         has_changed=has_changed and not (by.own or detail.moved_to),
         readers=await face.readers(detail, near),
+        is_tagging="tagging" in request.query,
         marks=await face.services.shelf.marks(detail.item),
         has_old_versions=await items.has_old_versions(detail),
         circles=await face.circles() if detail.audience == "public" and not by.own else (),

@@ -40,7 +40,7 @@ def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
         face, ref = request.app[FACE], request.match_info["item"]
         fields = await face.form(request)
         part = await act(face, ref, fields)
-        return go_to(f"/items/{ref}#{part}")
+        return go_to(f"/items/{ref}{part}")
 
     return handle
 
@@ -85,7 +85,7 @@ async def _rate(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
     if value not in {"", "1", "2", "3", "4", "5"}:
         raise DomainError(ErrorCode.BAD_REQUEST, "a rating is a number from 1 to 5")
     await face.services.remarks.rate(ref, int(value) if value else None, (ref,))
-    return "useful"
+    return "#useful"
 
 
 async def _tag(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
@@ -94,7 +94,8 @@ async def _tag(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
         add=typed_tags(field(fields, "tag")), remove=(remove,) if remove else (), shown=(ref,)
     )
     await face.services.remarks.tag(ref, request)
-    return "tags"
+    # The field stays open for the next tag.
+    return "#tags" if remove else "?tagging#tags"
 
 
 async def _share(sent: web.Request) -> web.StreamResponse:

@@ -1,0 +1,53 @@
+"""A page in Chromium: its margin, what loads afterwards, a link to an old comment, and printing."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from axe_playwright_python.sync_playwright import Axe
+from playwright.sync_api import Browser, expect
+
+import pkn_client
+from pkn_protocol.control.items import PAGE_LENGTH
+from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest
+from tests.support.chromium import Visit
+from tests.support.chromium import chromium as chromium
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+
+pytestmark = pytest.mark.needs("chromium")
+
+TABLE = "| Resin | Use |\n|---|---|\n| E20 | " + "Wing skins and spar caps. " * 9 + "|\n\n"
+TEXT = f"# Laminating\n\n{TABLE}## Mould\n\n" + "Wax the mould with care.\n\n" * 9 + f"## Resins\n\n{TABLE}"
+
+
+def test_a_page_is_read_and_printed(chromium: Browser, tmp_path: Path) -> None:
+    with running(anna := InsideNode("Anna", tmp_path)):
+        item = anna.publish(TEXT, "--to", "private")
+        anna.publish("# Mould care\n\nWax the mould before laminating with resin.", "--to", "private")
+        client = pkn_client.connect(anna.home)
+        first, *_ = (
+            client.call(ADD_COMMENT.of(item), CommentRequest(f"Tell no landlord {number}.")).id
+            for number in range(PAGE_LENGTH + 1)
+        )
+        settle()
+        with closing(Visit(chromium, anna, viewport={"width": 1400, "height": 900})) as visit:
+            page = visit.page
+            page.goto(f"{page.url}items/{item}#c-{first}")
+            expect(page.get_by_text("Tell no landlord 0.").first).to_be_in_viewport()
+            expect(page.locator("#similar").get_by_role("link", name="Mould care")).to_be_visible()
+
+            margin, beside, below = page.locator("#contents, .prose table").evaluate_all(
+                "all => all.map(one => one.getBoundingClientRect().toJSON())"
+            )
+            assert beside["top"] < margin["bottom"] and beside["right"] < margin["left"] < below["right"]
+            assert Axe().run(page).response["violations"] == []
+
+            page.evaluate("() => { window.print = () => document.title = 'printed'; }")
+            page.get_by_label("More", exact=True).click()
+            page.get_by_role("button", name="Print").click()
+            expect(page).to_have_title("printed")
+            page.emulate_media(media="print")
+            assert page.inner_text("body").split() == ["Laminating", *page.inner_text(".prose").split()]
