@@ -23,7 +23,7 @@ from pknd.formats.capture.exports.unread import is_kept_private, with_archive_pr
 from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.files.reading import capture_file, file_name, shown
 from pknd.formats.capture.omissions import OmissionKind, Omissions
-from pknd.formats.media.pages.converter import MARKUPS, Page, PageConverter, page_name, syntax_of
+from pknd.formats.media.pages.converter import Page, PageConverter, page_name, syntax_of
 from pknd.formats.media.pages.dokuwiki import Access, data_folder, is_machinery
 from pknd.formats.media.pages.pandoc import NoPandoc
 from pknd.formats.media.reader import MediaReader
@@ -121,10 +121,11 @@ class Conversions:
                 # Its source must not take the place of the page.
                 self._pages[path] = error
             elif isinstance(error, NoPandoc):
-                what = f"{MARKUPS[syntax]} file"
                 outcome = f"imported as source text, because {error.needed} is not installed"
                 cure = "install it from https://pandoc.org, and import again"
-                omissions.add(OmissionKind(what, f"{what}s", outcome, cure))
+                omissions.add(
+                    OmissionKind("file of wiki markup", "files of wiki markup", outcome, cure), path.name
+                )
             else:
                 self._warnings[path] = "it" + error.message.removeprefix(shown(path))
             return

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from pkn_protocol.control.query import QueryRequest
+from tests.support.authoring import hits
 from tests.support.wiki import page, wiki
 
 
@@ -14,5 +14,7 @@ async def test_the_text_with_the_whole_code_is_first(tmp_path: Path) -> None:
         await page(ann, f"# Printer\n\n{filler} Write to Mara.Lind@example.org. Order AB-12/7.")
         await page(ann, "# Mara Lind, example.org\n\nmara.lind@example.org.uk, AB-12/70, AB 7 12")
         for words in ("mara.lind@example.org", "ab-12/7"):
-            *_, last = [one async for one in ann.daemon.library.queries.query(QueryRequest(query=words))]
-            assert [hit.title for hit in last.results.hits] == ["Printer", "Mara Lind, example.org"]
+            assert [hit.title for hit in await hits(ann.daemon, words)] == [
+                "Printer",
+                "Mara Lind, example.org",
+            ]

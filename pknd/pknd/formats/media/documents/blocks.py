@@ -92,6 +92,8 @@ def finished(root: Element) -> str:
         _nest_lists(parent)
     # The style sheet spaces the outermost blocks, and a cell needs no paragraph.
     etree.strip_tags(root, "div")
+    # A merged cell cannot reach from the head of a table into its body.
+    etree.strip_tags(root, "thead", "tbody")
     for only in root.xpath("//td[count(*) = 1]/p | //th[count(*) = 1]/p"):
         only.tag = "span"
     blocks = (etree.tostring(one, method="html", encoding="unicode") for one in root)

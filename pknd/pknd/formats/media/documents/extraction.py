@@ -81,24 +81,29 @@ class Extraction:
         if self.dated is None and moment is not None and moment in _DATES_MS:
             self.dated = moment
 
-    def add(self, text: str) -> None:
+    def add(self, text: str, *, is_timed: bool = True) -> None:
         """Add a paragraph. Raises Unreadable at a limit."""
         if text := _UNSEEN.sub("", text[: TEXT_CHARS + 1]).strip():
             self.lines.append("\n".join(text.splitlines()))
             self._chars += len(text) + 2
         if self._chars > TEXT_CHARS:
             raise Unreadable(Problem.TOO_LARGE)
-        self.check_time()
+        if is_timed:
+            self.check_time()
 
     def show(self, block: Element) -> None:
-        """Add a block to the text and to the layout. Raises Unreadable at a limit."""
+        """Add a block that was read to the text and to the layout. Raises Unreadable if it is too long."""
         if self.layout is not None:
             self.layout.append(block)
         for text in paragraphs(block):
-            self.add(text)
+            self.add(text, is_timed=False)
+
+    @property
+    def is_late(self) -> bool:
+        return time.perf_counter() > self._until
 
     def check_time(self) -> None:
-        if time.perf_counter() > self._until:
+        if self.is_late:
             raise Unreadable(Problem.TOO_LARGE)
 
     def read(self, kind: FileFormat, file: BinaryIO) -> None:

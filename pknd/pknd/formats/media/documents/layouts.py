@@ -9,6 +9,7 @@ from pknd.formats.media.documents.blocks import finished
 from pknd.formats.media.documents.extraction import Extraction, Unreadable, whole
 from pknd.formats.media.documents.package import Package
 from pknd.formats.media.documents.rtf import rtf_picture
+from pknd.formats.media.documents.word import SIMPLER
 from pknd.formats.media.facts import PICTURE_TYPES, Facts, Hidden, Problem
 
 _MOST_PICTURES = 1000
@@ -19,6 +20,7 @@ def layout_facts(kind: FileFormat, file: BinaryIO) -> Facts:
     found.read(kind, file)
     if (root := found.layout) is None:
         raise Unreadable(Problem.READER)
+    has_content = root.find(".//img") is not None or root.xpath("normalize-space()").replace(SIMPLER, "")
     numbers: dict[str, int] = {}
     for picture in root.iter("img"):
         name, words = picture.get("src", ""), picture.get("alt", "")
@@ -32,7 +34,7 @@ def layout_facts(kind: FileFormat, file: BinaryIO) -> Facts:
         dated=found.dated,
         problem=found.problem,
         hidden=tuple(one for one in Hidden if one in found.hidden),
-        html=finished(root) if found.lines or numbers else "",
+        html=finished(root) if has_content else "",
         pictures=tuple(numbers),
     )
 

@@ -41,6 +41,8 @@ _Tokens = tuple[str, ...]
 
 def shown_number(value: float, code: str, day_zero: datetime = DAY_ZERO) -> str:
     """Format a number. It is written plainly if the format cannot show it."""
+    if code in ("", "General"):
+        return _general(value)
     try:
         tokens, has_sign = _section(value, _sections(code))
         if _is_time(tokens):

@@ -115,7 +115,8 @@ class _Blocks:
             case "table-cell" | "covered-table-cell":
                 for _ in range(min(integer(attribute(source, "number-columns-repeated")), MOST_SPAN)):
                     if name == "table-cell":
-                        cell(into, *_spans(source)).extend(self.of(source))
+                        tag = "th" if is_within(source, "{*}table-header-rows") else "td"
+                        cell(into, *_spans(source), tag).extend(self.of(source))
                     else:
                         element(COVERED, into)
                 return
@@ -239,7 +240,7 @@ def _read_sheets(package: Package, styles: OpenStyles, blocks: _Blocks, found: E
                 found.hidden.update([Hidden.DELETIONS] if one.find(".//{*}p") is not None else [])
             elif styles.hides(table):
                 found.hidden.add(Hidden.SHEETS)
-            elif is_within(table, "{*}table", "{*}dde-link") or table.find("{*}table-source") is not None:
+            elif is_within(table, "{*}table", "{*}dde-link"):
                 continue
             elif name == "table":
                 ended, sheet = sheet, None
@@ -259,6 +260,8 @@ def _read_sheets(package: Package, styles: OpenStyles, blocks: _Blocks, found: E
                 rows = range(row, row := row + integer(attribute(one, "number-rows-repeated")))
                 if is_hidden:
                     sheet.hidden_rows.add(rows.start)
+                elif any(map(len, one)) and sheet.passes_over(len(rows)):
+                    continue
                 remarks += _put_row(sheet, one, rows[:1] if is_hidden else rows, styles, blocks)
                 found.check_time()
     finally:

@@ -27,7 +27,13 @@ class Sheet:
         self._name = name
         self._found = found
         self._rows: dict[int, dict[int, str]] = {}
-        self._chars = 0
+        self._chars = self._passed = 0
+
+    def passes_over(self, rows: int = 1) -> bool:
+        """Tell whether rows with text are only counted, since the table that is wanted is full."""
+        is_full = self._found.layout is not None and len(self._rows) >= MOST_ROWS
+        self._passed += rows * is_full
+        return is_full
 
     def put(self, row: int, column: int, text: str) -> None:
         """Note a cell as its program shows it. Raises Unreadable at a limit."""
@@ -52,7 +58,9 @@ class Sheet:
             self._found.layout.extend(self._table(rows, columns, spans))
         for row in rows:
             cells = self._rows[row]
-            self._found.add(row_text([" ".join(cells.get(one, "").split()) for one in columns]))
+            self._found.add(
+                row_text([" ".join(cells.get(one, "").split()) for one in columns]), is_timed=False
+            )
 
     def _spans(self, rows: list[int], columns: list[int]) -> dict[tuple[int, int], tuple[int, int]]:
         """Count the columns and rows that merged cells span. Covered cells get none, and lose their text."""
@@ -82,7 +90,7 @@ class Sheet:
                 if width:
                     tag = "th" if has_head and row == down[0] else "td"
                     _fill(cell(line, width, height, tag), self._rows[row].get(column, ""))
-        parts = [(len(down), len(rows), "rows"), (len(across), len(columns), "columns")]
+        parts = [(len(down), len(rows) + self._passed, "rows"), (len(across), len(columns), "columns")]
         cut = " and ".join(f"{shown:,} of {total:,} {unit}" for shown, total, unit in parts if shown < total)
         if not cut:
             return [table]

@@ -21,6 +21,7 @@ def read_pptx(file: BinaryIO, found: Extraction) -> None:
     order = [attribute(one, "id") for one in package.elements(main, "sldId")] if slides else []
     parts = [slides[key] for key in order if key in slides] or package.numbered("ppt/slides/slide")
     for part in parts:
+        found.check_time()
         slide = package.tree(part, found)
         if slide.get("show") in ("0", "false"):
             found.hidden.add(Hidden.SLIDES)

@@ -6,7 +6,9 @@ those are settled. The text is read from that copy directly, which is many times
 
 from __future__ import annotations
 
+import gc
 import io
+from collections.abc import Iterable
 from copy import deepcopy
 from typing import BinaryIO
 from zipfile import ZipFile
@@ -18,19 +20,21 @@ from pknd.formats.capture.syntax.html_markdown import parsed_html
 from pknd.formats.media.documents.blocks import BULLET, MOST_SPAN, Element, element, entry_mark, paragraphs
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.formulas import linear
-from pknd.formats.media.documents.office import Blocks, opened, part_of, related, text_of
-from pknd.formats.media.documents.package import Package, integer, is_within, name_of
+from pknd.formats.media.documents.office import TRUE, Blocks, opened, part_of, related, text_of
+from pknd.formats.media.documents.package import Package, attribute, integer, is_within, name_of
 from pknd.formats.media.documents.word_styles import Numbers, Styles, value
-from pknd.formats.media.facts import Hidden
+from pknd.formats.media.facts import Hidden, Problem
 
 _NOTES = ("footnotes", "endnotes")
 _BESIDE = ("diagramData", "chart", "comments", "header", "footer")
-_MOST_ELEMENTS = 150_000
+_MOST_ELEMENTS = 60_000
 """Mammoth takes some seconds for so many. A longer document gets a simpler layout."""
+SIMPLER = "pkn shows this document without its emphasis and links. The original file has them."
 _STYLE_MAP = """
 p[style-name='Quote'] => blockquote > p:fresh
 p[style-name='Intense Quote'] => blockquote > p:fresh
 r[style-name='Emphasis'] => em
+u => u
 """
 
 
@@ -40,17 +44,13 @@ def read_docx(file: BinaryIO, found: Extraction) -> None:
     trees = {
         part: settler.settled(part) for part in (main, *sorted(related(package, main, *_NOTES).values()))
     }
-    layout = None
-    if found.layout is not None and settler.elements <= _MOST_ELEMENTS:
-        layout = _layout(package, trees, settler.style_names())
-        found.layout.extend(() if layout is None else (layout,))
-    for part, tree in trees.items():
-        blocks = Blocks(package, part, found, _mark_heading).of(tree)
-        if layout is None:
-            found.show(blocks)
-        else:
-            for text in paragraphs(blocks):
-                found.add(text)
+    _remove_unnamed_notes(trees[main], trees.values())
+    is_long = settler.elements > _MOST_ELEMENTS
+    layout = None if found.layout is None or is_long else _layout(package, trees, settler.style_names())
+    if found.layout is not None:
+        found.layout.append(element("p", text=SIMPLER) if layout is None else layout)
+    for part, tree in trees.items() if layout is None else ():
+        found.show(Blocks(package, part, found, _mark_heading).of(tree))
     seen: set[str] = set()
     for part in sorted(set(related(package, main, *_BESIDE).values())):
         for text in paragraphs(Blocks(package, part, found).of(settler.settled(part))):
@@ -60,6 +60,15 @@ def read_docx(file: BinaryIO, found: Extraction) -> None:
                     found.show(element("hr"))
                 seen.add(text)
                 found.show(element("p", text=text))
+
+
+def _remove_unnamed_notes(main: Element, trees: Iterable[Element]) -> None:
+    """Remove the footnotes of hidden and deleted text."""
+    marks = main.iter("{*}footnoteReference", "{*}endnoteReference")
+    named = {(name_of(one).removesuffix("Reference"), attribute(one, "id")) for one in marks}
+    for note in [one for tree in trees for one in tree.iter("{*}footnote", "{*}endnote")]:
+        if (name_of(note), attribute(note, "id")) not in named:
+            note.getparent().remove(note)
 
 
 def _mark_heading(source: Element, made: Element) -> None:
@@ -89,6 +98,8 @@ def _layout(package: Package, trees: dict[str, Element], styles: bytes) -> Eleme
         except Exception:  # it lies outside the file, or is missing
             return {}
 
+    # Collections of its many small objects would take much of the time.
+    gc.disable()
     try:
         html = mammoth.convert_to_html(
             copy,
@@ -98,7 +109,9 @@ def _layout(package: Package, trees: dict[str, Element], styles: bytes) -> Eleme
         ).value
     except Exception:  # the simpler layout takes what Mammoth refuses
         return None
-    root = parsed_html(f"<div>{html}</div>") if html else None
+    finally:
+        gc.enable()
+    root = parsed_html(f"<div>{html}</div>")
     return None if root is None else root.find("body/div")
 
 
@@ -141,10 +154,18 @@ class _Settler:
         for row in root.iter("{*}tr"):
             skipped = min(integer(value(row, "trPr/gridBefore"), 0), MOST_SPAN)
             row[:0] = [_sibling(row, "tc") for _ in range(skipped)]
+        for look in root.iter("{*}tblLook"):
+            rows = look.getparent().getparent().findall("{*}tr")
+            if attribute(look, "firstRow") in TRUE and len(rows) > 1 and len(rows[0].findall("{*}tc")) > 1:
+                rows[0].insert(0, properties := _sibling(look, "trPr"))
+                properties.append(_sibling(look, "tblHeader"))
         for paragraph in list(root.iter("{*}p")):
-            if is_within(paragraph, root.tag):
+            if self._found.is_late:
+                # An unsettled paragraph may be hidden.
+                self._found.problem = Problem.TOO_LARGE
+                paragraph.clear()
+            elif is_within(paragraph, root.tag):
                 self._settle(paragraph)
-            self._found.check_time()
         self.elements += sum(1 for _ in root.iter())
         return root
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
+import string
 from datetime import datetime, timedelta
-from functools import reduce
+from functools import lru_cache, reduce
 from typing import BinaryIO
 
 from pknd.formats.media.documents.blocks import Element, element
@@ -35,9 +36,10 @@ def read_xlsx(file: BinaryIO, found: Extraction) -> None:
             cells.day_zero = DAY_ZERO_1904
         elif (key := attribute(one, "id")) in parts:
             listed[parts[key]] = one.get("name", "") if one.get("state", "visible") == "visible" else None
+    if None in listed.values():
+        found.hidden.add(Hidden.SHEETS)
     for part, name in (listed or dict.fromkeys(package.numbered("xl/worksheets/sheet"), "")).items():
         if name is None:
-            found.hidden.add(Hidden.SHEETS)
             continue
         sheet = Sheet(name, found)
         try:
@@ -61,8 +63,10 @@ def _fill(sheet: Sheet, package: Package, part: str, cells: _Cells, found: Extra
             row, column = integer(one.get("r"), row + 1), 0
             if is_hidden:
                 sheet.hidden_rows.add(row)
+            elif not any(map(len, one)) or sheet.passes_over():
+                continue
             for cell in one:
-                column = (_place(cell.get("r", "")) or (row, column + 1))[1]
+                column = _column(cell.get("r", "").rstrip(string.digits)[:3]) or column + 1
                 if len(cell):
                     sheet.put(row, column, cells.shown(cell))
             found.check_time()
@@ -79,7 +83,12 @@ def _place(name: str) -> tuple[int, int] | None:
     """Find the row and column of a name such as B3."""
     if (place := _PLACE.fullmatch(name)) is None:
         return None
-    return int(place[2]), reduce(lambda number, letter: number * 26 + ord(letter) - 64, place[1], 0)
+    return int(place[2]), _column(place[1])
+
+
+@lru_cache(maxsize=1024)
+def _column(letters: str) -> int:
+    return reduce(lambda number, letter: number * 26 + ord(letter) - 64, letters, 0)
 
 
 class _Cells:
@@ -108,7 +117,7 @@ class _Cells:
 
     def shown(self, cell: Element) -> str:
         code, is_struck = self._styles.get(cell.get("s", "0"), ("", False))
-        kind, value = cell.get("t", "n"), cell.findtext("{*}v") or ""
+        kind, value = cell.get("t", "n"), next((one.text or "" for one in cell if name_of(one) == "v"), "")
         if kind == "inlineStr":
             value = "".join(map(_rich, cell.iterfind("{*}is")))
         elif kind == "s" and value:

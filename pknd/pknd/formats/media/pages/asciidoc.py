@@ -13,9 +13,9 @@ from pknd.formats.media.pages.tidying import MARKDOWN, become, href, tidied
 _CONDITION = re.compile(r"(ifdef|ifndef|ifeval|endif)::([^\[]*)\[(.*)\]\s*")
 _ATTRIBUTE = re.compile(r":(!?)([\w-]+)(!?):\s*(.*)")
 _INCLUDE = re.compile(r"include::([^\[]+)\[.*\]\s*")
-_PICTURE = re.compile(r"(?<!\w)(image::?)(?![/:\s]|\w+://)(?=[^\[\s]+\[)")
+_PICTURE = re.compile(r"(?<!\w)(image::?+)(?![/:\s]|\w+://)(?=[^\[\s]+\[)")
 _FENCE = re.compile(r"-{4,}|\.{4,}|/{4,}")
-_HEADING = re.compile(r"= +\S")
+_HEADING = re.compile(r"={1,5} +\S")
 _INCLUDED = "pkn-included/"
 
 
@@ -60,7 +60,7 @@ def prepared(source: str, unconverted: list[str]) -> str:
             if folder := values.get("imagesdir"):
                 line = _PICTURE.sub(lambda start: f"{start[1]}{folder}/", line)
             # pandoc leaves a document's title out, and moves the other headings up.
-            line = f"={line}" if _HEADING.match(line) or re.match(r"={2,5} +\S", line) else line
+            line = f"={line}" if _HEADING.match(line) else line
         lines.append(line)
     return "\n".join(lines) + "\n"
 

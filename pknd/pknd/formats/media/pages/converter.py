@@ -28,12 +28,7 @@ from pknd.formats.media.pages.tidying import as_markdown, with_footnotes
 from pknd.formats.media.reader import MediaReader
 
 DOCUMENT, HTML = "document", "html"
-MARKUPS = {
-    "dokuwiki": "DokuWiki",
-    "mediawiki": "MediaWiki",
-    "rst": "reStructuredText",
-    "asciidoc": "AsciiDoc",
-}
+MARKUPS = ("dokuwiki", "mediawiki", "rst", "asciidoc")
 """By pandoc's names."""
 MOST_BYTES = 128 * 1024 * 1024
 """Of a file, and of its pictures together. They are held in memory."""
@@ -100,11 +95,7 @@ class PageConverter:
                 root = self._markup(path, syntax, source.replace("\r\n", "\n"), unconverted)
         if syntax == "mediawiki":
             title = title or stem_of(path).replace("_", " ")
-        first = next(root.iter("h1", "h2", "h3"), None)
-        if first is not None and (
-            syntax in MARKUPS or not root.xpath("string()").strip().find(_words(first))
-        ):
-            title = title or _words(first)
+        title = title or _heading(root, may_come_late=syntax in MARKUPS)
         text = markdown_of_document(with_footnotes(root), as_markdown)
         original = None if syntax in MARKUPS else pictures.name(data, suffix_of(path.name))
         if original is not None:
@@ -194,8 +185,13 @@ class _Pictures:
                 picture.set("src", self.add(data, _SUFFIX_BY_TYPE[found[1]]))
 
 
-def _words(heading: Element) -> str:
-    return " ".join("".join(heading.itertext()).split())
+def _heading(root: Element, *, may_come_late: bool) -> str:
+    """Find the heading with which a text begins. Notices may stand before one of the highest level."""
+    if (first := next(root.iter("h1", "h2", "h3"), None)) is None:
+        return ""
+    words = str(first.xpath("normalize-space()"))
+    is_first = root.xpath("normalize-space(body)").startswith(words)
+    return words if is_first or (may_come_late and first.tag == "h1") else ""
 
 
 def _parsed(path: Path, html: str) -> Element:

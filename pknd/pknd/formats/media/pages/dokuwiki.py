@@ -122,6 +122,8 @@ def prepared(source: str, unconverted: list[str]) -> str:
 
     def marked(found: re.Match[str]) -> str:
         name = (found["page"] or found["media"] or "").strip()
+        if found["page"] and re.fullmatch(r"[\w.+-]+@[\w.-]+", name):
+            return f"[[{_OWN}mail/{name}{'' if source.startswith('|', found.end()) else '|' + name}"
         if not name or "://" in name or (found["page"] and re.search(r"[>@\\]|^#", name)):
             return found[0]
         if found["page"]:
@@ -146,6 +148,9 @@ def linked(root: Element, path: Path) -> Element:
         key = "href" if one.tag == "a" else "src"
         if (address := one.get(key, "")).startswith(_OWN):
             kind, _, written = address.removeprefix(_OWN).partition("?")[0].partition("/")
+            if kind == "mail":
+                one.set(key, f"mailto:{written}")
+                continue
             name, _, anchor = unquote(written).partition("#")
             top = pages if kind == "pages" else pages.parent / kind
             target = top.joinpath(*_resolved(name, path.parent.relative_to(pages).parts))

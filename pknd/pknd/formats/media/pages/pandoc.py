@@ -49,11 +49,13 @@ class Pandoc:
     def html(self, text: str, syntax: str, path: Path) -> str:
         """Convert the text of a file. Blocking. Raises CaptureError."""
         if self._version < (least := _LEAST.get(syntax, _SANDBOXED)):
-            raise NoPandoc(path, f"pandoc {'.'.join(map(str, least))} or newer")
+            raise NoPandoc(
+                path, f"pandoc {'.'.join(map(str, least))} or newer" if self._version else "pandoc"
+            )
         options = ("--sandbox", f"--from={syntax}", "--to=html", "--wrap=none", "--no-highlight", "--mathjax")
         output = self._run(*options, "+RTS", _MEMORY, "-RTS", given=text.encode("utf-8", "replace"))
         if output is None:
-            reason = "pandoc cannot read its markup within the limits of time and memory"
+            reason = "pandoc refuses its markup, or exceeds the limits of time and memory"
             raise CaptureError("not-captured", f"{shown(path)} cannot become a page: {reason}")
         return output.decode("utf-8", "replace")
 

@@ -12,6 +12,9 @@ from pknd.formats.media.pages.tidying import become, href, tidied
 
 _TOCTREE = re.compile(r"(?m)^( *)\.\. toctree::.*\n((?>\1 +.*\n?| *\n)*+)")
 _INCLUDE = re.compile(r"(?m)^( *)\.\. (?:literal)?include:: +([^<\s].*)\n(?>\1 +:.*\n)*+")
+_FROM_FILE = re.compile(
+    r"(?m)^( *)\.\. (?:csv-table|raw)::.*\n(?:\1 +:.*\n)*?\1 +:file: +(.+)\n(?>\1 +:.*\n)*+"
+)
 _TITLED = re.compile(r"(?s)(.*?)\s*<([^<>]+)>")
 _PROSE = frozenset({"term", "abbr", "guilabel", "menuselection", "dfn"})
 
@@ -25,7 +28,10 @@ def prepared(source: str, path: Path, project: Path) -> str:
         names = [name for one in entries for name in _matching(one, path, project)]
         return "".join(f"{tree[1]}* :doc:`{name}`\n" for name in names) + "\n"
 
-    return _INCLUDE.sub(r"\1See :download:`\2`.\n\n", _TOCTREE.sub(listed, source + "\n"))
+    text = _TOCTREE.sub(listed, source + "\n")
+    for included in (_INCLUDE, _FROM_FILE):
+        text = included.sub(r"\1See :download:`\2`.\n\n", text)
+    return text
 
 
 def _matching(entry: str, path: Path, project: Path) -> list[str]:
