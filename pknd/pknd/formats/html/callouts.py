@@ -125,7 +125,7 @@ def _callouts(state: StateCore) -> None:
         elif token.type in ("admonition_close", "blockquote_close"):
             first = opened.pop()
             token.tag = first.tag
-            last = tokens[at - 3]
+            last = next(tokens[to] for to in range(at - 1, -1, -1) if tokens[to].nesting >= 0)
             # Wiki.js and Jekyll end a quotation with its class.
             if not first.attrs and last.type == "inline" and (found := _CLASS.search(last.content[-40:])):
                 last.content = last.content.removesuffix(found[0])

@@ -50,9 +50,9 @@ _MOST_FORMULA_CHARS = 2_000
 _NEAR_END = 300
 _MOST_NESTING = 120
 """Two for each level of a list. The parser drops all that follows a deeper place."""
-_HEADING_ID = re.compile(r"\{:? ?#([\w.:-]+)[^{}]*\}$")
+_HEADING_ID = re.compile(r"\{:? ?(?:#|id=[\"']?)([\w.:-]+)[^{}]*\}$")
 _BLOCK_ID = re.compile(r"(?:(?<!\S)|(?<=\]\]))\^([A-Za-z0-9-]+)$")
-_ATTRIBUTES = re.compile(r"\{:? ?(?:[.#][\w-]|[\w-]+=)[^{}\n]{0,200}\}")
+_ATTRIBUTES = re.compile(r"\{:? ?(?:[.#][\w-]|[\w-]+=|data-)[^{}\n]{0,200}\}")
 _WIKI = re.compile(r"(!?)\[\[([^\[\]\n]{1,1000})\]\]")
 _DESTINATION = re.compile(r"\((?:https?://|[#/]|[^\s()]{1,1000}\.[a-z]{2,5}[#)])")
 """It makes an ordinary link of [[1]], as in web pages clipped from Wikipedia."""
@@ -67,10 +67,13 @@ _LINES = re.compile(
 )
 """Environments of several lines, of which latex2mathml makes no table."""
 _VARIABLES = re.compile(
-    r"\$(?:\{\w+\}|[A-Z_][A-Z0-9_]+|[a-z_]{3,}(?=[/:]))(?:[^\s$]{0,200}?[/:\\.,;=_-]|(?<=\}))?\$(?=\{\w+\}|[A-Za-z_]\w)"
+    r"\$(?:\{\w+\}|[A-Z_][A-Z0-9_]+|[a-z_]\w*(?=/\$)|[a-z_]{3,}(?=[/:]))(?:[^\s$]{0,200}?[/:\\.,;=_-]|(?<=\}))?\$(?=\{\w+\}|[A-Za-z_]\w|(?<=/\$)[a-z])"
 )
 """`$HOME/$USER`, up to the second dollar sign."""
-_LAST_ATTRIBUTES = re.compile(r"(?:(?:^|\n)[ \t]*|(?P<space> +))\{:? ?(?:\.[\w-]|(?<=: )#)[^{}\n]{0,200}\}$")
+_LAST_ATTRIBUTES = re.compile(
+    r"(?:(?:^|\n)[ \t]*|(?P<space> +))"
+    r"\{:? ?(?:\.[\w-]|(?<= )#\w|(?:style|class|title|data-[\w-]+)=\")[^{}\n]{0,200}\}$"
+)
 _SCROLLING = f'<div class="{WIDE}" tabindex="0">'
 
 
@@ -83,7 +86,10 @@ def markdown_html(text: str, title: str = "", tasks: str = "") -> str:
     if title and tokens[at : at + 1] and tokens[at].type == "heading_open":
         heading = tokens[at + 1]
         said = (heading.content, plain_inline(heading.content))
-        has_link = any(one.type in ("link_open", "wiki_link", "image") for one in heading.children or ())
+        has_link = any(
+            one.type in ("link_open", "wiki_link", "image") and one.info != "auto"
+            for one in heading.children or ()
+        )
         if not has_link and title.casefold().split() in (one.casefold().split() for one in said):
             # Links may name it.
             place = f'<span id="{tokens[at].attrs["id"]}"></span>'
@@ -242,7 +248,7 @@ def _heading_anchors(state: StateCore) -> None:
 
 def _attributes(state: StateInline, silent: bool) -> bool:
     """Read `{#name}` and skip `{: .button}`, which site generators allow behind links and emphasis."""
-    is_behind = state.src[state.pos - 1 : state.pos] in (")", "]", "*", "`") and not state.pending
+    is_behind = state.src[state.pos - 1 : state.pos] in (")", "]", "*", "_", "`") and not state.pending
     found = _ATTRIBUTES.match(state.src, state.pos, state.posMax) if is_behind and not silent else None
     if found is not None:
         if name := _HEADING_ID.match(found[0]):

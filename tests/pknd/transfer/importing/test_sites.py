@@ -284,6 +284,7 @@ def test_an_ordinary_note_stays_as_it_is(tmp_path):
         (":::spoiler More\nx\n:::", "<summary>", ":::"),
         ("::: mermaid\ngraph TD; a-->b\n:::", "<code>graph TD", ":::"),
         ("## Head { .wide }\n\nText\n{: .lead }", ">Head</h2>", "{"),
+        ('## A { id="1.2" }\n\n## B { data-toc-label="C" }', 'id="1.2"', "{"),
         ("$HOME/$USER and ${A}${B}c, $PATH:$HOME/bin", "$HOME/$USER", "<math"),
         ("$AB$ and $x/y$", "<math", "$"),
         (r"$$\begin{aligned}a &= b \\ cc &= d\end{aligned}$$", "<mtable", "linebreak"),
