@@ -28,7 +28,7 @@ from pknd.transfer.importing.unfolded import Unfolded
 SCAFFOLDING = OmissionKind(
     "file of the site's scaffolding",
     "files of the site's scaffolding",
-    "left out, since they are no pages",
+    "left out of the tree",
     "import one by its name if you need it",
 )
 _MEDIA = (*PICTURES, ".mp4", ".webm", ".mov", ".mp3")
@@ -70,6 +70,7 @@ class Sites:
         self._sites: dict[Path, Site | None] = {}
         self._ordered: dict[Site, None] = {}
         self._linked: set[Path] = set()
+        self._read: set[Path] = set()
         self._of_single = cache(self._outermost)
         self._navigation = cache(navigation_of)
         self._labels = cache(lambda site: {one.page: one.label for one in self._navigation(site)})
@@ -80,6 +81,13 @@ class Sites:
         if site is None or self._everything or not is_scaffolding(path, site.layout, as_pages=self.as_pages):
             return False
         return path not in self._linked and self._wanted.isdisjoint((path, *path.parents))
+
+    def is_repeated(self, path: Path) -> bool:
+        """Note that a file is read. Both the walk and a page's link may bring scaffolding."""
+        is_repeated = path in self._read
+        if path in self._linked or self.holds_back(path):
+            self._read.add(path)
+        return is_repeated
 
     def is_contents(self, path: Path) -> bool:
         """Tell whether a file is a book's table of contents, which the tree replaces."""
@@ -129,7 +137,11 @@ class Sites:
                     yield file
                     break
                 if not is_plain and file in site.files:
+                    # A follower may have passed over it before any page linked to it.
+                    is_held = self.holds_back(file) and file.is_relative_to(site.root)
                     self._linked.add(file)
+                    if is_held:
+                        yield file
                     break
 
     def navigations(self) -> Iterator[tuple[Path, list[Entry]]]:

@@ -137,6 +137,8 @@ class Survey:
             if self.sites.holds_back(path) and source_at(db, self.unfolded.place(path)) is None:
                 self.sites.held.add(path)
                 continue
+            if self.sites.is_repeated(path):
+                continue
             number = self.names.add(str(path))
             try:
                 captured = self._capture(path)

@@ -197,6 +197,14 @@ async def test_the_tree_has_the_order_of_the_sites_navigation(team, tmp_path, fi
     assert await outline(team) == "X[X, B, More[D, C], A]"
 
 
+async def test_scaffolding_that_a_page_shows_comes_along_once(team, tmp_path):
+    files = {"docusaurus.config.js": "", "docs/a.md": "# A", "static/b.png": PNG, "static/c.png": PNG + b"c"}
+    site = write(tmp_path / "site", files)
+    assert (await brought(team, site))["imported"] == 1
+    assert (await brought(team, write(site, {"docs/a.md": "# A\n\n![](/b.png)"})))["imported"] == 2
+    assert (await shown(team, "A"))[1] == ["b.png"]
+
+
 def test_myst_becomes_plain_markdown(tmp_path):
     page = """(vote)=
 # Voting
