@@ -20,7 +20,7 @@ from tests.support.inside_node import InsideNode, settle
 pytestmark = pytest.mark.needs("chromium")
 
 TABLE = "| Resin | Use |\n|---|---|\n| E20 | " + "Wing skins and spar caps. " * 9 + "|\n\n"
-TEXT = f"# Laminating\n\n{TABLE}## Mould\n\n" + "Wax the mould with care.\n\n" * 9 + f"## Resins\n\n{TABLE}"
+TEXT = f"# Laminating\n\n{TABLE}" + "## Mould\n\nWax the mould with care.\n\n" * 6 + TABLE
 
 
 def test_a_page_is_read_and_printed(chromium: Browser, tmp_path: Path) -> None:
