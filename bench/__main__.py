@@ -47,7 +47,7 @@ BENCHMARKS = (
     "large_team",
     "sections",
     "retraction",
-    "busy_item",
+    "age",
     "page",
 )
 
