@@ -8,7 +8,7 @@ import { isLocal, SMALL_EDITS, seeded } from "../tests/browser/edits.ts";
 import { outline } from "../tests/browser/outline.ts";
 
 const LARGE_CHARS = 150_000;
-const ROUNDS = 11;
+const ROUNDS = 31;
 
 /** Return the median CPU time of each task in milliseconds. They take turns, so that noise meets them alike. */
 function timed(tasks: Record<string, (round: number) => unknown>): Record<string, number> {

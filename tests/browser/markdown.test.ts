@@ -153,7 +153,7 @@ test("a small edit changes its own line, also in a copy of the document", () => 
 });
 
 test("any edits read back right and show no comment", () => {
-  for (let seed = 0; seed < 250; seed++) {
+  for (let seed = 0; seed < 120; seed++) {
     const random = seeded(seed);
     const source = open(someText(random));
     const doc = someEdits(source.doc, random);

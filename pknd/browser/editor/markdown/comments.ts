@@ -4,18 +4,19 @@
 const r = String.raw;
 const BULLET = r`(?:[-*+]|\d{1,9}[.)]|\[\^[^\]\n]{1,99}\]:|:|!!!|\?\?\?\+?|===)[ \t]`;
 const MARGIN = r`(?:[ \t>\ufeff]|${BULLET})*`;
-const PERCENTS = r`(?<!%)%%(?!%)|(?<=[^%\n])%%(?=%%[^%\n])|(?<=[^%\n]%%)%%(?=[^%\n])`;
+// The signs come before the conditions, which makes the search many times faster.
+const PERCENTS = r`%%(?:(?<!%%%)(?!%)|(?<=[^%\n]%%)(?=%%[^%\n])|(?<=[^%\n]%%%%)(?=[^%\n]))`;
 const TOKEN = new RegExp(
   [
-    r`(?<![^\n])(?<margin>${MARGIN})(?<fence>\x60{3,}(?=[^\x60\n]*(?![^\n]))|~{3,}|:::(?= ?mermaid))`,
-    r`(?<![^\n])(?<indent>[ \t]+)(?=\S)`,
+    r`^(?<![^\n])(?<margin>${MARGIN})(?<fence>\x60{3,}(?=[^\x60\n]*(?![^\n]))|~{3,}|:::(?= ?mermaid))`,
+    r`^(?<![^\n])(?<indent>[ \t]+)(?=\S)`,
     r`\\[\\\x60<%]|\]\([^\s()]*\)`,
     r`(?<ticks>\x60+)`,
     r`<(?<element>pre|code|script|style|textarea|div(?= class=.mermaid))(?=[\s>])`,
     r`\{(?:%-?|\{[<%]) ?(?<shortcode>highlight|mermaid)\b`,
     `(?<html><!--)|(?<percents>${PERCENTS})`,
   ].join("|"),
-  "gi",
+  "gim",
 );
 const LINE_MARGIN = new RegExp(`^${MARGIN}`);
 const BLANK_LINE = r`\n[ \t\r>]*(?=\n)`;
@@ -58,8 +59,13 @@ class Scanner {
   }
 
   *comments(): Generator<[number, number]> {
+    const last = Math.max(this.text.lastIndexOf("%%"), this.text.lastIndexOf("<!--"));
     let at = 0;
-    for (let token = search(TOKEN, this.text, at); token; token = search(TOKEN, this.text, at)) {
+    for (
+      let token = search(TOKEN, this.text, at);
+      token && at <= last;
+      token = search(TOKEN, this.text, at)
+    ) {
       if (token.groups?.html || token.groups?.percents) {
         const end = token.groups.html ? this.htmlEnd(token.index) : this.percentsEnd(token.index);
         if (end !== null) yield [token.index, end];
@@ -125,7 +131,7 @@ class Scanner {
     if (fence) return this.fenceEnd(fence, margin, at);
     if (indent) return Math.max(this.indentedEnd(token.index), at);
     if (ticks) {
-      const end = this.next(r`(?<!\x60)\x60{${ticks.length}}(?!\x60)`, at);
+      const end = this.next(r`\x60(?<!\x60\x60)\x60{${ticks.length - 1}}(?!\x60)`, at);
       return end < this.next(BLOCK_END, at) ? end + ticks.length : at;
     }
     const name = (element ?? shortcode)?.toLowerCase();

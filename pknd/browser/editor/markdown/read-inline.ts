@@ -147,5 +147,9 @@ export function readPieces(source: string, { masks, references }: Context): Piec
   return pieces;
 }
 
-export const readInline = (source: string, context: Context): Node[] =>
-  readPieces(source, context).map(({ node }) => node);
+export function readInline(source: string, context: Context): Node[] {
+  // Many paragraphs and most cells are plain words, which need no parser.
+  if (!/[\n\\`*_~[<&$=^{\u2e00]/.test(source) && !source.includes("\0"))
+    return source ? [schema.text(source)] : [];
+  return readPieces(source, context).map(({ node }) => node);
+}
