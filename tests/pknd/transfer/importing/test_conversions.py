@@ -1,0 +1,142 @@
+"""Documents and the markup of other wikis are read in the browser, and become pages."""
+
+from __future__ import annotations
+
+import re
+import shutil
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.items import ItemDetail, PublishRequest
+from tests.support.authoring import seen
+from tests.support.documents import handbook
+from tests.support.folders import imported, items, write
+from tests.support.inside import Inside
+from tests.support.page import browser_of, part_of
+from tests.support.photos import photo
+from tests.support.settling import settle
+from tests.support.wiki import CIRCLE, change, wiki
+
+PNG = photo("PNG")
+DOKUWIKI = {
+    "conf/acl.auth.php": "* @ALL 0\n* @user 8\nboard:* @user 0\nboard:* @board 8\nboard:open @user 1\n",
+    "data/pages/start.txt": "====== Club ======\n[[tools:Big Drill#Use|drill]] {{:logo.png?20}}((Mind.))\n",
+    "data/pages/tools/big_drill.txt": "====== Drill ======\n^ A ^ B ^\n| | x |\n\n[[..:start]] {{tag>a}}\n",
+    "data/pages/board/pay.txt": "====== Pay ======\nqqpay\n",
+    "data/pages/board/open.txt": "====== Open ======\nMinutes\n",
+    "data/attic/gone.1397827527.txt": "qqattic\n",
+    "data/media/logo.png": PNG,
+    "data/media/board/scan.png": photo("JPEG"),
+}
+
+
+async def titled(one: Inside, title: str) -> ItemDetail:
+    [found] = [item for item in (await items(one))[title] if item.kind == "page"]
+    return await seen(one.daemon, found.item)
+
+
+async def test_a_word_file_becomes_a_page_that_its_changes_continue(tmp_path: Path) -> None:
+    files = {
+        "rules.docx": handbook("End", PNG),
+        "diary.md": "---\nprivate: true\n---\n[wages](wages.docx)",
+        "wages.docx": handbook("qqwage", photo("JPEG")),
+        "a.html": '<title>A</title><a href="b.html">b</a><p hidden>qq</p>',
+        "b.html": '<title>B</title><a href="a.html">a</a>',
+    }
+    folder = write(tmp_path / "in", files)
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
+        await imported(ann, folder / "rules.docx", audience=CIRCLE)
+        summary = await imported(ann, folder, audience=CIRCLE, pages=True)
+        await settle()
+        [warning] = [one for one in summary["notes"] if "hidden text" in str(one)]
+        assert warning["path"] == str(folder / "rules.docx") and not summary["failed"]
+        assert not [title for title in await items(ben) if "wages" in title]
+        rules, a = await titled(ben, "Rules"), await titled(ben, "A")
+        assert rules.text and "2. Sweep" in rules.text and "| Monday |  | Ida |" in rules.text
+        assert "qq" not in f"{rules.text}{a.text}" and a.targets["b.html"] == (await titled(ben, "B")).item
+        assert sorted(one.title.rpartition(".")[2] for one in rules.linked) == ["docx", "png"]
+        assert (await imported(ann, folder, audience=CIRCLE))["imported"] == 0
+
+        await change(ben, rules.item, "Lock up", "Lock both doors")
+        await settle()
+        write(folder, {"rules.docx": handbook("The end", PNG)})
+        assert (await imported(ann, folder, audience=CIRCLE))["imported"] == 2
+        await settle()
+        later = await titled(ben, "Rules")
+        assert later.item == rules.item and re.search("(?s)both doors.*The end", later.text or "")
+
+        write(folder, {"rules.docx": handbook("Finis", PNG)})
+        wanted = PublishRequest(path=str(folder / "rules.docx"))
+        made = await ann.daemon.library.items.publish(wanted)
+        await settle()
+        last = await titled(ben, "Rules")
+        assert made.item == rules.item and any("hidden text" in one for one in made.warnings)
+        assert re.search("(?s)both doors.*Finis", last.text or "") and len(last.linked) == 2
+        assert len(set(last.targets.values()) & set(rules.targets.values())) == 1
+        assert (await ann.daemon.library.items.publish(wanted)).unchanged
+
+
+async def test_a_colleague_reads_documents_and_makes_a_page_of_one(tmp_path: Path) -> None:
+    prices = "Stück;Preis für Käse\r\nMüsli;1,50 €\r\n"
+    folder = write(
+        tmp_path / "in", {"rules.docx": handbook("End", PNG), "prices.csv": prices.encode("cp1252")}
+    )
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ben.daemon) as browser:
+        rules, table = [
+            await ann.daemon.library.items.publish(PublishRequest(path=str(folder / name), audience=CIRCLE))
+            for name in ("rules.docx", "prices.csv")
+        ]
+        await settle()
+        assert any("hidden text" in one for one in rules.warnings)
+        assert "<td>Müsli</td><td>1,50 €</td>" in (await browser.get(f"/items/{table.item}"))[1]
+        for view in [
+            await browser.get(f"/items/{rules.item}"),
+            await browser.send(f"/items/{rules.item}/page"),
+        ]:
+            note = part_of(view[1], "note")
+            assert note.xpath(".//ol[@start=2]/li") and note.xpath(".//s") and note.xpath(".//td[.='Ida']")
+            assert "qq" not in note.text_content()
+            async with browser.session.get(browser.address + note.xpath(".//img/@src")[0]) as picture:
+                assert picture.content_type == "image/png"
+        await browser.send(f"/items/{rules.item}/page")
+        await settle()
+        assert rules.item in (await titled(ann, "Rules")).targets.values()
+
+
+@pytest.mark.needs("pandoc")
+async def test_the_markup_of_other_wikis_becomes_linked_pages(tmp_path: Path) -> None:
+    others = {
+        "docs/index.rst": "Guide\n=====\n\n:ref:`tools`\n\n.. toctree::\n\n   setup\n\n"
+        ".. note:: Mind.\n\n.. qq\n",
+        "docs/setup.rst": "Setup\n=====\n\n.. _tools:\n\nYour tools\n----------\n",
+        "book/a.adoc": "= Manual\n\nxref:mesh[]\n\nifdef::staff[]\nqq\nendif::[]\n\ninclude::b.adoc[]\n",
+        "book/b.adoc": '[id="mesh_{context}"]\n= Filter\n\nRinse.\n',
+        "wiki/Main Page.mediawiki": "[[help_desk|Ask]] {{Note|Mind}}",
+        "wiki/Help desk.mediawiki": "== Hours ==",
+    }
+    folders = write(tmp_path / "doku", DOKUWIKI), write(tmp_path / "others", others)
+    async with wiki(tmp_path, "Ann") as (ann,):
+        await imported(ann, *folders, audience=CIRCLE, pages=True)
+        for title, target, parts in (
+            ("Club", "Drill", ["big_drill.txt#Use)", "![logo.png|20](../media/logo.png)[^1]", "[^1]: Mind."]),
+            ("Drill", "Club", ["|  | x |", "tag>a"]),
+            ("Guide", "Setup", ["[Your tools](setup.rst#Your%20tools)", "- [Setup](setup.rst)", "> [!note]"]),
+            ("Manual", "Filter", ["[Filter](b.adoc#Filter)", "![[./b.adoc]]"]),
+            ("Main Page", "Help desk", ["Mind"]),
+        ):
+            one = await titled(ann, title)
+            assert (await titled(ann, target)).item in one.targets.values() and not one.missing_links
+            assert all(part in (one.text or "") for part in parts) and "qq" not in (one.text or ""), one.text
+
+
+async def test_without_pandoc_markup_stays_source_and_restricted_pages_stay_private(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(shutil, "which", lambda *_, **__: None)
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
+        summary = await imported(ann, write(tmp_path / "doku", DOKUWIKI), audience=CIRCLE, pages=True)
+        await settle()
+        assert str(summary).count("is not installed") == 1
+        assert set(await items(ben)) == {"Club", "Drill", "Open", "logo.png"}
+        assert set(await items(ann)) - set(await items(ben)) == {"Pay", "scan.png"}
