@@ -151,7 +151,8 @@ class _Document(Converter):
             tag_name(cell) == "th" for row in rows for cell in row
         )
         is_layout = element.get("role") == "presentation" or max(map(len, rows), default=0) < 2
-        if not rows or (is_layout and not is_data):
+        # A single cell is a frame, and its lists and tasks work better without it.
+        if sum(map(len, rows)) < 2 or (is_layout and not is_data):
             return self._unframed(element, rows, level)
         caption = [block for one in element.findall("caption") for block in self.blocks(one, level + 1)]
         self._cells += 1

@@ -42,7 +42,7 @@ _ID = re.compile(r"(?:.*_)?(\d+)\.html?")
 _FILE = re.compile(r"attachments/(\d+)/(\d+)(\.[^/]*)?")
 _SCAFFOLDING = re.compile(r"(?:^|/)(?:index\.html$|images/|styles/|attachments/thumbnails/)")
 _LOST_PAGES = OmissionKind("page", "pages", "listed, but not in the export", "export the space again")
-_DATE = re.compile(r"\b(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec) (\d\d?), (\d{4})")
+_DATE = re.compile(r"\b(Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)[a-z]* (\d\d?), (\d{4})")
 _CONTROLS_OF_MACROS = frozenset(
     {
         *("aui-icon", "icon", "hidden", "userLogoLink", "expand-control", "plugin_attachments_container"),
