@@ -61,7 +61,8 @@ def test_a_team_is_founded_handed_over_and_continued(chromium: Browser, tmp_path
             press(guest, "Join")
             visit(guest, AERO, "The wind tunnel")
         visit(anna, PEOPLE, "4 members")
-        anna.get_by_label("Role of Bruno").select_option("admin")
+        with anna.expect_navigation():
+            anna.get_by_label("Role of Bruno").select_option("admin")
         press(anna, "Yes, go ahead")
         expect(anna.locator("main [role=status]")).to_contain_text("Admins are equal")
         change(bruno, "End all links")
