@@ -182,7 +182,7 @@ async def test_a_verdict_stays_with_its_version(office: Office, page: Browser) -
     with pytest.raises(DomainError, match="who asked"):
         await say(bruno, answer, mark="solved")
     _, text = await page.send(f"/items/{question}/verdict", mark="solved", answer=answer)
-    assert text.index("The porter.") < text.index("Solution") < text.index("Perhaps I do.")
+    assert text.index("Solution") < text.index("The porter.") < text.index("Perhaps I do.")
     await reaches(await edit(bruno, answer, "Nobody."), chiara)
     assert await verdicts(chiara, question) == []
 

@@ -18,7 +18,7 @@ from pknd.faces.web.face import FACE, Face, Near, field, go_to, number
 from pknd.faces.web.formatted import formatted
 from pknd.faces.web.recent_changes import recent_lines
 from pknd.faces.web.trees import TreeView
-from pknd.faces.web.versions import may_edit
+from pknd.faces.web.versions import may_edit, note_read
 from pknd.faces.web.words import sentence
 from pknd.library.editing.moves import no_folder
 
@@ -75,6 +75,8 @@ async def _folder(request: web.Request) -> web.StreamResponse:
     folder = context["tree"].folder
     if folder.path != TOP and not folder.children:
         raise no_folder(folder.path)
+    if context["front"] is not None:
+        await note_read(request, context["front"])
     return face.render(request, "collection/folder.html", near=near, **context)
 
 

@@ -201,7 +201,7 @@ async def test_the_browser_changes_roles_and_offers_a_reader_no_edit(tmp_path: P
             (await reader.get(f"/circle?name={CIRCLE}"))[1],
             (await reader.get(f"/items/{rota}"))[1],
         )
-        assert "You are a reader here" in circle and "Suggest a change" in item
+        assert "You are a reader here" in circle and f"/items/{rota}/suggest" in item
         # The sidebar's "New page" leads to the reader's own notes.
         circle, item = (one.partition('<header class="bar">')[2] for one in (circle, item))
         for act in ("New page", "Ask a question", '/edit"', "/move", "/retract", "/erase", "/readers"):

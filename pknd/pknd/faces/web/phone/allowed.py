@@ -14,6 +14,7 @@ _READ = (
     *("/search", "/tags", "/who", "/unconfirmed"),
     *("/circle", "/mine", "/people/{person}", "/folder", "/recent", "/trash"),
     *("/circle/people", "/tree", "/viewed"),
+    "/items/{item}/pictures/{number}",
     *("/complete/titles", "/complete/people", "/complete/question", "/pending/{key}/content"),
     *("/items/{item}" + part for part in ("", "/events", "/content", "/small", "/changes")),
     *("/items/{item}/" + part for part in ("history", "links", "similar")),

@@ -18,7 +18,6 @@ if (field) {
   const list = document.createElement("ol");
   list.className = "list results after";
   results.append(status, list);
-  main.after(results);
   let asking = false;
   let wantsFirst = false;
 
@@ -32,6 +31,8 @@ if (field) {
     }
     if (words !== field.value.trimStart()) return showFor(field.value.trimStart());
     results.hidden = !show;
+    if (!show) results.remove();
+    else if (!results.isConnected) main.after(results);
     main.hidden = show;
     if (!show) return;
     list.innerHTML = rows;
