@@ -33,7 +33,7 @@ Ask @Bruno **first**, and read [[Safety rules]]. It costs 2 * 3_000 at [the shop
 > Mind the step
 
 | Who | Day |
-| ---: | --- |
+| --: | --- |
 | Tom | Friday |
 | Ida | Monday |
 
