@@ -82,8 +82,8 @@ def writer(chromium: Browser, node: InsideNode, path: str, **options: Any) -> It
 
 def published(page: Page, node: InsideNode, button: str) -> dict[str, Any]:
     page.get_by_role("button", name=button, exact=True).click()
-    page.wait_for_url(lambda url: "/items/" in url and not url.endswith(("/edit", "/suggest")))
-    return dict(node.pkn("show", page.url.rpartition("/")[2]))
+    page.wait_for_url(lambda url: "/items/" in url and not url.endswith(("/edit", "/suggest", "/merge")))
+    return dict(node.pkn("show", page.url.rpartition("/")[2].partition("#")[0]))
 
 
 def test_a_colleague_writes_a_page_without_markdown(chromium: Browser, tmp_path: Path) -> None:
@@ -185,6 +185,37 @@ def test_an_edit_changes_only_what_was_touched(chromium: Browser, tmp_path: Path
             made = published(page, anna, "Done")
             assert (made["title"], made["hidden_comments"]) == ("Big oven", ["%%ask Ben%%"])
             assert made["text"] == new
+
+
+def test_a_suggestion_is_written_and_merged_with_a_later_edit(chromium: Browser, tmp_path: Path) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    with running(anna, bruno):
+        anna.trust(bruno)
+        bruno.trust(anna)
+        item = anna.publish("# Oven\n\nHeat it.\n\nSweep.\n\nBake at 200 degrees.\n")
+        settle()
+        with writer(chromium, bruno, f"items/{item}/suggest") as page:
+            select(page, "200")
+            page.keyboard.type("210")
+            [suggestion] = published(page, bruno, "Send the suggestion")["comments"]
+        (tmp_path / "oven.md").write_text("# Oven\n\nHeat it.\n\nSweep.\n\nBake at 250 degrees.\n")
+        anna.pkn("edit", item, str(tmp_path / "oven.md"))
+        settle()
+        with closing(Visit(chromium, anna)) as visit:
+            page = visit.page
+            go(page, f"{page.url}items/{item}")
+            page.locator(f"form[action$=merge]:has([value='{suggestion['id']}']) button").first.click()
+            page.get_by_role("button", name="Edit the text instead").click()
+            expect(visual(page).locator(".wordings small").last).to_contain_text("Bruno")
+            page.get_by_role("button", name="Keep both").click()
+            visual(page).get_by_text("Heat it.").hover()
+            page.locator(".gutter [draggable]").hover()
+            page.mouse.down()
+            for x in (200, 300):
+                visual(page).get_by_text("Sweep.").hover(position={"x": x, "y": 20})
+            page.mouse.up()
+            both = "Bake at 250 degrees.\n\nBake at 210 degrees.\n"
+            assert published(page, anna, "Merge them")["text"] == f"# Oven\n\nSweep.\n\nHeat it.\n\n{both}"
 
 
 def test_a_phone_takes_cells_files_and_other_alphabets(chromium: Browser, tmp_path: Path) -> None:

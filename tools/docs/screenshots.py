@@ -67,7 +67,7 @@ def take(invitation: str) -> None:
         view.get_by_role("link", name="Wind tunnel", exact=True).click()
         save(view, "item", 860)
         view.get_by_role("link", name="Edit", exact=True).click()
-        view.locator(".preview img").wait_for()
+        view.locator(".visual img[src]").first.wait_for()
         save(view, "editor", 800)
         browser.close()
 

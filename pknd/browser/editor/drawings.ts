@@ -5,7 +5,8 @@ import type { Host } from "./host.ts";
 const MOST_KEPT = 500;
 
 interface Wish {
-  markdown: string;
+  /** A long page has many parts that never come near, so their Markdown is written late. */
+  markdown(): string;
   show(drawn: DocumentFragment): void;
 }
 
@@ -28,10 +29,10 @@ export class Drawings {
   }
 
   /** Call `show` with the rendering. A later wish for the same element replaces this one. */
-  draw(place: Element, markdown: string, show: Wish["show"]): void {
+  draw(place: Element, markdown: Wish["markdown"], show: Wish["show"]): void {
     this.forget(place);
     this.wishes.set(place, { markdown, show });
-    if (!this.grant(place)) this.observer.observe(place);
+    if (!(this.kept.size && this.grant(place))) this.observer.observe(place);
   }
 
   forget(place: Element): void {
@@ -42,7 +43,7 @@ export class Drawings {
 
   private grant(place: Element): boolean {
     const wish = this.wishes.get(place);
-    const drawn = wish && this.kept.get(wish.markdown);
+    const drawn = wish && this.kept.get(wish.markdown());
     if (!drawn) return false;
     this.forget(place);
     wish.show(document.importNode(drawn, true));
@@ -51,7 +52,7 @@ export class Drawings {
 
   /** One request at a time. What is typed meanwhile makes the next one. */
   private async ask(): Promise<void> {
-    const parts = [...new Set([...this.near].flatMap((place) => this.wishes.get(place)?.markdown ?? []))];
+    const parts = [...new Set([...this.near].flatMap((place) => this.wishes.get(place)?.markdown() ?? []))];
     if (this.isAsking || !parts.length) return;
     this.isAsking = true;
     // Without an answer the source stays in view, and the next scrolling asks again.

@@ -84,7 +84,7 @@ export class Editor {
   /** Show another text, which begins a new history. */
   load(text: string): void {
     this.view.updateState(this.read(text));
-    this.hasCaret = false;
+    this.hasCaret = this.view.hasFocus();
   }
 
   /** Write the Markdown. Untouched parts keep their spelling. */

@@ -8,6 +8,8 @@ export interface Offer {
 }
 
 export interface Host {
+  /** The names of the two texts that are merged, if any. */
+  sides: string[];
   title(): string;
   /** Called after each change. The Markdown is written only when the form asks for it. */
   changed(): void;

@@ -118,6 +118,10 @@ const unformat: Command = (state, dispatch) => {
   if (outer.type === nodes.callout && $from.index(-1) < 2 && !outer.firstChild?.content.size) {
     return unwrapCallout(state, dispatch);
   }
+  if (outer.type === nodes.callout && $from.index(-1) === 1) {
+    dispatch?.(state.tr.setSelection(Selection.near(state.doc.resolve($from.before()), -1)));
+    return true;
+  }
   if (parent.type === nodes.callout_title) return unwrapCallout(state, dispatch);
   const beginsEntry = outer.type === nodes.list_item && $from.index(-1) === 0;
   return (beginsEntry || parent.type !== nodes.paragraph) && toText(state, dispatch);

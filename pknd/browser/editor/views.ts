@@ -131,14 +131,20 @@ export function nodeViews(menu: Menu, host: Host): Record<string, NodeViewConstr
       });
     const sides = conflict.samples.map((sample, index) => {
       const words = element("div", {}, sample || element("i", {}, "Nothing"));
-      if (sample) drawings.draw(words, sample, (drawn) => hasContent(drawn) && words.replaceChildren(drawn));
-      return element("div", {}, words, keep("Keep this", index));
+      if (sample)
+        drawings.draw(
+          words,
+          () => sample,
+          (drawn) => hasContent(drawn) && words.replaceChildren(drawn),
+        );
+      const name = element("small", {}, host.sides[index] ?? `Wording ${index + 1}`);
+      return element("div", {}, name, words, keep("Keep this", index));
     });
     const header = element(
       "p",
       {},
       element("b", {}, "This place has more than one wording."),
-      " Choose now, or leave it for later.",
+      host.sides.length ? "" : " Choose now, or leave it for later.",
     );
     const footer = element(
       "p",
@@ -175,8 +181,10 @@ export function nodeViews(menu: Menu, host: Host): Record<string, NodeViewConstr
       drawings.forget(dom);
       if (choice) shown.replaceChildren(choice);
       else
-        drawings.draw(dom, markdownOf(node), (drawn) =>
-          shown.replaceChildren(...(hasContent(drawn) ? [drawn] : [])),
+        drawings.draw(
+          dom,
+          () => markdownOf(node),
+          (drawn) => shown.replaceChildren(...(hasContent(drawn) ? [drawn] : [])),
         );
       return true;
     };
@@ -191,13 +199,17 @@ export function nodeViews(menu: Menu, host: Host): Record<string, NodeViewConstr
     if (address)
       dom.replaceChildren(element("img", { src: address, alt: node.attrs.alt, draggable: "false" }));
     else {
-      drawings.draw(dom, markdownOf(nodes.paragraph.create(null, node.mark([]))), (drawn) => {
-        const only =
-          drawn.children.length === 1 && drawn.firstElementChild?.matches("p")
-            ? drawn.firstElementChild
-            : drawn;
-        if (hasContent(drawn)) dom.replaceChildren(...only.childNodes);
-      });
+      drawings.draw(
+        dom,
+        () => markdownOf(nodes.paragraph.create(null, node.mark([]))),
+        (drawn) => {
+          const only =
+            drawn.children.length === 1 && drawn.firstElementChild?.matches("p")
+              ? drawn.firstElementChild
+              : drawn;
+          if (hasContent(drawn)) dom.replaceChildren(...only.childNodes);
+        },
+      );
     }
     dom.addEventListener(
       "click",

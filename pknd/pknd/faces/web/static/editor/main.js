@@ -13,11 +13,12 @@ const attachments = new Attachments(text);
 
 text.setSelectionRange(text.value.length, text.value.length);
 formatting(text, form.querySelector("[role=toolbar]"));
-autosave(form, attachments);
+const restored = autosave(form, attachments);
 preview(text, attachments);
 warnings(form, attachments);
 readers(form);
-switching(form, attachments);
+// The visual editor shows the pictures of a draft, so it waits for them.
+restored.finally(() => switching(form, attachments));
 
 for (const button of form.querySelectorAll("[data-attach]")) button.addEventListener("click", () => attachments.input.click());
 title?.addEventListener("keydown", (event) => {

@@ -7,6 +7,7 @@ const CHOICE = "editor";
 const PAUSE_MS = 500;
 const LONGEST_MS = 5000; // of typing without a pause
 const EXCERPT_CHARS = 60;
+const NAMED_MARK = /^(<{7}|>{7}) (.*)$/gm;
 
 function remembered(mode) {
   try {
@@ -31,7 +32,11 @@ class Visual {
     const place = form.querySelector("[data-visual]");
     // The form would keep its whole draft at each key.
     place.addEventListener("input", (event) => event.stopPropagation());
-    this.editor = new module.Editor(place, text.value, {
+    // The marks of a merge name its two sides. In other texts such lines are quotations of Git.
+    this.unnamed = (value) => (form.elements.merged ? value.replace(NAMED_MARK, "$1") : value);
+    const sides = form.elements.merged ? [...text.defaultValue.matchAll(NAMED_MARK)].slice(0, 2).map((mark) => mark[2]) : [];
+    this.editor = new module.Editor(place, this.unnamed(text.value), {
+      sides,
       title: () => title?.value ?? form.querySelector("h1").textContent,
       changed: () => this.changed(),
       submit: () => form.requestSubmit(),
@@ -66,7 +71,7 @@ class Visual {
 
   // Take over what was written into the textarea. An unchanged text keeps its steps for undo.
   follow() {
-    if (this.field.value !== this.known) this.editor.load((this.known = this.field.value));
+    if (this.field.value !== this.known) this.editor.load(this.unnamed((this.known = this.field.value)));
   }
 
   // Tell whether the Markdown reads as the writer sees it. If not, say where it differs.
