@@ -190,9 +190,11 @@ def test_an_edit_changes_only_what_was_touched(chromium: Browser, tmp_path: Path
 def test_a_suggestion_is_written_and_merged_with_a_later_edit(chromium: Browser, tmp_path: Path) -> None:
     anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
     with running(anna, bruno):
-        anna.trust(bruno)
-        bruno.trust(anna)
-        item = anna.publish("# Oven\n\nHeat it.\n\nSweep.\n\nBake at 200 degrees.\n")
+        anna.pkn("circle", "new", "aero")
+        bruno.pkn("join", anna.run("invite", "--circle", "aero").stdout.strip())
+        item = anna.publish(
+            "# Oven\n\nHeat it.\n\nSweep.\n\nBake at 200 degrees.\n", "--to", "aero", "--kind", "note"
+        )
         settle()
         with writer(chromium, bruno, f"items/{item}/suggest") as page:
             select(page, "200")
