@@ -4,6 +4,7 @@ import MarkdownIt, { type Env } from "markdown-it";
 import { blockRules } from "./block-rules.ts";
 import type { Masks } from "./comments.ts";
 import { inlineRules } from "./inline-rules.ts";
+import { lightTokens } from "./light-tokens.ts";
 
 /** Two for each level of a list. The parser drops all that follows a deeper place. */
 export const MOST_NESTING = 120;
@@ -11,7 +12,8 @@ export const MOST_NESTING = 120;
 export const markdown = MarkdownIt("commonmark", { html: true, maxNesting: MOST_NESTING })
   .enable(["table", "strikethrough"])
   .use(blockRules)
-  .use(inlineRules);
+  .use(inlineRules)
+  .use(lightTokens);
 
 /** The parts of a whole text that are needed to read a piece of it. */
 export interface Context {

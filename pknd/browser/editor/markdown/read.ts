@@ -191,8 +191,11 @@ export function read(text: string, known: Context["references"] = {}): Reading {
   const head = text.startsWith("\ufeff") ? "\ufeff" : "";
   const masks = new Masks();
   const masked = masks.mask(text).slice(head.length);
-  const lines = masked.split(/\r\n?|\n/);
-  const ends = masked.match(/\r\n?|\n/g) ?? [];
+  const hasReturns = masked.includes("\r");
+  const lines = hasReturns ? masked.split(/\r\n?|\n/) : masked.split("\n");
+  const ends = hasReturns
+    ? (masked.match(/\r\n?|\n/g) ?? [])
+    : new Array<string>(lines.length - 1).fill("\n");
   if (!lines.at(-1)) lines.pop();
 
   const tokens: Token[] = [];
