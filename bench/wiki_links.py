@@ -188,7 +188,9 @@ def _report(
             if left[items.get(target, "")] < 0:
                 dead.append(f"{title} -> {target.relative_to(wiki)}")
     if files is None:
-        by_title = {title: item for item, title in pages.items()}
+        # Cloud's folders may share a title, which then tells no page.
+        uses = Counter(pages.values())
+        by_title = {title: item for item, title in pages.items() if uses[title] == 1}
         order = [by_title.get(title, "") for title in _listed_titles(wiki)]
     else:
         order = [items.get(path, "") for path in files.order()]

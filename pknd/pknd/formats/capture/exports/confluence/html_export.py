@@ -47,6 +47,7 @@ _CONTROLS_OF_MACROS = frozenset(
     {
         *("aui-icon", "icon", "hidden", "userLogoLink", "expand-control", "plugin_attachments_container"),
         *("label-details", "labels-edit-container", "issue-placeholder", "refresh-action-group"),
+        "page-metadata",
     }
 )
 _LIVE_MACROS = {
