@@ -9,10 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.support.documents import DATED, MAKERS, docx
+from tests.support.documents import DATED, MAKERS, docx, handbook
 from tests.support.harness import running, trust_each_other
 from tests.support.inside_node import InsideNode, settle
 from tests.support.media_files import pdf
+from tests.support.released import ReleasedNode
+
+_REST_SECONDS = 60
+"""The background reader rests as long as a file took, which on a busy machine is seconds."""
 
 
 def test_a_friend_finds_and_reads_documents(tmp_path: Path) -> None:
@@ -33,7 +37,7 @@ def test_a_friend_finds_and_reads_documents(tmp_path: Path) -> None:
         told = anna.run("import", str(folder), "--yes").stderr
         scan = "scan.pdf: its words are not searched: it has only pictures"
         assert "2 files gave no text" in told and scan in told and "no reader for its format" in told
-        settle()
+        settle(_REST_SECONDS)
         assert len(bruno.titles("wheelbarrow", "--limit", "20")) == len(MAKERS)
         assert bruno.titles("quince", "--local") == ["Garden"]
         assert bruno.titles("medlar", "--local") == ["Diary"]
@@ -43,7 +47,7 @@ def test_a_friend_finds_and_reads_documents(tmp_path: Path) -> None:
         assert "quince jelly" in bruno.run("show", hit["id"]).stdout
         assert bruno.pkn("show", hit["id"])["dated"] == DATED
         anna.pkn("edit", hit["id"], "--title", "Jams")
-        settle()
+        settle(_REST_SECONDS)
         assert bruno.titles("quince", "--local") == ["Jams"]
         (tmp_path / "cut.docx").write_bytes(long[:999])
         assert "it is damaged" in anna.run("publish", str(tmp_path / "cut.docx")).stderr
@@ -60,5 +64,20 @@ def test_documents_of_a_released_home_are_read_again(tmp_path: Path) -> None:
         anna.connect(bruno)
         trust_each_other(anna, bruno)
         query = ("Gewächshaus", "--local", "--limit", "20")
-        settle()
+        settle(_REST_SECONDS)
         assert len(anna.titles(*query)) == len(bruno.titles(*query)) == 11
+
+
+@pytest.mark.long
+@pytest.mark.needs("release")
+def test_the_hidden_text_that_a_release_indexed_is_found_no_more(tmp_path: Path) -> None:
+    (tmp_path / "rules.docx").write_bytes(handbook("End", b""))
+    old = ReleasedNode("Anna", tmp_path)
+    with running(old):
+        item = old.pkn("publish", str(tmp_path / "rules.docx"))["id"]
+        assert old.titles("qqstyle", "--local")
+    anna = InsideNode("Anna", tmp_path)
+    with running(anna):
+        settle(_REST_SECONDS)
+        assert anna.titles("sweep", "--local") and not anna.titles("qqstyle", "--local")
+        assert "2. Sweep" in anna.pkn("show", item)["document_text"]
