@@ -106,7 +106,6 @@ class DocumentPages:
         if page is None:
             return Converted()
         alone = with_circle(page.captured, people, request.audience)
-        request = replace(request, kind=request.kind or Kind.PAGE)
         given = Given(with_fields(alone, request), file_now(path, alone, names_of(alone)), alone)
         planned = await store.read(
             lambda db: plan(

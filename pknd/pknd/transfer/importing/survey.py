@@ -314,6 +314,8 @@ class Survey:
             number for number, by in showing.items() if self._is_plain_note(number, map(self.path, by))
         ]:
             del showing[number]
+        for number in self._documents_of_no_note(showing):
+            del showing[number]
         for number in showing:
             one = self.files[number]
             one.readers = replace(one.readers, most=frozenset(self._shown_elsewhere.get(number, ())))
@@ -326,11 +328,21 @@ class Survey:
                 if most != one.readers.most:
                     one.readers, changed = replace(one.readers, most=most), True
 
+    def _documents_of_no_note(self, showing: Iterable[int]) -> list[int]:
+        """Select the converted documents that only link to each other, as the pages of a site do."""
+        is_document = self.unfolded.conversions.is_document
+        if not (documents := [number for number in showing if is_document(self.path(number))]):
+            return []
+        reached = {*self._shown_elsewhere, *(one.number for one in self.files.values() if not one.is_shown)}
+        waiting = list(reached)
+        while waiting:
+            links = self.files[at].links if (at := waiting.pop()) in self.files else ()
+            waiting += (found := {one for one in links if isinstance(one, int)} - reached)
+            reached |= found
+        return [number for number in documents if number not in reached]
+
     def _is_plain_note(self, number: int, by: Iterable[Path]) -> bool:
         """Tell whether a plain text is a note among others, and not the attachment of one."""
-        is_document = self.unfolded.conversions.is_document
-        if is_document(self.path(number)):
-            return any(map(is_document, by))
         return _is_plain(self.path(number)) and any(map(_is_plain, by))
 
     def path(self, number: int) -> Path:

@@ -19,7 +19,7 @@ from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, change, wiki
 
 PNG = photo("PNG")
-DOKUWIKI = {
+DOKUWIKI: dict[str, str | bytes] = {
     "conf/acl.auth.php": "* @ALL 0\n* @user 8\nboard:* @user 0\nboard:* @board 8\nboard:open @user 1\n",
     "data/pages/start.txt": "====== Club ======\n[[tools:Big Drill#Use|drill]] {{:logo.png?20}}((Mind.))\n",
     "data/pages/tools/big_drill.txt": "====== Drill ======\n^ A ^ B ^\n| | x |\n\n[[..:start]] {{tag>a}}\n",
@@ -37,9 +37,11 @@ async def titled(one: Inside, title: str) -> ItemDetail:
 
 
 async def test_a_word_file_becomes_a_page_that_its_changes_continue(tmp_path: Path) -> None:
-    files = {
+    files: dict[str, str | bytes] = {
         "rules.docx": handbook("End", PNG),
-        "diary.md": "---\nprivate: true\n---\n[wages](wages.docx)",
+        "diary.md": "---\nprivate: true\n---\n[wages](wages.docx) [saved](saved.html)",
+        "saved.html": '<a href="wages.html">more</a>',
+        "wages.html": "<p>qqwage</p>",
         "wages.docx": handbook("qqwage", photo("JPEG")),
         "a.html": '<title>A</title><a href="b.html">b</a><p hidden>qq</p>',
         "b.html": '<title>B</title><a href="a.html">a</a>',
