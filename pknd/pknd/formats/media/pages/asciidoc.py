@@ -86,4 +86,7 @@ def linked(root: Element, path: Path, labels: Labels) -> Element:
                 continue
             is_bare = words in ("", address.removeprefix("#"))
             become(link, "a", title or words if is_bare else words, href=href(target, path, anchor))
+    for picture in root.xpath("//img[starts-with(@src, ':')]"):
+        # pandoc reads `image::` right below a line of text as `image:`.
+        picture.set("src", picture.get("src")[1:])
     return tidied(root)
