@@ -265,7 +265,7 @@ def _is_picture(hit: Hit) -> bool:
 async def _folders(face: Face, wanted: _Wanted) -> list[tuple[str, str]]:
     """List the folders to choose from: those at the top, and those in and above the chosen one."""
     collections, found = face.services.collections, dict[str, str]()
-    teams = [one for one in collections.circle_names() if wanted.team in (None, one)]
+    teams: list[str | None] = [one for one in collections.circle_names() if wanted.team in (None, one)]
     paths = trail(typed_path(wanted.folder or TOP))[:MOST_LEVELS]
     asked = [
         TreeRequest(team, folder=path, limit=_MOST_FOLDERS) for team in teams or [None] for path in paths

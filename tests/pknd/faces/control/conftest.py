@@ -208,6 +208,7 @@ def services(script: Script, home: Home) -> Services:
         status=every,
         identity=every,
         collections=every,
+        shelf=every,
         items=every,
         editing=every,
         readers=every,

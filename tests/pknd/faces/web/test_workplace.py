@@ -126,7 +126,8 @@ async def test_the_sidebar_has_the_open_folders_and_results_are_filtered(anna, b
         assert (await browser.get(f"/tree?{odd}"))[0] == 404
 
     async def found(query: str) -> list[str]:
-        return part_of((await browser.get(f"/search?{query}"))[1], "main").xpath(".//article//h2/a/text()")
+        _, shown = await browser.get(f"/search?{query}")
+        return list(part_of(shown, "main").xpath(".//article//h2/a/text()"))
 
     assert set((await found("q=logo"))[:4]) == {"Tax", "VPN", "Budget", "Diary"}
     assert set(await found("q=logo&team=aero&kind=text")) == {"Tax", "VPN", "Budget"}
