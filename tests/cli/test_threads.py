@@ -5,8 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from pkn_protocol.control.items import Comment, Cutting, RatingBy, Ratings, Reference, TagBy
-from tests.cli.conftest import Run
+import pytest
+
+from pkn_protocol.control.items import Comment, Cutting, History, RatingBy, Ratings, Reference, TagBy, Version
+from tests.cli.conftest import Run, Terminal
 from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import ADA, BEA, DETAIL, NOW
 
@@ -115,3 +117,21 @@ def test_what_people_made_of_it_stands_below(run: Run, daemon: FakeDaemon) -> No
     assert "Link 8" not in shown and "4 more: --all" in shown
     everything = _shown(run, "--all")
     assert "Link 8" in everything and "signature  good" in everything and detail.id in everything
+
+
+@pytest.mark.needs("posix")
+def test_a_terminal_gets_one_page_and_a_script_gets_all(
+    run: Run, on_terminal: Terminal, daemon: FakeDaemon
+) -> None:
+    detail = replace(DETAIL, comments=(_comment("last"),), comment_count=120, backlink_count=619)
+    version = Version(DETAIL.id, NOW, ADA, "Ada", False, "Rye", 1, (), head=True)
+    daemon.on("GET", "/v1/items/x", detail)
+    daemon.on("GET", "/v1/items/x/history", History(DETAIL.item, (version,), total=70))
+    for command, total in (("show", "there are 120 comments"), ("history", "1 of 70 versions")):
+        _, shown = on_terminal(command, "x")
+        assert total in shown and "--page 2" in shown and ("page", "1") in daemon.asked[-1].parameters
+        run(command, "x")
+        assert "page" not in dict(daemon.asked[-1].parameters)
+        run(command, "x", "--page", "2", "--json")
+        assert ("page", "2") in daemon.asked[-1].parameters
+    assert "there are 619 links to it" in run("show", "x").stderr

@@ -175,7 +175,7 @@ def follow(page: Page, link: str) -> None:
 
 
 def read(page: Page, words: str) -> None:
-    expect(page.locator("main")).to_contain_text(words, use_inner_text=True)
+    expect(page.locator("#main")).to_contain_text(words, use_inner_text=True)
 
 
 def visit(page: Page, address: str, *phrases: str) -> None:

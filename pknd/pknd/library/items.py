@@ -37,7 +37,7 @@ from pkn_protocol.records.places import Placement
 from pkn_protocol.search.believed import document_of, is_text
 from pkn_protocol.text.merge import count_conflicts
 from pknd.base.errors import DomainError
-from pknd.base.memo import Memo
+from pknd.base.memo import Memo, Slot
 from pknd.base.services import PayloadContent
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import shown as shown_path
@@ -380,9 +380,12 @@ class Items:
                 in_text=hidden,
                 slot_of=slot_of,
             )
-            detail = with_editors(
-                db, held, replace(detail, conflicts=count_conflicts(detail.text or "")), view
+            text = detail.text or ""
+            counted: Slot[int] = slot_of(("conflicts", text))
+            conflicts = (
+                counted.keep(count_conflicts(text), len(text)) if counted.value is None else counted.value
             )
+            detail = with_editors(db, held, replace(detail, conflicts=conflicts), view)
             detail = with_marks(db, detail, joined.versions if joined else [held], view)
             path = file_of(db, held.record.item_id)
             return replace(

@@ -125,7 +125,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         document=document,
         text=text.html,
         contents=text.contents,
-        has_changed=has_changed and not (by.own or detail.moved_to),
+        has_changed=has_changed and detail.versions > 1 and not (by.own or detail.moved_to),
         readers=await face.readers(detail, near),
         is_tagging="tagging" in request.query,
         marks=await face.services.shelf.marks(detail.item),

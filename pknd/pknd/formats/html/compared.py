@@ -23,7 +23,10 @@ _MOST_ALIKE = 200
 """In longer rows of words the matcher does not begin at frequent ones, which would take cubic time."""
 # Cleaning has closed each element, and has written each tag in one way.
 _PART = re.compile(r'<(/?)([a-zA-Z0-9]+)(?>"[^"]*"|[^">])*+>|[^<]+')
-_WORD = re.compile(r"&#?\w+;|\s+|[\u3040-\u30ff\u3400-\u9fff]|[^\W\u3040-\u30ff\u3400-\u9fff]+|.", re.DOTALL)
+_WORD = re.compile(
+    r"&#?\w+;|\s+|\d++(?>[.,:]\d++)++|[\u3040-\u30ff\u3400-\u9fff]|[^\W\u3040-\u30ff\u3400-\u9fff]+|.",
+    re.DOTALL,
+)
 _ID = re.compile(r' id="[^"]*"|("[^"]*")')
 _ATTRIBUTE = re.compile(r' [a-z-]+="[^"]*"')
 _EMPTY = frozenset({"br", "col", "hr", "img", "input", "source", "wbr"})

@@ -21,7 +21,7 @@ from pknd.storage.store.records.lookup import get, get_row
 from pknd.storage.store.records.overview import linking_rows, names_version
 from pknd.storage.store.records.states import current_version
 
-_TOPICS = (Topic.ITEMS, Topic.REMARKS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.OWN_STATE)
+_TOPICS = (Topic.ITEMS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.OWN_STATE)
 """All that can change where a link leads."""
 _MOST_BY_NAME = 5_000
 _LINK_CHARS = 500

@@ -62,7 +62,7 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
     Topic.ITEMS: tuple(f"{act} WHEN {_IS_ITEM}" for act in _TAKES_EFFECT),
     Topic.OWN_ITEMS: tuple(f"{act} WHEN {_IS_ITEM} AND new.author = {_OWNER}" for act in _TAKES_EFFECT),
     Topic.REMARKS: tuple(f"{act} WHEN NOT (new.kind = 'sealed' OR {_IS_ITEM})" for act in _TAKES_EFFECT),
-    Topic.STATES: ("INSERT ON item_state", "UPDATE ON item_state"),
+    Topic.STATES: ("INSERT ON item_state", "UPDATE ON item_state", "INSERT ON retracted", "INSERT ON moved"),
     Topic.REMOVALS: ("DELETE ON record",),
     Topic.MISSING_CONTENTS: (
         "INSERT ON payload WHEN NOT new.complete",
