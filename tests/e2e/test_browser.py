@@ -157,7 +157,7 @@ def test_markup_by_others_stays_text(chromium: Browser, friends: Friends, tmp_pa
         home = visit.page.url
         for address in (f"items/{item}", "search?q=nettles", "who?q=nettles", f"people/{bruno.id}"):
             visit.page.goto(home + address)
-            expect(visit.page.locator("#main")).to_contain_text(markup)
+            expect(visit.page.locator("main")).to_contain_text(markup)
             assert visit.page.locator("#planted, [onerror]").count() == 0
 
 

@@ -79,7 +79,7 @@ def edit_at_once(chiara: Page, dario: Page, anna: InsideNode) -> None:
     see_pictures(chiara, 2)
     chiara.get_by_label("Count the tools").click()
     chiara.locator("#link > summary").click()
-    read(chiara, "Copied.")
+    expect(chiara.locator("#link")).to_contain_text("Copied.")
     address = chiara.evaluate("navigator.clipboard.readText()")
     wait_for("the tick", lambda: "[x] Count the tools" in anna.run("show", address).stdout)
     anna.pkn("comment", "Wind tunnel", "--still-true")
@@ -175,7 +175,7 @@ def follow(page: Page, link: str) -> None:
 
 
 def read(page: Page, words: str) -> None:
-    expect(page.locator("#main")).to_contain_text(words, use_inner_text=True)
+    expect(page.locator("main")).to_contain_text(words, use_inner_text=True)
 
 
 def visit(page: Page, address: str, *phrases: str) -> None:

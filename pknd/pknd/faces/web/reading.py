@@ -6,7 +6,6 @@ import asyncio
 from collections.abc import Sequence
 
 from aiohttp import web
-from markupsafe import Markup
 
 from pkn_protocol.control.errors import ErrorCode, http_status
 from pkn_protocol.control.items import Comment, ItemDetail, Version
@@ -198,11 +197,6 @@ async def _events(request: web.Request) -> web.StreamResponse:
         return digest(_digests(await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS, page=page)))
 
     return await send_changes(request, current)
-
-
-async def rendered(face: Face, item: ItemDetail) -> Markup | None:
-    """Render an item's text for a view without its byline."""
-    return (await formatted(face, item)).html
 
 
 async def _content(request: web.Request) -> web.StreamResponse:
