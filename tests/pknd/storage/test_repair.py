@@ -221,6 +221,10 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         "author_total",
         "copied_text",  # the members are asked again
         "item_name",
+        "version",
+        "former_embedding",
+        "news_change",
+        "roster_stamp",
         *("item_state", "stale_item", "folder_setting"),
         *("admin", "admin_record"),  # the daemon reads them from the circles again
         "borrowed_lines",  # without it, a later erasure keeps more lines
