@@ -139,8 +139,8 @@ def test_forks_with_wrong_clocks_and_late_texts_give_the_defined_state(
                 assert_as_defined(db, records[0].id)
             set_texts(db, records[-3:], {one.id for one in records if random.random() < 0.8})
             assert_as_defined(db, records[0].id)
-        for one in reversed(versions(db, records[0].id)[-4:]):
-            remove_records(db, [one.rowid])
+        for last in reversed(versions(db, records[0].id)[-4:]):
+            remove_records(db, [last.rowid])
             assert_as_defined(db, records[0].id)
             names = "SELECT name FROM item_name CROSS JOIN record ON record.rowid = record WHERE item = ?"
             titles = {body_of(held.record).title.lower() for held in versions(db, records[0].id)}

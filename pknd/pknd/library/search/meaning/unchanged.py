@@ -34,7 +34,7 @@ def unchanged_passages(
     by_first: dict[str, tuple[list[str], Embedded]] = {}
     for number in np.unique(rows["vector"]).tolist():
         places = np.flatnonzero(rows["vector"] == number)
-        words = [old[at][1] for at in places]
+        words = [old[at][1] for at in places.tolist()]
         by_first[words[0]] = words, Embedded(vectors[number * width :][:width], rows["signs"][places])
     texts, found = [text for _, text in new], {}
     for at, (start, text) in enumerate(new):
