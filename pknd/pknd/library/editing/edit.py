@@ -12,6 +12,7 @@ from pkn_protocol.records import limits
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.search.believed import is_text
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, ItemKind
@@ -50,7 +51,9 @@ def edited(
     captured = (
         with_circle(_written(item, request), view, was) if written else _unchanged(store, held, item, view.me)
     )
-    if request.title and held.record.kind == ItemKind.PAGE and captured.media_type == "text/markdown":
+    # Outside circles a new title may be a suggestion, whose heading would conflict with the author's.
+    is_teams_page = held.record.kind == ItemKind.PAGE and name_in(was) is not None
+    if request.title and is_teams_page and captured.media_type == "text/markdown":
         # The old title would show as a heading below the new one.
         text = retitled(captured.text or "", item.title, request.title)
         if captured.data is not None and text != captured.text:
