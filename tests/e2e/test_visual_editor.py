@@ -208,7 +208,7 @@ def test_a_suggestion_is_written_and_merged_with_a_later_edit(chromium: Browser,
             go(page, f"{page.url}items/{item}")
             page.locator(f"form[action$=merge]:has([value='{suggestion['id']}']) button").first.click()
             page.get_by_role("button", name="Edit the text instead").click()
-            expect(visual(page).locator(".wordings small").last).to_contain_text("Bruno")
+            expect(visual(page).locator(".wordings small").last).to_have_text("Suggested")
             page.get_by_role("button", name="Keep both").click()
             visual(page).get_by_text("Heat it.").hover()
             page.locator(".gutter [draggable]").hover()

@@ -34,7 +34,7 @@ class Visual {
     place.addEventListener("input", (event) => event.stopPropagation());
     // The marks of a merge name its two sides. In other texts such lines are quotations of Git.
     this.unnamed = (value) => (form.elements.merged ? value.replace(NAMED_MARK, "$1") : value);
-    const sides = form.elements.merged ? [...text.defaultValue.matchAll(NAMED_MARK)].slice(0, 2).map((mark) => mark[2]) : [];
+    const sides = form.elements.merged ? [...text.defaultValue.matchAll(NAMED_MARK)].slice(0, 2).map(([, , name]) => name.replace(/^./, (first) => first.toUpperCase())) : [];
     this.editor = new module.Editor(place, this.unnamed(text.value), {
       sides,
       title: () => title?.value ?? form.querySelector("h1").textContent,
