@@ -257,3 +257,9 @@ def test_a_phone_takes_cells_files_and_other_alphabets(chromium: Browser, tmp_pa
         made = published(page, anna, "Keep it for myself")
         assert made["text"].startswith("שלום עולם\n\n1. **日本**\n\n|")
         expect(page.locator(".prose td")).to_have_text(["Monday", "Ida"])
+
+        go(page, address)
+        markdown(page).fill("Rota:")
+        paste(markdown(page), "Day\tWho\r\nMonday\tIda\r\n", cells)
+        published(page, anna, "Keep it for myself")
+        expect(page.locator(".prose td")).to_have_text(["Monday", "Ida"])

@@ -147,7 +147,7 @@ class Gutter implements PluginView {
       const pos = this.pos();
       if (pos === null || !dataTransfer || !this.block) return;
       const node = NodeSelection.create(view.state.doc, pos);
-      dataTransfer.setData("text/plain", "");
+      dataTransfer.setData("text/plain", node.node.textContent || " ");
       dataTransfer.setDragImage(this.block, 0, 0);
       view.dispatch(view.state.tr.setSelection(node));
       view.dragging = { slice: node.content(), move: true };
@@ -158,7 +158,7 @@ class Gutter implements PluginView {
     this.dom.append(plus, grip);
     view.dom.after(this.dom);
     const { signal } = this.listening;
-    view.dom.addEventListener("mouseover", ({ target }) => this.follow(target as Element), { signal });
+    view.dom.addEventListener("mouseover", (event) => this.follow(event), { signal });
     view.dom.parentElement?.addEventListener("mouseleave", () => this.hide(), { signal });
   }
 
@@ -175,9 +175,10 @@ class Gutter implements PluginView {
     if (!this.dom.hidden) this.dom.hidden = true;
   }
 
-  private follow(target: Element): void {
-    const block = target.closest(".ProseMirror > *");
-    if (!block) return;
+  private follow({ target, buttons }: MouseEvent): void {
+    const block = (target as Element).closest(".ProseMirror > *");
+    // A quick drag reaches the next block before it has begun.
+    if (!block || buttons) return;
     this.block = block;
     this.dom.hidden = false;
     const { top } = block.getBoundingClientRect();
