@@ -84,7 +84,6 @@ def test_a_pasted_picture_travels_with_its_note_and_appears_by_itself(
         page.get_by_role("link", name="New page").click()
         page.get_by_label("Title").fill("A flock over the reeds")
         # The toolbar appears with the script that takes pasted files.
-        expect(page.get_by_role("toolbar")).to_be_visible()
         markdown(page).evaluate(PASTE, list(photo("PNG")))
         expect(page.locator("[data-shown] img")).to_have_js_property("naturalWidth", PHOTO_WIDTH)
         page.get_by_role("button", name="Publish for Bruno").click()

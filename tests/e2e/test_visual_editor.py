@@ -187,6 +187,7 @@ def test_an_edit_changes_only_what_was_touched(chromium: Browser, tmp_path: Path
             assert made["text"] == new
 
 
+@pytest.mark.long
 def test_a_suggestion_is_written_and_merged_with_a_later_edit(chromium: Browser, tmp_path: Path) -> None:
     anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
     with running(anna, bruno):

@@ -15,7 +15,7 @@ import { handles } from "./handles.ts";
 import { caretHints, linkHints } from "./hints.ts";
 import type { Host } from "./host.ts";
 import { keys } from "./keys.ts";
-import { open, parse, schema } from "./markdown/index.ts";
+import { open, parse, type Source, schema } from "./markdown/index.ts";
 import { Menu } from "./menu.ts";
 import { pastePlugin } from "./paste/index.ts";
 import { pointer } from "./pointer.ts";
@@ -54,7 +54,8 @@ export class Editor {
   private readonly host: Host;
   private readonly menu = new Menu();
   private parted!: Parted;
-  private source!: ReturnType<typeof open>;
+  private source!: Source;
+  private last: ({ doc: Node } & ReturnType<Source["save"]>) | null = null;
   private hasCaret = false;
 
   constructor(place: HTMLElement, text: string, host: Host) {
@@ -89,13 +90,13 @@ export class Editor {
 
   /** Write the Markdown. Untouched parts keep their spelling. */
   text(): string {
-    return this.parted.whole(this.source.write(this.view.state.doc), this.host.title());
+    return this.parted.whole(this.saved().text, this.host.title());
   }
 
   /** Read the Markdown back. If it differs from what is shown, put the caret there and return its words. */
   difference(): string | null {
     const { doc, tr } = this.view.state;
-    const { difference } = this.source.save(doc);
+    const { difference } = this.saved();
     if (!difference) return null;
     this.view.dispatch(
       tr.setSelection(Selection.near(doc.resolve(Math.min(difference.pos, doc.content.size)))),
@@ -107,10 +108,10 @@ export class Editor {
   showAsSaved(): void {
     const { doc, tr, selection } = this.view.state;
     const text = this.text();
-    tr.replaceWith(0, doc.content.size, parse(this.source.write(doc)).content);
+    tr.replaceWith(0, doc.content.size, parse(this.saved().text).content);
     tr.setSelection(Selection.near(tr.doc.resolve(Math.min(selection.from, tr.doc.content.size))));
     this.view.dispatch(closeHistory(tr).scrollIntoView());
-    if (this.source.save(this.view.state.doc).difference) this.load(text);
+    if (this.saved().difference) this.load(text);
     this.focus();
   }
 
@@ -142,6 +143,13 @@ export class Editor {
         tr.delete(tr.mapping.map(pos), tr.mapping.map(pos + 1));
     });
     this.view.dispatch(tr);
+  }
+
+  /** Write the text and read it back. Drafts get this text too, since the check may have repaired it. */
+  private saved(): ReturnType<Source["save"]> {
+    const { doc } = this.view.state;
+    if (this.last?.doc !== doc) this.last = { doc, ...this.source.save(doc) };
+    return this.last;
   }
 
   private read(text: string): EditorState {
