@@ -153,7 +153,7 @@ def share_and_delete(chiara: Page, dario: Page) -> None:
     visit(dario, "/inbox")
     assert "flock" not in dario.inner_text("main")
 
-    chiara.locator("summary:text-is('More')").click()
+    chiara.get_by_label("More", exact=True).click()
     follow(chiara, "Erase for good")
     press(chiara, "Erase, without undo")
     settle()
