@@ -48,12 +48,12 @@ class Media:
         self._small: OrderedDict[Cid, bytes | None] = OrderedDict()
         self._layouts: OrderedDict[Cid, Facts] = OrderedDict()
 
-    async def layout(self, held: Held) -> Facts | None:
+    async def layout(self, held: Held, *, retries: bool = True) -> Facts | None:
         """Lay out a stored document as HTML; None if its format has no layout, or it is not downloaded."""
         kind, key = document_of(held.record), held.record.id
         if kind is None or kind.suffixes[0] not in LAID_OUT:
             return None
-        if (found := self._layouts.get(key)) is None:
+        if (found := self._layouts.get(key)) is None or (retries and found.problem is Problem.BUSY):
             found = await self._read_now(
                 held, lambda payload, part: self.reader.layout(kind, part, payload.size)
             )
@@ -65,7 +65,7 @@ class Media:
 
     async def picture(self, held: Held, number: str) -> tuple[str, bytes] | None:
         """Return the type and bytes of a picture in a document's layout."""
-        layout = await self.layout(held)
+        layout = await self.layout(held, retries=False)
         name = {str(at): one for at, one in enumerate(layout.pictures if layout else ())}.get(number, "")
         if (kind := PICTURE_TYPES.get(suffix_of(name))) is None:
             return None

@@ -10,6 +10,7 @@ from pkn_protocol.search.passages import READ_CHARS, Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.sketch import item_text
+from pknd.library.contents.document_excerpts import excerpt_here
 from pknd.library.search.plain_passages import plain_passage
 from pknd.library.search.texts import TextOf, without_heading
 from pknd.storage.store.index.term_vectors import vector_of
@@ -26,7 +27,7 @@ def passage_of(
     if not isinstance(item, Item):
         return None
     text = text_of(db, held)
-    shown = item.excerpt if text is None else without_heading(text, item.title)
+    shown = excerpt_here(db, held) if text is None else without_heading(text, item.title)
     matching = None if text is None else _matching_tokens(db, held, item, text, query)
     return plain_passage(shown, item, query, statistics.weights(), matching) if shown else None
 

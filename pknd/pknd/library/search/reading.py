@@ -18,6 +18,7 @@ from pkn_protocol.search.comments import comment_terms
 from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.threads import background_threads
+from pknd.formats.media.facts import Problem
 from pknd.formats.media.reader import MediaReader
 from pknd.library.contents.parts import part_reader
 from pknd.library.search.unread_documents import Change, Unread, apply, changes_of, unread
@@ -25,7 +26,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.index.comments import add_comments
-from pknd.storage.store.index.document_texts import DocumentText
+from pknd.storage.store.index.document_texts import DocumentText, failed_with, read_later
 from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.index.sketches import doubt
 from pknd.storage.store.records.lookup import get_row, versions
@@ -104,6 +105,9 @@ class TextReader:
         came = store.changes.wakeup(Topic.UNINDEXED)
         threads = background_threads(1, "pkn-index")
         try:
+            # A busy moment must not cut a text for good.
+            if cut := await store.read(lambda db: failed_with(db, Problem.BUSY, Problem.READER)):
+                await store.write(lambda db: [read_later(db, doc) for doc in cut])
             while True:
                 began = self._env.monotonic()
                 comments = await loop.run_in_executor(threads, store.read_now, unread_comments)

@@ -31,6 +31,7 @@ from pknd.library.search.full_texts import scored_by_texts
 from pknd.library.search.hints import hint_for, is_poor, typed_filters
 from pknd.library.search.local import local_query, statistics_of, told_statistics
 from pknd.library.search.meaning.service import Meaning
+from pknd.library.search.originals import without_originals
 from pknd.library.search.peer_answers import PeerAnswers
 from pknd.library.search.peer_query import PeerHit, ask_message, ask_peer, seen_hash
 from pknd.library.search.query_filters import wanted_by
@@ -254,7 +255,7 @@ class Queries:
                 doubted=view.doubted,
                 limit=limit // 2,
             )
-        for hit in hits:
+        for hit in without_originals(db, hits, text_of):
             found.enter(hit.held, hit.rank, None, confirmed=hit.confirmed)
 
     def _begun(

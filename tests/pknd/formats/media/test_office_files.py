@@ -134,6 +134,61 @@ def test_hidden_slides_are_left_out(reader: MediaReader) -> None:
         assert (found.text, found.hidden, rows(layout.html)) == ("| Ida", (Hidden.SLIDES,), [["", "Ida"]])
 
 
+def test_rarer_ways_to_hide(reader: MediaReader) -> None:
+    def run(text: str, properties: str = "") -> str:
+        return f"<r><rPr>{properties}</rPr><t>{text}</t></r>"
+
+    body = (
+        f"<p>{run('Area in m')}{run('2', '<vertAlign val=%superscript%/>')}"
+        f"{run('.', '<rPrChange><rPr><strike/></rPr></rPrChange>')}"
+        f"{run('qq', '<vanish/><rPrChange><rPr><vanish val=%0%/></rPr></rPrChange>')}"
+        "<r><rPr><vanish/></rPr><commentReference id=%1%/></r>"
+        f"<oMath>{run('qq', '<vanish/>')}</oMath>"
+        f"<r><drawing><anchor><docPr hidden=%1%/>{paragraph('qq')}"
+        "<chart r:id=%chart.xml%/></anchor></drawing></r>"
+        f"<r><pict><shape style=%visibility: hidden%>{paragraph('qq')}</shape></pict></r></p>"
+        f"<tbl><tr><trPr><hidden/></trPr><tc>{paragraph('qq')}</tc></tr>"
+        f"<tr><tc><tcPr><vMerge/></tcPr>{paragraph('qq')}</tc><tc>{paragraph('a | b')}</tc></tr></tbl>"
+        "<sectPr><headerReference type=%first% r:id=%header.xml%/></sectPr>"
+    )
+    kinds = ("chart", "header", "comments")
+    listed = "".join(f'<Relationship Id="{one}.xml" Type="{one}" Target="{one}.xml"/>' for one in kinds)
+    word = {
+        "word/document.xml": xml(body.replace("%", '"')),
+        "word/_rels/document.xml.rels": xml(listed),
+        **{f"word/{one}.xml": xml(f'<comment id="1">{paragraph("qq")}</comment>') for one in kinds[2:]},
+        **{f"word/{one}.xml": xml(paragraph("qq")) for one in kinds[:2]},
+    }
+    shape = '<graphicFrame><nvPr><cNvPr hidden="1"/></nvPr><relIds r:dm="a.xml"/></graphicFrame>'
+    slides = {
+        "ppt/presentation.xml": xml(""),
+        "ppt/slides/slide1.xml": xml(
+            f"{shape}<p><oMath><f><num>{run('1')}</num><den>{run('2')}</den></f></oMath></p>"
+        ),
+        "ppt/slides/_rels/slide1.xml.rels": related("diagramData", "a.xml"),
+        "ppt/slides/a.xml": xml(paragraph("qq")),
+    }
+    sheet = (
+        '<automatic-styles><style name="H" family="table-cell">'
+        '<p cell-protect="hidden-and-protected"/></style>'
+        '</automatic-styles><table name="Plan" protected="true"><table-column default-cell-style-name="H"/>'
+        '<table-row><table-cell><p>qq</p></table-cell><table-cell value-type="float" value="7"/></table-row>'
+        '<table-row-group display="false"><table-row><table-cell/><table-cell><p>qq</p></table-cell>'
+        "</table-row></table-row-group></table>"
+    )
+    rtf = rb"""{\rtf1 Pay{\chftn{\*\footnote\pard\plain In euros.\par}}{\v x{\footnote\plain qq}} now\par
+\trowd\cellx900\cellx1800\intbl A\cell B\cell\row\trowd\trleft900\cellx1800\intbl b\cell\row}"""
+    for suffix, data, text, hidden in (
+        (".docx", zipped(word), "Area in m².\n\n| a \\| b", (Hidden.ROWS, Hidden.CELLS, Hidden.TEXT)),
+        (".pptx", zipped(slides), "1/2", (Hidden.TEXT,)),
+        (".ods", odf("", {"mimetype": "a.spreadsheet"}, sheet), "Plan\n\n7", (Hidden.ROWS, Hidden.CELLS)),
+        (".rtf", rtf, "Pay[1] now\n\nA | B\n\n| b\n\n[1] In euros.", (Hidden.TEXT,)),
+    ):
+        found, layout = read(reader, suffix, data)
+        assert (found.text, found.hidden, found.problem) == (text, hidden, None)
+        assert "qq" not in layout.html
+
+
 def test_numbers_read_as_their_formats_show_them() -> None:
     for value, code, text in (
         (0.395833333333333, "h:mm", "9:30"),
@@ -149,6 +204,12 @@ def test_numbers_read_as_their_formats_show_them() -> None:
         (12345.678, "0.00E+00", "1.23E+04"),
         (1.75, "# ?/?", "1 3/4"),
         (5551234, "[<=9999999]###-####;(###) ###-####", "555-1234"),
+        (12.5, "0.00 CHF", "12.50 CHF"),
+        (3, "0 days", "3 days"),
+        (0.5000058, "hh:mm:ss.0", "12:00:00.5"),
+        (99999, "0.00E+00", "1.00E+05"),
+        (0.125, "?/4", "1/4"),
+        (45356, "[$-411]ge.m.d", "2024.3.5"),
         (1e300, "yyyy", "1E+300"),
     ):
         assert shown_number(value, code) == text

@@ -69,7 +69,7 @@ def row_text(cells: list[str]) -> str:
     """Join cells so that each stays in its column."""
     while cells and not cells[-1]:
         cells.pop()
-    return BETWEEN_CELLS.join(cells)
+    return BETWEEN_CELLS.join(one.replace("|", "\\|") for one in cells)
 
 
 def _line(inline: Element) -> str:

@@ -67,6 +67,7 @@ class Extraction:
         """The blocks as HTML, if they are wanted. A picture's `src` names its part of the file."""
         self._chars = 0
         self._until = time.perf_counter() + _SECONDS
+        self._worked = time.process_time()
 
     def offer_title(self, title: str) -> None:
         """Take the first title that is neither a program's placeholder nor a file name."""
@@ -102,9 +103,14 @@ class Extraction:
     def is_late(self) -> bool:
         return time.perf_counter() > self._until
 
+    @property
+    def lateness(self) -> Problem:
+        """Tell whether the file used the time up, or other programs did."""
+        return Problem.BUSY if time.process_time() - self._worked < _SECONDS * 0.75 else Problem.TOO_LARGE
+
     def check_time(self) -> None:
         if self.is_late:
-            raise Unreadable(Problem.TOO_LARGE)
+            raise Unreadable(self.lateness)
 
     def read(self, kind: FileFormat, file: BinaryIO) -> None:
         """Add a document, and note why its reader stopped early."""

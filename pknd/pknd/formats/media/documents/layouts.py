@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import BinaryIO
 
 from pkn_protocol.file_formats import FileFormat, suffix_of
-from pknd.formats.media.documents.blocks import finished
+from pknd.formats.media.documents.blocks import element, finished
 from pknd.formats.media.documents.extraction import Extraction, Unreadable, whole
 from pknd.formats.media.documents.package import Package
 from pknd.formats.media.documents.rtf import rtf_picture
@@ -29,6 +29,9 @@ def layout_facts(kind: FileFormat, file: BinaryIO) -> Facts:
         else:
             picture.attrib.clear()
             picture.tag, picture.text = "em", f"[{words or 'A picture'}: see the original file]"
+    if found.problem is not None:
+        root.insert(0, note := element("p"))
+        element("em", note, f"This is only a part of the file: {found.problem}. Save the file to see all.")
     return Facts(
         found.title,
         dated=found.dated,

@@ -74,7 +74,9 @@ def _sections(code: str) -> tuple[_Tokens, ...]:
 
 @lru_cache(maxsize=1024)
 def _is_time(tokens: _Tokens) -> bool:
-    return "#" not in tokens and any(map(_TIME.fullmatch, tokens))
+    """Tell a time from a number with unquoted letters, such as `0.00 CHF`. Only seconds have decimals."""
+    code = "".join(one.strip("[]") if _TIME.fullmatch(one) else one[0] for one in tokens)
+    return any(map(_TIME.fullmatch, tokens)) and not re.search("[#0]", re.sub("(?i)s[.,]0+", "", code))
 
 
 def _section(value: float, sections: tuple[_Tokens, ...]) -> tuple[_Tokens, bool]:
@@ -120,6 +122,9 @@ def _number(value: Decimal, tokens: _Tokens) -> str:
     before = tokens[:mark]
     step = max(1, sum(one in _PADDING for one in (before[: before.index(".")] if "." in before else before)))
     power = value.adjusted() // step * step if value else 0
+    decimals = sum(one in _PADDING for one in before[before.index(".") :]) if "." in before else 0
+    if _EXACT.quantize(value.scaleb(-power), Decimal(1).scaleb(-decimals)) >= 10**step:
+        power += step
     sign = "-" if power < 0 else tokens[mark][1].strip("-")
     return f"{_decimal(value.scaleb(-power), before)}E{sign}{_filled(str(abs(power)), tokens[mark + 1 :])}"
 
@@ -171,7 +176,7 @@ def _fraction(value: Decimal, tokens: _Tokens, slash: int) -> str:
     below = "".join(tokens[slash + 1 : end])
     fixed = int(below) if below.isdigit() else 0
     divisor = fixed or Fraction(value).limit_denominator(10 ** len(below) - 1).denominator
-    whole, above = 0, round(value * divisor)
+    whole, above = 0, int(_EXACT.to_integral_value(value * divisor))
     if any(one in _PADDING for one in tokens[:begin]):
         whole, above = divmod(above, divisor)
     text = _filled(str(whole) if whole or not above else "", tokens[:begin])
@@ -179,7 +184,8 @@ def _fraction(value: Decimal, tokens: _Tokens, slash: int) -> str:
 
 
 def _moment(value: float, tokens: _Tokens, day_zero: datetime) -> str:
-    small = [one.lower() for one in tokens]
+    # East Asian formats have a year of an era. It is written as the common year.
+    small = [{"e": "yyyy", "g": '""'}.get(one.lower(), one.lower()) for one in tokens]
     units = [(at, one.strip("[")[0]) for at, one in enumerate(small) if _TIME.fullmatch(one)]
     minutes = {
         at
@@ -203,7 +209,7 @@ def _moment(value: float, tokens: _Tokens, day_zero: datetime) -> str:
         if token == "0":  # noqa: S105
             return next(fraction, "0")
         if not _TIME.fullmatch(token):
-            return _literal(tokens[at])
+            return "" if token == '""' else _literal(tokens[at])  # noqa: S105
         unit, length = token.strip("[")[0], len(token.strip("[]"))
         if token.startswith("["):
             return str(int(seconds // {"h": 3600, "m": 60, "s": 1}[unit])).zfill(length)

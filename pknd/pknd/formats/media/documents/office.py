@@ -13,6 +13,7 @@ from pknd.formats.media.facts import Hidden
 
 TRUE = ("1", "true", "on")
 _CHARACTERS = {"tab": "\t", "ptab": "\t", "br": "\n", "cr": "\n", "noBreakHyphen": "-"}
+_RAISED = str.maketrans("0123456789+-−", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻")
 _NO_TEXT = frozenset({"p", "pPr", "rPh", "rt", "Fallback"})
 """Inner paragraphs are read by themselves. The others are tab stops, reading aids and second copies."""
 
@@ -53,12 +54,18 @@ def text_of(source: Element) -> str:
 
 
 def _runs(source: Element, *, is_struck: bool = False) -> Iterator[tuple[str, bool]]:
+    is_raised = False
     for one in source:
         name = name_of(one)
         if name == "t" or name in _CHARACTERS:
-            yield _CHARACTERS.get(name, one.text or ""), is_struck
+            text = _CHARACTERS.get(name, one.text or "")
+            # Ten to the third is not 103.
+            yield text.translate(_RAISED) if is_raised else text, is_struck
         elif name == "rPr":
             is_struck = one.get("strike", "noStrike") != "noStrike" or is_on(one.find("{*}strike"))
+            is_raised = integer(one.get("baseline", "").rstrip("%"), 0) > 0 or any(
+                attribute(place, "val") == "superscript" for place in one.iterchildren("{*}vertAlign")
+            )
         elif name not in _NO_TEXT:
             yield from _runs(one, is_struck=is_struck)
 
@@ -79,9 +86,10 @@ class Blocks:
         self._begun = begun
         self._pictures = {} if found.layout is None else related(package, part, "image")
 
-    def of(self, source: Element | None = None) -> Element:
+    def of(self, source: Element) -> Element:
         root = element("div")
-        self._add(self._package.tree(self._part, self._found) if source is None else source, root)
+        remove_hidden_shapes(source, self._found)
+        self._add(source, root)
         return root
 
     def _add(self, source: Element, into: Element) -> None:
@@ -89,8 +97,6 @@ class Blocks:
             match name_of(one):
                 case "Fallback" | "rPr" | "pPr":
                     pass
-                case "sp" | "pic" | "grpSp" | "graphicFrame" if _is_hidden(one):
-                    self._found.hidden.add(Hidden.TEXT)
                 case "p":
                     self._begun(one, paragraph := element("p", into))
                     for text, is_struck in _runs(one):
@@ -111,6 +117,8 @@ class Blocks:
     def _add_cell(self, source: Element, row: Element) -> None:
         if source.get("hMerge") in TRUE or source.get("vMerge") in TRUE:
             element(COVERED, row)
+            if has_text(source):
+                self._found.hidden.add(Hidden.CELLS)
         elif (span := source.find("{*}tcPr/{*}gridSpan")) is None:
             self._add(source, cell(row, integer(source.get("gridSpan")), integer(source.get("rowSpan"))))
         else:
@@ -120,11 +128,26 @@ class Blocks:
             row.extend(element(COVERED) for _ in range(columns - 1))
 
 
-def _is_hidden(shape: Element) -> bool:
-    return any(one.get("hidden") in TRUE for one in shape.iterfind("*/{*}cNvPr"))
+def has_text(source: Element) -> bool:
+    return any((one.text or "").strip() for one in source.iter("{*}t"))
 
 
-def show_related(package: Package, source: str, found: Extraction, *kinds: str) -> None:
-    """Add the parts with more text of a slide or sheet."""
-    for part in sorted(set(related(package, source, *kinds).values())):
-        found.show(Blocks(package, part, found).of())
+def remove_hidden_shapes(root: Element, found: Extraction) -> None:
+    for one in list(root.iter("{*}cNvPr", "{*}docPr", "{*}shape", "{*}rect", "{*}roundrect", "{*}group")):
+        if one.get("hidden") in TRUE or "visibility:hidden" in one.get("style", "").replace(" ", ""):
+            shape = one if name_of(one) not in ("cNvPr", "docPr") else one.getparent()
+            shape = shape.getparent() if name_of(shape).startswith("nv") else shape
+            if has_text(shape) or references(shape) or shape.find(".//{*}blip") is not None:
+                found.hidden.add(Hidden.TEXT)
+            shape.clear()
+
+
+def references(root: Element) -> set[str]:
+    """Gather the ids of the charts, diagrams, headers and footers that a part shows."""
+    found = root.iter("{*}chart", "{*}relIds", "{*}headerReference", "{*}footerReference")
+    return {value for one in found for value in one.values()}
+
+
+def parts_beside(package: Package, source: str, unseen: set[str], *kinds: str) -> list[str]:
+    """List the parts with more text, except those whose ids are `unseen`."""
+    return sorted({part for key, part in related(package, source, *kinds).items() if key not in unseen})

@@ -39,6 +39,7 @@ _NO_TEXT = frozenset(
         "index-source",
     }
 )
+_VALUES = ("value", "date-value", "time-value", "boolean-value", "string-value")
 _FLOATING = frozenset({"frame", "custom-shape", "rect", "g", "annotation"})
 """Elements within a paragraph that have paragraphs of their own."""
 
@@ -86,6 +87,22 @@ class _Blocks:
             self._add(one, root)
         return root
 
+    def cell_text(self, source: Element, usual_style: str) -> str:
+        """Read a cell of a sheet as its program shows it."""
+        style = self._styles.of(source, usual_style)
+        text = "\n".join(filter(None, paragraphs(self.of(source))))
+        stored = "" if text else next(filter(None, (attribute(source, one) for one in _VALUES)), "")
+        if not len(source) and "data-style-name" not in style:
+            # Some programs write only the value.
+            text = stored
+        if style.get("cell-protect") == "hidden-and-protected" and any(
+            attribute(one, "protected") == "true" for one in source.iterancestors("{*}table")
+        ):
+            text, stored = "", text or stored
+        if not text and stored.strip("0"):
+            self._found.hidden.add(Hidden.CELLS)
+        return f"~~{text}~~" if text and is_struck(style) and "~~" not in text else text
+
     def _is_hidden(self, source: Element) -> bool:
         fields = source.iter("{*}hidden-paragraph") if name_of(source) in ("p", "h") else ()
         if not self._styles.hides(source) and all(attribute(one, "is-hidden") != "true" for one in fields):
@@ -109,6 +126,8 @@ class _Blocks:
             case "p" | "h":
                 self._add_paragraph(source, into)
                 return
+            case "numbered-paragraph":
+                self._label = entry_mark(0, source.findtext("{*}number") or "")
             case "list":
                 self._add_list(source, into, 0, "", None)
                 return
@@ -119,6 +138,8 @@ class _Blocks:
                         cell(into, *_spans(source), tag).extend(self.of(source))
                     else:
                         element(COVERED, into)
+                if name != "table-cell" and "".join(source.itertext()).strip():
+                    self._found.hidden.add(Hidden.CELLS)
                 return
             case "image":
                 # Further pictures in a frame are copies for other programs.
@@ -137,6 +158,8 @@ class _Blocks:
 
     def _add_list(self, source: Element, into: Element, depth: int, style: str, count: Count | None) -> None:
         style = attribute(source, "style-name") or style
+        if not style and (first := source.find("*/{*}p")) is not None:
+            style = self._styles.of(first).get("list-style-name", "")
         if count is None:
             goes_on = style if attribute(source, "continue-numbering") == "true" else ""
             earlier = attribute(source, "continue-list") or goes_on
@@ -227,7 +250,8 @@ def _spans(source: Element) -> tuple[int, int]:
 def _read_sheets(package: Package, styles: OpenStyles, blocks: _Blocks, found: Extraction) -> None:
     """Stream the sheets. Each cell holds its text as the program showed it."""
     sheet: Sheet | None = None
-    row = column = 0
+    row = 0
+    usual: list[str] = []  # The style of each column's cells.
     remarks: list[Element] = []
     names = ("automatic-styles", "tracked-changes", "table-column", "table-row", "table")
     try:
@@ -248,30 +272,30 @@ def _read_sheets(package: Package, styles: OpenStyles, blocks: _Blocks, found: E
                     ended.show()
                 for remark in (*remarks, *map(blocks.of, one.iterfind("{*}shapes"))):
                     found.show(remark)
-                row, column, remarks = 0, 0, []
+                row, usual, remarks = 0, [], []
             else:
                 sheet = sheet or Sheet(attribute(table, "name"), found)
-                is_hidden = attribute(one, "visibility") in ("collapse", "filter")
+                is_hidden = attribute(one, "visibility") in ("collapse", "filter") or any(
+                    map(styles.hides, one.iterancestors("{*}table-row-group", "{*}table-column-group"))
+                )
                 if name == "table-column":
-                    end = min(column + integer(attribute(one, "number-columns-repeated")), LAST_COLUMN)
-                    sheet.hidden_columns.update(range(column, end) if is_hidden else ())
-                    column = end
+                    end = min(len(usual) + integer(attribute(one, "number-columns-repeated")), LAST_COLUMN)
+                    sheet.hidden_columns.update(range(len(usual), end) if is_hidden else ())
+                    usual += [attribute(one, "default-cell-style-name")] * (end - len(usual))
                     continue
+                found.check_time()
                 rows = range(row, row := row + integer(attribute(one, "number-rows-repeated")))
                 if is_hidden:
                     sheet.hidden_rows.add(rows.start)
                 elif any(map(len, one)) and sheet.passes_over(len(rows)):
                     continue
-                remarks += _put_row(sheet, one, rows[:1] if is_hidden else rows, styles, blocks)
-                found.check_time()
+                remarks += _put_row(sheet, one, rows[:1] if is_hidden else rows, usual, blocks)
     finally:
         if sheet is not None:
             sheet.show()
 
 
-def _put_row(
-    sheet: Sheet, source: Element, rows: range, styles: OpenStyles, blocks: _Blocks
-) -> list[Element]:
+def _put_row(sheet: Sheet, source: Element, rows: range, usual: list[str], blocks: _Blocks) -> list[Element]:
     """Note the cells of a row, which may repeat. Return the comments and drawings at its visible cells."""
     column, remarks = 0, []
     for one in source:
@@ -281,18 +305,16 @@ def _put_row(
                 rows.start + spans[1] - 1,
                 columns.start + spans[0] - 1,
             )
-        if not len(one):
+        if not len(one) and not attribute(one, "value-type"):
             continue
         floating = element("div")
         floating.extend([part for part in one if name_of(part) in _FLOATING])
-        if (
-            len(floating)
-            and rows.start not in sheet.hidden_rows
-            and columns.start not in sheet.hidden_columns
-        ):
+        if len(floating) and not sheet.hides(rows.start, columns.start):
             remarks.append(blocks.of(floating))
-        if text := "\n".join(filter(None, paragraphs(blocks.of(one)))):
-            text = f"~~{text}~~" if is_struck(styles.of(one)) and "~~" not in text else text
+        style = attribute(source, "default-cell-style-name") or "".join(
+            usual[columns.start : columns.start + 1]
+        )
+        if text := blocks.cell_text(one, style):
             for row in rows:
                 for at in columns[:LAST_COLUMN]:
                     sheet.put(row, at, text)

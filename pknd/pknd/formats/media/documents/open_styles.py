@@ -23,11 +23,15 @@ class OpenStyles:
 
     def __init__(self) -> None:
         self.lists: dict[str, dict[int, Level]] = {}
+        self._hidden_layers: set[str] = set()
         self._own: dict[tuple[str, str], dict[str, str]] = {}
         self._whole: dict[tuple[str, str], dict[str, str]] = {}
 
     def add(self, root: Element) -> None:
         self._whole.clear()
+        self._hidden_layers.update(
+            attribute(one, "name") for one in root.iter("{*}layer") if attribute(one, "display") == "none"
+        )
         for style in root.iter("{*}style"):
             self._own[attribute(style, "family"), attribute(style, "name")] = {
                 key.rpartition("}")[2]: value for one in (style, *style) for key, value in one.items()
@@ -57,7 +61,8 @@ class OpenStyles:
         """Tell whether an element or its style hides it. A condition counts as met, since pkn cannot tell."""
         style = self.of(element)
         return (
-            attribute(element, "display") in ("none", "condition")
+            attribute(element, "layer") in self._hidden_layers
+            or attribute(element, "display") in ("none", "false", "condition")
             or style.get("display") in ("none", "false", "condition")
             or style.get("visibility") == "hidden"
         ) and attribute(element, "is-hidden") != "false"

@@ -39,6 +39,7 @@ class _Format:
     heading: int = 0
     depth: int = 0
     is_in_table: bool = False
+    is_note: bool = False
 
     @property
     def look(self) -> str:
@@ -66,6 +67,7 @@ def read_rtf(file: BinaryIO, found: Extraction) -> None:
     source = _PICTURE.sub(lambda one: f"}}{_mark(one[1], next(numbers))}{{\\pict ", source)
     # Word gives each picture twice, and striprtf would skip both.
     source = source.replace("\\*\\shppict", "").replace("\\pntext", "\\listtext")
+    source = source.replace("\\*\\footnote", "\\footnote")
     source = remove_pict_groups(source)  # type: ignore[no-untyped-call]
     found.show(_blocks(_plain("".join(_marked(source)), encoding), found))
 
@@ -83,28 +85,34 @@ def _mark(name: str, *numbers: int) -> str:
 def _marked(source: str) -> Iterator[str]:
     headings = {int(style): int(level) for style, level in _HEADING_STYLE.findall(source)}
     outer: list[_Format] = []
-    edges: list[int] = []
+    edges = [0]  # Of a row: where it begins, and where each cell ends.
     now, at = _Format(), 0
     for token in _TOKEN.finditer(source):
-        word, number, look = token[1], int(token[2] or 1), now.look
+        word, number, look, was_note = token[1], int(token[2] or 1), now.look, now.is_note
         yield source[at : token.start()]
         at = token.end()
         if word in ("par", "cell", "sect") or token[0] in ("\\\n", "\\\r"):
-            yield _mark(
-                "cell" if word == "cell" else "inner" if now.is_in_table else "par", now.heading, now.depth
-            )
+            end = "cell" if word == "cell" else "inner" if now.is_in_table else "par"
+            yield " " if now.is_note else _mark(end, now.heading, now.depth)
             continue
-        yield _mark("row", *edges) if word == "row" else token[0]
+        if word == "row":
+            yield " " if now.is_note else _mark("row", *edges)
+        elif word != "footnote":  # striprtf would skip it.
+            yield token[0]
         if token[0] == "{":
             outer.append(now)
         elif token[0] == "}" and outer:
             now = outer.pop()
         elif word == "trowd":
-            edges = []
+            edges = [0]
+        elif word == "trleft":
+            edges[0] = number
         elif word == "cellx":
             edges.append(number)
         elif word is not None:
             now = _changed(now, word, number, headings)
+        if now.is_note != was_note:
+            yield _mark("note" if now.is_note else "body")
         if now.look != look:
             yield _mark(now.look)
     yield source[at:]
@@ -114,7 +122,9 @@ def _changed(now: _Format, word: str, number: int, headings: dict[int, int]) -> 
     match word:
         case "v":
             return replace(now, is_hidden=bool(number))
-        case "deleted":
+        case "footnote":
+            return replace(now, is_note=True)
+        case "deleted" | "mvf":
             return replace(now, is_deleted=bool(number))
         case "strike" | "striked":
             return replace(now, is_struck=bool(number))
@@ -140,6 +150,8 @@ def _blocks(text: str, found: Extraction) -> Element:
     root, paragraph, look, label = element("div"), element("p"), "plain", ""
     cells: list[Element] = []
     inner: list[Element] = []
+    notes: list[Element] = []
+    body = paragraph
     rows: dict[Element, list[int]] = {}
     parts = _MARK.split(f"\ufdd2plain\ufdd3{text}\ufdd2par0 0\ufdd3")
     for name, stated, words in zip(parts[1::3], parts[2::3], parts[3::3], strict=True):
@@ -161,6 +173,14 @@ def _blocks(text: str, found: Extraction) -> Element:
             rows[row := element("tr", table)] = numbers
             row.extend(cells)
             cells = []
+        elif name == "note":
+            body, paragraph = paragraph, element("p")
+            if look not in ("hidden", "deleted"):
+                notes.append(paragraph)
+                element("sup", body, f"[{len(notes)}]")
+                paragraph.text = f"[{len(notes)}] "
+        elif name == "body":
+            paragraph = body
         elif name in ("png", "jpeg"):
             if look not in ("hidden", "deleted"):
                 element("img", paragraph, src=f"{numbers[0]}.{name}", alt="")
@@ -176,16 +196,18 @@ def _blocks(text: str, found: Extraction) -> Element:
     root.extend(one for unended in cells for one in list(unended))
     for table in root.iterfind("table"):
         _span(table, rows)
+    root.extend([element("hr"), *notes] if notes else [])
     return root
 
 
 def _span(table: Element, edges: dict[Element, list[int]]) -> None:
     """Widen merged cells. RTF states only where each cell ends, and rows differ by a few twips."""
-    ends = sorted({end for row in table for end in edges[row]})
+    ends = sorted({end for row in table for end in edges[row][1:]})
     ends = [end for end, after in zip(ends, [*ends[1:], None], strict=False) if not after or after - end > 40]
     for row in table:
-        column = 0
-        for one, edge in zip(list(row), edges[row], strict=False):
+        cells, column = list(row), sum(end <= edges[row][0] + 40 for end in ends[:-1])
+        row[:0] = [element("td") for _ in range(column)]
+        for one, edge in zip(cells, edges[row][1:], strict=False):
             width = sum(end < edge for end in ends) + 1 - column
             column += max(width, 1)
             if width > 1:

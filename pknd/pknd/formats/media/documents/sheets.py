@@ -35,15 +35,16 @@ class Sheet:
         self._passed += rows * is_full
         return is_full
 
+    def hides(self, row: int, column: int) -> bool:
+        """Tell whether something at a place is hidden, and note that."""
+        if row in self.hidden_rows or column in self.hidden_columns:
+            self._found.hidden.add(Hidden.ROWS if row in self.hidden_rows else Hidden.COLUMNS)
+            return True
+        return False
+
     def put(self, row: int, column: int, text: str) -> None:
         """Note a cell as its program shows it. Raises Unreadable at a limit."""
-        if not (text := text.strip()):
-            return
-        if row in self.hidden_rows:
-            self._found.hidden.add(Hidden.ROWS)
-        elif column in self.hidden_columns:
-            self._found.hidden.add(Hidden.COLUMNS)
-        else:
+        if (text := text.strip()) and not self.hides(row, column):
             self._rows.setdefault(row, {})[column] = text
             self._chars += len(text) + 3
             if self._chars > TEXT_CHARS:

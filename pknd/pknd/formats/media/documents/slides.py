@@ -6,11 +6,13 @@ from typing import BinaryIO
 
 from pknd.formats.media.documents.blocks import BULLET, Element, element, entry_mark, paragraphs
 from pknd.formats.media.documents.extraction import Extraction
+from pknd.formats.media.documents.formulas import linear
 from pknd.formats.media.documents.numbering import Count, Level
-from pknd.formats.media.documents.office import Blocks, opened, related, show_related, text_of
+from pknd.formats.media.documents.office import Blocks, opened, parts_beside, references, related, text_of
 from pknd.formats.media.documents.package import attribute, integer
 from pknd.formats.media.facts import Hidden
 
+_BESIDE = ("diagramData", "chart", "comments")
 _STYLES = {"alphaLc": "a", "alphaUc": "A", "romanLc": "i", "romanUc": "I"}
 _LABELS = {"ParenBoth": "({})", "ParenR": "{})", "Plain": "{}"}
 
@@ -26,13 +28,17 @@ def read_pptx(file: BinaryIO, found: Extraction) -> None:
         if slide.get("show") in ("0", "false"):
             found.hidden.add(Hidden.SLIDES)
             continue
+        for formula in list(slide.iter("{*}oMath")):
+            formula[:] = [element("t", text=linear(formula))]
+        referred = references(slide)
         blocks = Blocks(package, part, found, _Paragraphs().begin).of(slide)
         if found.lines:
             found.show(element("hr"))
         else:
             found.offer_title(" ".join(text for one in blocks.iter("h2") for text in paragraphs(one)))
         found.show(blocks)
-        show_related(package, part, found, "diagramData", "chart", "comments")
+        for other in parts_beside(package, part, referred - references(slide), *_BESIDE):
+            found.show(Blocks(package, other, found).of(package.tree(other, found)))
         for notes in related(package, part, "notesSlide").values():
             tree = package.tree(notes, found)
             for shape in [one for one in tree.iter("{*}sp") if _role(one) in ("sldNum", "dt")]:

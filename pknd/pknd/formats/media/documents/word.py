@@ -20,7 +20,19 @@ from pknd.formats.capture.syntax.html_markdown import parsed_html
 from pknd.formats.media.documents.blocks import BULLET, MOST_SPAN, Element, element, entry_mark, paragraphs
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.formulas import linear
-from pknd.formats.media.documents.office import TRUE, Blocks, opened, part_of, related, text_of
+from pknd.formats.media.documents.office import (
+    TRUE,
+    Blocks,
+    has_text,
+    is_on,
+    opened,
+    part_of,
+    parts_beside,
+    references,
+    related,
+    remove_hidden_shapes,
+    text_of,
+)
 from pknd.formats.media.documents.package import Package, attribute, integer, is_within, name_of
 from pknd.formats.media.documents.word_styles import Numbers, Styles, value
 from pknd.formats.media.facts import Hidden, Problem
@@ -52,7 +64,7 @@ def read_docx(file: BinaryIO, found: Extraction) -> None:
     for part, tree in trees.items() if layout is None else ():
         found.show(Blocks(package, part, found, _mark_heading).of(tree))
     seen: set[str] = set()
-    for part in sorted(set(related(package, main, *_BESIDE).values())):
+    for part in parts_beside(package, main, settler.unseen[main], *_BESIDE):
         for text in paragraphs(Blocks(package, part, found).of(settler.settled(part))):
             # A page number alone says nothing, and sections repeat their headers.
             if text not in seen and any(map(str.isalpha, text)):
@@ -120,13 +132,18 @@ class _Settler:
 
     def __init__(self, package: Package, main: str, found: Extraction) -> None:
         self.elements = 0
+        self.unseen: dict[str, set[str]] = {}
+        """By part, the ids of the other parts that only its hidden places refer to."""
+        self._unseen_comments: set[str] = set()
         self._package = package
         self._found = found
         self._is_at_top = True
-        styles, lists = (
+        styles, lists, settings = (
             package.tree(part, found) if part in package else element("none")
-            for part in (part_of(package, main, kind, f"word/{kind}.xml") for kind in ("styles", "numbering"))
+            for kind in ("styles", "numbering", "settings")
+            for part in [part_of(package, main, kind, f"word/{kind}.xml")]
         )
+        self._has_even_pages = is_on(settings.find("{*}evenAndOddHeaders"))
         self._defined = styles
         self._styles = Styles(styles)
         self._numbers = Numbers(lists, self._styles)
@@ -141,7 +158,9 @@ class _Settler:
 
     def settled(self, part: str) -> Element:
         root = self._package.tree(part, self._found)
+        referred, comments = references(root), _comments_in(root)
         self._remove_deleted(root)
+        self._remove_unseen(root)
         for choice in list(root.iter("{*}AlternateContent")):
             # Both say the same. Mammoth reads the older form, and a list in it must count once.
             forms = choice.findall("{*}Fallback") or choice.findall("{*}Choice")
@@ -150,6 +169,9 @@ class _Settler:
             choice.getparent().remove(choice)
         for formula in list(root.iter("{*}oMathPara", "{*}oMath")):
             if (paragraph := next(formula.iterancestors("{*}p"), None)) is not None:
+                for run in list(formula.iter("{*}r")):
+                    if any(is_on(one) for one in run.iterfind("{*}rPr/{*}vanish")):
+                        self._hide(run, Hidden.TEXT)
                 formula.getparent().replace(formula, _run(paragraph, linear(formula)))
         for row in root.iter("{*}tr"):
             skipped = min(integer(value(row, "trPr/gridBefore"), 0), MOST_SPAN)
@@ -162,12 +184,41 @@ class _Settler:
         for paragraph in list(root.iter("{*}p")):
             if self._found.is_late:
                 # An unsettled paragraph may be hidden.
-                self._found.problem = Problem.TOO_LARGE
+                self._found.problem = self._found.lateness
                 paragraph.clear()
             elif is_within(paragraph, root.tag):
                 self._settle(paragraph)
         self.elements += sum(1 for _ in root.iter())
+        self.unseen[part] = referred - references(root)
+        self._unseen_comments |= comments - _comments_in(root)
         return root
+
+    def _hide(self, one: Element, kind: Hidden) -> None:
+        if has_text(one):
+            self._found.hidden.add(kind)
+        one.getparent().remove(one)
+
+    def _remove_unseen(self, root: Element) -> None:
+        """Remove what Word hides by other means than the format of a run."""
+        remove_hidden_shapes(root, self._found)
+        for row in list(root.iter("{*}tr")):
+            if is_on(row.find("{*}trPr/{*}hidden")):
+                self._hide(row, Hidden.ROWS)
+        for cell in list(root.iter("{*}tc")):
+            if any(value(cell, f"tcPr/{merge}") in ("", "continue") for merge in ("vMerge", "hMerge")):
+                for content in [one for one in cell if name_of(one) != "tcPr"]:
+                    self._hide(content, Hidden.CELLS)
+        for comment in root.findall("{*}comment"):
+            if attribute(comment, "id") in self._unseen_comments:
+                self._hide(comment, Hidden.TEXT)
+        # A later section may take over the headers of an earlier one.
+        is_used = {"first": any(map(is_on, root.iter("{*}titlePg"))), "even": self._has_even_pages}
+        for margin in list(root.iter("{*}headerReference", "{*}footerReference")):
+            if not is_used.get(attribute(margin, "type"), True):
+                margin.getparent().remove(margin)
+        if root.find(".//{*}altChunk") is not None:
+            # Word converts such an embedded file when it opens the document.
+            self._found.problem = self._found.problem or Problem.FORMAT
 
     def _remove_deleted(self, root: Element) -> None:
         for one in list(root.iter("{*}del", "{*}moveFrom")):
@@ -205,7 +256,7 @@ class _Settler:
         properties = run.find("{*}rPr")
         switches = self._styles.switches(properties, *styles)
         if "vanish" in switches:
-            if any((one.text or "").strip() for one in run.iter("{*}t")):
+            if has_text(run) or run.find("{*}drawing") is not None:
                 self._found.hidden.add(Hidden.TEXT)
             # The marks of fields must stay in pairs.
             run[:] = run.findall("{*}fldChar")
@@ -215,6 +266,10 @@ class _Settler:
             properties.insert(0, _sibling(run, "strike"))
             for old in properties.findall("{*}strike")[1:]:
                 properties.remove(old)
+
+
+def _comments_in(root: Element) -> set[str]:
+    return {attribute(one, "id") for one in root.iter("{*}commentReference")}
 
 
 def _sibling(other: Element, name: str) -> Element:

@@ -45,6 +45,7 @@ class Styles:
             None,
         )
         self._switches: dict[str | None, dict[str, bool]] = {}
+        self._defaults = _own(root.find("{*}docDefaults/{*}rPrDefault/{*}rPr"))
 
     def chain(self, name: str | None) -> Iterator[Element]:
         """Yield a style and those that it is based on."""
@@ -64,7 +65,7 @@ class Styles:
 
     def switches(self, run: Element | None, *styles: str | None) -> set[str]:
         """Name those of `vanish`, `strike` and `dstrike` that a run's properties or styles switch on."""
-        found: dict[str, bool] = {}
+        found = dict(self._defaults)
         for name in (*styles, value(run, "rStyle")):
             if name not in self._switches:
                 chain = [one.find("{*}rPr") for one in self.chain(name)]
@@ -88,7 +89,9 @@ class Styles:
 
 
 def _own(properties: Element | None) -> dict[str, bool]:
-    return {} if properties is None else {name_of(one): is_on(one) for one in properties.iter(*_SWITCHES)}
+    # Deeper ones are the properties before a tracked change.
+    found = () if properties is None else properties.iterchildren(*_SWITCHES)
+    return {name_of(one): is_on(one) for one in found}
 
 
 class Numbers:

@@ -17,14 +17,23 @@ from pknd.formats.media.documents.number_formats import (
     shown_number,
     shown_text,
 )
-from pknd.formats.media.documents.office import TRUE, is_on, opened, part_of, related, show_related, text_of
+from pknd.formats.media.documents.office import (
+    TRUE,
+    Blocks,
+    has_text,
+    is_on,
+    opened,
+    part_of,
+    related,
+    text_of,
+)
 from pknd.formats.media.documents.package import Package, attribute, integer, name_of
 from pknd.formats.media.documents.sheets import LAST_COLUMN, Sheet
 from pknd.formats.media.facts import Hidden
 
 _ESCAPED = re.compile(r"_x([0-9A-F]{4})_")
 _PLACE = re.compile(r"([A-Z]{1,3})(\d{1,7})")
-_NO_SIZE = ("0", "0.0")
+_NO_SIZE = re.compile(r"0(?:\.0\d*)?")
 
 
 def read_xlsx(file: BinaryIO, found: Extraction) -> None:
@@ -32,12 +41,12 @@ def read_xlsx(file: BinaryIO, found: Extraction) -> None:
     parts, cells = related(package, main, "worksheet"), _Cells(package, main, found)
     listed: dict[str, str | None] = {}
     for one in package.elements(main, "sheet", "workbookPr"):
+        if is_hidden := one.get("state", "visible") != "visible":
+            found.hidden.add(Hidden.SHEETS)
         if one.get("date1904") in TRUE:
             cells.day_zero = DAY_ZERO_1904
         elif (key := attribute(one, "id")) in parts:
-            listed[parts[key]] = one.get("name", "") if one.get("state", "visible") == "visible" else None
-    if None in listed.values():
-        found.hidden.add(Hidden.SHEETS)
+            listed[parts[key]] = None if is_hidden else one.get("name", "")
     for part, name in (listed or dict.fromkeys(package.numbered("xl/worksheets/sheet"), "")).items():
         if name is None:
             continue
@@ -49,17 +58,31 @@ def read_xlsx(file: BinaryIO, found: Extraction) -> None:
         for comments in related(package, part, "comments").values():
             for comment in package.elements(comments, "comment"):
                 row, column = _place(comment.get("ref", "")) or (0, 0)
-                if row not in sheet.hidden_rows and column not in sheet.hidden_columns:
+                if not sheet.hides(row, column):
                     found.show(element("p", text=f"{comment.get('ref', '')}: {text_of(comment)}"))
-        show_related(package, part, found, "drawing")
+        for other in related(package, part, "drawing").values():
+            drawing = package.tree(other, found)
+            for anchor in drawing.findall("{*}twoCellAnchor"):
+                # A shape shrinks with the rows and columns below it.
+                if has_text(anchor) and all(sheet.hides(*_corner(anchor, end)) for end in ("from", "to")):
+                    anchor.clear()
+            found.show(Blocks(package, other, found).of(drawing))
+
+
+def _corner(anchor: Element, end: str) -> tuple[int, int]:
+    row, column = (integer(anchor.findtext(f"{{*}}{end}/{{*}}{one}"), 0) + 1 for one in ("row", "col"))
+    return row, column
 
 
 def _fill(sheet: Sheet, package: Package, part: str, cells: _Cells, found: Extraction) -> None:
-    row = 0
-    for one in package.elements(part, "col", "row", "mergeCell"):
+    row, cells.shows_zeros = 0, True
+    for one in package.elements(part, "sheetView", "col", "row", "mergeCell"):
         name = name_of(one)
-        is_hidden = one.get("hidden") in TRUE or one.get("ht", one.get("width")) in _NO_SIZE
-        if name == "row":
+        is_hidden = one.get("hidden") in TRUE or _NO_SIZE.fullmatch(one.get("ht", one.get("width", "")))
+        if name == "sheetView":
+            cells.shows_zeros = one.get("showZeros", "1") in TRUE
+        elif name == "row":
+            found.check_time()
             row, column = integer(one.get("r"), row + 1), 0
             if is_hidden:
                 sheet.hidden_rows.add(row)
@@ -69,7 +92,6 @@ def _fill(sheet: Sheet, package: Package, part: str, cells: _Cells, found: Extra
                 column = _column(cell.get("r", "").rstrip(string.digits)[:3]) or column + 1
                 if len(cell):
                     sheet.put(row, column, cells.shown(cell))
-            found.check_time()
         elif name == "mergeCell":
             first, _, last = one.get("ref", "").partition(":")
             if (begin := _place(first)) and (end := _place(last)):
@@ -96,6 +118,7 @@ class _Cells:
 
     def __init__(self, package: Package, main: str, found: Extraction) -> None:
         self.day_zero = DAY_ZERO
+        self.shows_zeros = True
         self._found = found
         part = part_of(package, main, "sharedStrings", "xl/sharedStrings.xml")
         self._strings = [_rich(one) for one in package.elements(part, "si")] if part in package else []
@@ -125,7 +148,9 @@ class _Cells:
         if not value:
             # Some programs save formulas without their results.
             formula = cell.findtext("{*}f") if kind == "n" else None
-            return f"={formula}" if formula else ""
+            return shown_text(f"={formula}", code) if formula else ""
+        if kind == "n" and value == "0" and not self.shows_zeros and code.count(";") < 2:
+            return ""
         if not (text := self._formatted(value, kind, code)).strip() and value.strip(" 0"):
             self._found.hidden.add(Hidden.CELLS)
         return f"~~{text}~~" if is_struck and text.strip() and "~~" not in text else text
@@ -140,7 +165,7 @@ class _Cells:
         except ValueError:
             return value
         if kind == "b":
-            return "TRUE" if value in TRUE else "FALSE"
+            value = "TRUE" if value in TRUE else "FALSE"
         return shown_text(_ESCAPED.sub(lambda match: chr(int(match[1], 16)), value), code)
 
 

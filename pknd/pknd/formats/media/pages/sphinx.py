@@ -37,7 +37,9 @@ def prepared(source: str, path: Path, project: Path) -> str:
 def _matching(entry: str, path: Path, project: Path) -> list[str]:
     if "*" not in entry or ".." in entry or "<" in entry:
         return [entry]
-    found = sorted((project if entry.startswith("/") else path.parent).glob(entry.strip("/") + path.suffix))
+    # Python refuses two stars within a name.
+    pattern = re.sub(r"\*{2,}(?!/)|(?<=[^/])\*{2,}", "*", entry.strip("/"))
+    found = sorted((project if entry.startswith("/") else path.parent).glob(pattern + path.suffix))
     return [Path(os.path.relpath(one, path.parent)).as_posix() for one in found if one != path]
 
 

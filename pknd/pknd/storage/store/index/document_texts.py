@@ -31,6 +31,12 @@ def read_later(db: sqlite3.Connection, doc: int) -> None:
     db.execute("INSERT OR IGNORE INTO unread_document (doc) SELECT doc FROM document WHERE doc = ?", (doc,))
 
 
+def failed_with(db: sqlite3.Connection, *reasons: str) -> list[int]:
+    """List the documents whose problem ends with one of some reasons."""
+    rows = db.execute("SELECT doc, problem FROM document_text WHERE problem IS NOT NULL")
+    return [doc for doc, problem in rows if problem.endswith(reasons)]
+
+
 def document_text(db: sqlite3.Connection, doc: int, *, most: int = 0) -> DocumentText | None:
     """Read a text, or its first `most` bytes; None if the document was not read."""
     row = db.execute("SELECT text, problem FROM document_text WHERE doc = ?", (doc,)).fetchone()

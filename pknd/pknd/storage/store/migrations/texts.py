@@ -113,6 +113,12 @@ def office_texts(db: Database) -> None:
     docs = [(doc,) for doc, kind in kinds if kind and kind.suffixes[0] in (*LAID_OUT, ".eml")]
     db.conn.executemany("INSERT OR IGNORE INTO unread_document (doc) VALUES (?)", docs)
     db.conn.executemany("DELETE FROM document_text WHERE doc = ?", docs)
+    # So were the hidden elements of HTML files. These bytes are their type in CBOR.
+    db.execute(
+        "INSERT OR REPLACE INTO unread_document (doc, outdated)"
+        " SELECT doc, 1 FROM whole_document JOIN record ON record.rowid = doc WHERE instr(block, ?)",
+        [b"\x69text/html"],
+    )
 
 
 _OLD_WORDS = r"""SELECT value FROM json_each('[' || replace(json_quote(old.words), '\n', '","') || ']')"""

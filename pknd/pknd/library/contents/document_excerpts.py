@@ -1,0 +1,28 @@
+"""The beginning of an office file as it was read here. Earlier releases signed excerpts with hidden parts."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.file_formats import LAID_OUT
+from pkn_protocol.records import limits
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.believed import document_of
+from pknd.formats.capture.syntax.excerpts import clipped, excerpt_of
+from pknd.formats.media.facts import Facts, Problem
+from pknd.storage.store.index.document_texts import document_text
+from pknd.storage.store.records.lookup import Held
+
+_READ_BYTES = 8192
+_NO_TEXT = Facts(problem=Problem.EMPTY).missing_text
+
+
+def excerpt_here(db: sqlite3.Connection, held: Held) -> str:
+    """Return the excerpt to show. It is the signed one, unless the item is an office file that was read."""
+    if not isinstance(item := held.record.body, Item):
+        return ""
+    if (kind := document_of(held.record)) is not None and kind.suffixes[0] in LAID_OUT:
+        found = document_text(db, held.rowid, most=_READ_BYTES)
+        if found is not None and (found.text or found.problem == _NO_TEXT):
+            return clipped(excerpt_of(found.text, item.title), limits.EXCERPT_BYTES)
+    return item.excerpt
