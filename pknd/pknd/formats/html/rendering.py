@@ -66,6 +66,8 @@ _LINES = re.compile(
     r"\\(begin|end)\{(?:aligned|gather(?:ed)?|eqnarray|multline|flalign|(?:alignat|alignedat))\*?\}(?:(?<=at\})\{\d\}|(?<=at\*\})\{\d\})?"
 )
 """Environments of several lines, of which latex2mathml makes no table."""
+_LINE_SPACE = re.compile(r"(?<=\\\\)\[-?[\d.]+ ?[a-z]{2}\]")
+"""The space below a line, which it would show as text."""
 _VARIABLES = re.compile(
     r"\$(?:\{\w+\}|[A-Z_][A-Z0-9_]+|[a-z_]\w*(?=/\$)|[a-z_]{3,}(?=[/:]))(?:[^\s$]{0,200}?[/:\\.,;=_-]|(?<=\}))?\$(?=\{\w+\}|[A-Za-z_]\w|(?<=/\$)[a-z])"
 )
@@ -300,7 +302,7 @@ def _formula(content: str, options: dict[str, Any]) -> str:
     if len(content) <= _MOST_FORMULA_CHARS:
         try:
             display = "block" if options["display_mode"] else "inline"
-            lines = _LINES.sub(lambda end: rf"\{end[1]}{{align*}}", content)
+            lines = _LINES.sub(lambda end: rf"\{end[1]}{{align*}}", _LINE_SPACE.sub("", content))
             for formula in (lines, rf"\begin{{align*}}{lines}\end{{align*}}"):
                 # Browsers ignore a line break outside a table.
                 if 'linebreak="newline"' not in (drawn := str(convert(formula, display=display))):

@@ -50,12 +50,6 @@ def described(captured: Captured, reader: MediaReader) -> Captured:
     )
 
 
-def hidden_parts(captured: Captured, reader: MediaReader) -> tuple[str, ...]:
-    """Warn of the hidden parts of a file that is not published yet. Blocking."""
-    is_read = captured.text is None and document_format(captured.media_type, captured.name) is not None
-    return facts.warnings if is_read and (facts := _facts(captured, reader)) else ()
-
-
 def keep_text(db: sqlite3.Connection, rowid: int, record: Record, captured: Captured) -> None:
     """Store the text extracted from a new document, or queue the document for extraction."""
     if document_of(record) is None:
