@@ -8,7 +8,8 @@ away, and must end their work then.
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Callable, Sequence
+from pathlib import Path
 from typing import Protocol
 
 from pkn_protocol.control.exporting import (
@@ -80,8 +81,23 @@ class StatusService(Protocol):
     async def alerts(self, *, thorough: bool = False) -> tuple[Alert, ...]: ...
 
 
+class UploadsService(Protocol):
+    """Temporary folders for the files that a browser sends."""
+
+    def new_folder(self) -> Path: ...
+
+    def check_room(self, size: int) -> None: ...
+
+    async def remove(self, folder: Path, imported: Sequence[Path] = ()) -> None: ...
+
+    async def landing(self, folder: Path, audience: str, target: str) -> str: ...
+
+
 class WorkService(Protocol):
     """Long works; each yields progress and, last, its summary."""
+
+    @property
+    def uploads(self) -> UploadsService: ...
 
     def import_paths(self, request: ImportRequest) -> AsyncGenerator[Progress | ImportSummary, None]: ...
 

@@ -22,6 +22,7 @@ from pknd.transfer.feeds.refresher import Refresher
 from pknd.transfer.feeds.service import FeedService
 from pknd.transfer.folders.service import Folders
 from pknd.transfer.importing.import_files import Importer
+from pknd.transfer.importing.uploaded import UploadFolders
 from pknd.transfer.work import LongWork
 
 
@@ -54,7 +55,7 @@ class TransferWing:
             take=network.sync.take_packed,
             has_room=network.retention.has_room,
         )
-        self.work = LongWork(env, importer, Verifier(env), self.feeds, bundles)
+        self.work = LongWork(env, importer, Verifier(env), self.feeds, bundles, UploadFolders(env, publisher))
         self.exports = Exports(env, people, library.items.contents)
         self.own_feeds = OwnFeeds(env, FeedWriter(env, people, library.items, library.queries), site)
         self.loops: dict[str, Loop] = {"feeds": refresher.run, "folders": self.folders.run}

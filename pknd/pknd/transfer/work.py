@@ -26,6 +26,7 @@ from pknd.transfer.exporting.bundle_in import BundleImport, bundles_in
 from pknd.transfer.feeds.service import FeedService
 from pknd.transfer.importing.import_files import Importer
 from pknd.transfer.importing.left_behind import with_too_wide
+from pknd.transfer.importing.uploaded import UploadFolders
 
 
 class LongWork:
@@ -36,7 +37,9 @@ class LongWork:
         verifier: Verifier,
         feeds: FeedService,
         bundles: BundleImport,
+        uploads: UploadFolders,
     ) -> None:
+        self.uploads = uploads
         self._env = env
         self._feeds = feeds
         self._bundles = bundles

@@ -20,10 +20,12 @@ from pknd.faces.web import (
     asking,
     circles,
     collections,
+    copies,
     devices,
     editing,
     feeds,
     home,
+    importing,
     inbox,
     invitations,
     linked_texts,
@@ -48,6 +50,7 @@ from pknd.faces.web import (
 from pknd.faces.web.face import COOKIE, FACE, Face, cookie_name
 from pknd.faces.web.gate import HOST
 from pknd.faces.web.phone import settings as phone_settings
+from pknd.faces.web.uploads import keep_uploads
 from pknd.formats.html.texts import text_style
 
 COOKIE_SECONDS = 400 * 24 * 3600
@@ -88,7 +91,9 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 def application(face: Face, acts: Acts) -> web.Application:
     """Make the application with all views. `acts` completes each change, even if the browser leaves."""
-    return assembled(face, acts, _guarded, all_routes())
+    made = assembled(face, acts, _guarded, all_routes())
+    made.cleanup_ctx.append(keep_uploads)
+    return made
 
 
 def all_routes() -> list[web.RouteDef]:
@@ -106,6 +111,8 @@ def all_routes() -> list[web.RouteDef]:
         suggestions,
         preview,
         remarks,
+        copies,
+        importing,
         versions,
         people,
         phone_settings,

@@ -1,4 +1,4 @@
-"""Favourites, pins, and the view of recently viewed pages."""
+"""Favourites, pins, the mark of a template, and the view of recently viewed pages."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from urllib.parse import quote
 from aiohttp import web
 
 from pknd.faces.web.face import FACE, field, own_address
+from pknd.library.reading.shelf import TEMPLATES
 
 
 def routes() -> list[web.RouteDef]:
@@ -14,6 +15,7 @@ def routes() -> list[web.RouteDef]:
         web.get("/viewed", _viewed),
         web.post("/items/{item}/favourite", _mark),
         web.post("/items/{item}/pin", _mark),
+        web.post("/items/{item}/template", _mark),
     ]
 
 
@@ -30,6 +32,9 @@ async def _mark(request: web.Request) -> web.StreamResponse:
     wanted = field(fields, "wanted") == "yes"
     if request.path.endswith("/pin"):
         notes = await face.services.shelf.pin(ref, wanted=wanted)
+    elif request.path.endswith("/template"):
+        notes = await face.services.shelf.pin(ref, wanted=wanted, among=TEMPLATES)
+        notes = notes or ["the team finds it under “New from template” now"] * wanted
     else:
         await face.services.shelf.star(ref, wanted=wanted)
     return face.saved(request, own_address(field(fields, "back")) or f"/items/{quote(ref, safe='')}", notes)

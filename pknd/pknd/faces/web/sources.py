@@ -21,6 +21,7 @@ from pkn_protocol.control.work import ImportRequest, Progress
 from pknd.base.errors import DomainError
 from pknd.faces.web.editor import typed_tags
 from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.faces.web.usual_readers import usual_readers
 
 _T = TypeVar("_T")
 _Fields = Mapping[str, Any]
@@ -72,7 +73,7 @@ async def _bookmarks(request: web.Request, **told: Any) -> web.Response:
         limit=_LISTED,
         offset=int(offset) if offset.isdecimal() else 0,
     )
-    told |= await _audiences(face)
+    told |= await _audiences(request)
     if "url" in query and request.method == "GET":
         # Any site can fill this in. As a quotation its words cannot name readers by front matter.
         note = "\n".join(f"> {line}" for line in query.get("note", "").strip().splitlines())
@@ -143,9 +144,7 @@ async def _download(request: web.Request) -> web.Response:
 
 async def _folders(request: web.Request, **told: Any) -> web.Response:
     face = request.app[FACE]
-    told |= await _audiences(face)
-    if len(circles := await _circles(face)) == 1:
-        told.setdefault("typed", {"to": circles[0]})
+    told |= await _audiences(request)
     return face.render(
         request, "folders.html", folders=(await face.services.folders.listed()).folders, **told
     )
@@ -214,10 +213,16 @@ async def _circles(face: Face) -> list[str]:
     return [one.name for one in await face.writable_circles()]
 
 
-async def _audiences(face: Face) -> dict[str, object]:
+async def _audiences(request: web.Request) -> dict[str, object]:
+    face = request.app[FACE]
+    usual, first = (
+        (await face.services.config.setting("default_audience")).value,
+        await usual_readers(request),
+    )
     return {
         "audiences": _AUDIENCES | {name: f"The team {name}" for name in await _circles(face)},
-        "usual": (await face.services.config.setting("default_audience")).value,
+        "usual": usual,
+        "preselected": "" if first == usual else first,
     }
 
 

@@ -47,6 +47,7 @@ from pknd.library.links.titles import Origin
 from pknd.library.publishing.analysis import Analysed, analyse_items
 from pknd.library.publishing.drafts import item_body, wording_of
 from pknd.library.publishing.next_version import time_after, version_time, with_lasting
+from pknd.library.publishing.uploads import is_uploaded
 from pknd.library.publishing.web_pages import with_web_page, with_web_page_of
 from pknd.social.circles.membership import stored_membership, writing_key
 from pknd.social.circles.read_only import check_may_sign
@@ -223,7 +224,7 @@ class Publisher:
         traces = draft.traces or draft.audience == PRIVATE or self.keep_metadata
         plan = (
             plan_payload(
-                captured, sealed=epoch is not None, random_bytes=self._env.random_bytes, traces=traces
+                _kept(captured), sealed=epoch is not None, random_bytes=self._env.random_bytes, traces=traces
             )
             if draft.same_as is None
             else same_payload(draft.same_as)
@@ -585,6 +586,11 @@ def _source(made: Made) -> Source | None:
     if made.draft.source is None:
         return None
     return Source(made.draft.source, made.record.item_id, made.record.id)
+
+
+def _kept(captured: Captured) -> Captured:
+    """Have a large file copied, if it will not stay where it lies."""
+    return replace(captured, is_copied=True) if captured.path and is_uploaded(captured.path) else captured
 
 
 def _bytes_needed(made: Made) -> int:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 from urllib.parse import unquote
 
 from pknd.formats.capture.syntax.comments import without_comments
@@ -15,6 +15,13 @@ _STEM_BYTES, _SUFFIX_CHARS = 160, 16
 _FORBIDDEN = re.compile(r'[\x00-\x1f<>:"/\\|?*\ud800-\udfff]')
 _EMBEDDING = re.compile(r"!\[(?>\\.|[^\[\]\n])*+\Z")
 _WORDS_CHARS = 1000
+UPLOAD_PREFIX, UPLOAD_ID_BYTES = "pkn-upload-", 16
+_UPLOAD = re.compile(rf"[/\\]{UPLOAD_PREFIX}[0-9a-f]{{{2 * UPLOAD_ID_BYTES}}}[/\\]")
+
+
+def is_uploaded(path: Path) -> bool:
+    """Tell whether a file is the temporary copy of one that a browser has sent."""
+    return _UPLOAD.search(str(path)) is not None
 
 
 def file_name(link: FoundLink) -> str:

@@ -32,9 +32,10 @@ from pknd.storage.store.records.places import key_path
 from pknd.storage.store.records.states import OF_ITEM, state_of
 from pknd.storage.store.settings import get_setting, put_setting
 
-PINS = "/.pinned"
-"""An item is pinned while the folder with its id below this one has a title (SPEC, Pages, The tree)."""
-MOST_FAVOURITES, MOST_VIEWED, MOST_PINS = 100, 50, 24
+PINS, TEMPLATES = "/.pinned", "/.templates"
+"""An item is marked while the folder with its id below one of these has a title (SPEC, Pages, The tree)."""
+MOST_FAVOURITES, MOST_VIEWED = 100, 50
+_MOST_MARKED = {PINS: 24, TEMPLATES: 100}
 _SETTING = "shelf"
 _SAVE_SECONDS = 30.0
 """Views are saved together. Each commit syncs the disk and wakes all open tabs."""
@@ -57,6 +58,7 @@ class Marks(NamedTuple):
     is_pinned: bool
     pins_in: str | None
     """The name of the item's circle, if the user may pin there."""
+    is_template: bool = False
 
 
 @dataclass(slots=True)
@@ -127,7 +129,8 @@ class Shelf:
             if circle is None or circle not in view.circles or only_reads(view, circle):
                 return Marks(item, is_favourite, False, None)
             is_pinned = bool(setting_of(db, circle, f"{PINS}/{item}").title)
-            return Marks(item, is_favourite, is_pinned, audience_label(view, circle))
+            is_template = bool(setting_of(db, circle, f"{TEMPLATES}/{item}").title)
+            return Marks(item, is_favourite, is_pinned, audience_label(view, circle), is_template)
 
         return await self._env.store.read(work)
 
@@ -153,36 +156,43 @@ class Shelf:
     async def pinned(self, circle: str) -> list[Shelved]:
         """List a circle's pinned pages in the order of pinning."""
         audience = find_circle(self._publisher.people, circle).id
-        return await self._env.store.read(lambda db: self._pinned(db, audience))
+        return await self._env.store.read(lambda db: self._pinned(db, audience, PINS))
 
-    async def pin(self, ref: str, *, wanted: bool) -> list[str]:
+    async def templates(self, circle: str) -> list[Shelved]:
+        """List a circle's templates by title."""
+        audience = find_circle(self._publisher.people, circle).id
+        found = await self._env.store.read(lambda db: self._pinned(db, audience, TEMPLATES))
+        return sorted(found, key=lambda one: one.title.casefold())
+
+    async def pin(self, ref: str, *, wanted: bool, among: str = PINS) -> list[str]:
         """Pin a page for all in its circle, or end that. Return a sentence if it did not work."""
-        view = self._publisher.people
+        view, mark = self._publisher.people, "pin" if among == PINS else "template"
 
         def work(db: sqlite3.Connection) -> tuple[str, str]:
             state = state_of(db, find_item(db, ref).record.item_id)
             if state.circle is None or state.circle not in view.circles:
-                raise DomainError(ErrorCode.BAD_REQUEST, "only a page of your team can be pinned")
+                raise DomainError(ErrorCode.BAD_REQUEST, f"only a page of your team can be a {mark}")
             check_writer(view, state.circle)
-            if wanted and len(self._pinned(db, state.circle)) >= MOST_PINS:
-                message = f"{MOST_PINS} pages are pinned already, the maximum"
-                raise DomainError(ErrorCode.CONFLICT, message, "unpin one first")
-            return state.circle, f"{PINS}/{cid_text(state.item)}"
+            if wanted and len(self._pinned(db, state.circle, among)) >= _MOST_MARKED[among]:
+                message = f"the team already has {_MOST_MARKED[among]} {mark}s, the maximum"
+                raise DomainError(ErrorCode.CONFLICT, message, "remove one first")
+            return state.circle, f"{among}/{cid_text(state.item)}"
 
         circle, path = await self._env.store.read(work)
         setting = {(circle, path): Placement(folder=path, title="pinned" if wanted else "")}
         failed = await set_folders(self._env.store, self._publisher, setting)
-        return ["the pin was last changed at a time ahead of this machine's clock; try again later"] * len(
-            failed
-        )
+        return [
+            f"the {mark} was last changed at a time ahead of this machine's clock; try again later"
+            for _ in failed
+        ]
 
-    def _pinned(self, db: sqlite3.Connection, circle: str) -> list[Shelved]:
+    def _pinned(self, db: sqlite3.Connection, circle: str, among: str) -> list[Shelved]:
         ids = []
-        for name, one in sorted(settings_in(db, circle, PINS).items(), key=lambda pair: pair[1].titled):
+        for name, one in sorted(settings_in(db, circle, among).items(), key=lambda pair: pair[1].titled):
             with suppress(ValueError):
                 ids += [parse_cid(name)] if one.title else []
         label = audience_label(self._publisher.people, circle)
-        return [one for one in self._read(db, ids) if one.audience == label][:MOST_PINS]
+        return [one for one in self._read(db, ids) if one.audience == label][: _MOST_MARKED[among]]
 
     async def _shown(self, items: Iterable[Cid]) -> list[Shelved]:
         ids = tuple(items)

@@ -18,6 +18,7 @@ from pknd.formats.capture.captured import Captured
 from pknd.library.contents.payloads import content_sizes
 from pknd.library.sources.file_versions import last_from_file
 from pknd.library.sources.returned_items import has_content
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.records.lookup import versions
 from pknd.storage.store.records.places import key_path
 from pknd.storage.store.records.states import state_of
@@ -25,14 +26,17 @@ from pknd.storage.store.sources.source_files import Source, SourceFile
 
 _FEW = 64
 """For so few files, searching the bytes of all records is quicker than decoding them."""
+_CIRCLE_ITEMS = "SELECT item, folder, name, live FROM item_state WHERE circle = ? AND folder NOT NULL"
+_PRIVATE_ITEMS = (
+    "SELECT item_state.item, folder, item_state.name, live FROM item_state"
+    " CROSS JOIN record ON record.rowid = item_state.record WHERE audience = ? AND folder NOT NULL"
+)
 
 
 def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[str, str]]) -> dict[int, Cid]:
     """Match files, each given as folder and name, to the circle's only item with that `source`, else with
     that folder and name. An item in the trash yields to others, and no item matches twice."""
-    rows = db.execute(
-        "SELECT item, folder, name, live FROM item_state WHERE circle = ? AND folder NOT NULL", (circle,)
-    ).fetchall()
+    rows = db.execute(_PRIVATE_ITEMS if circle == PRIVATE else _CIRCLE_ITEMS, (circle,)).fetchall()
     if not rows:
         return {}
     is_live = {item: live for item, _, _, live in rows}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 
 from pkn_protocol.control.work import FileNote
@@ -13,14 +14,16 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import shown
+from pknd.library.publishing.uploads import is_uploaded
 from pknd.library.sources.circle_items import continued_source, match_files
 from pknd.library.sources.files import file_of
 from pknd.library.sources.places import are_other_entries
 from pknd.library.sources.planning import Plan
 from pknd.library.versions.editors import may_edit
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.sources.source_files import paths_of, sources_of
+from pknd.storage.store.sources.source_files import Source, paths_of, sources_of
 from pknd.transfer.importing.placing import Placing
 from pknd.transfer.importing.survey import Survey
 
@@ -49,20 +52,28 @@ def continue_items(
     found, fed = Continuing(), set(survey.items.values())
     matches = list(_matches(db, survey, plans, placing))
     is_copy = _is_newer_copy(db, survey, plans, matches)
+    sources = {}
     for number, item in matches:
         place = survey.files[number].file.path
         if item in fed or any(are_other_entries(one, place) for one in paths_of(db, {item})[item]):
             continue
-        one, state = survey.files[number], state_of(db, item)
-        try:
-            source = continued_source(db, state, one.file, survey.captured(number))
-        except (DomainError, OSError):
-            continue  # The writer reads it again, and reports it.
+        # The writer reads a bad file again, and reports it.
+        with suppress(DomainError, OSError):
+            file = survey.files[number].file
+            sources[number] = continued_source(db, state_of(db, item), file, survey.captured(number))
+    is_upload = _is_upload(survey)
+    if is_upload:
+        is_copy = _is_newer_upload(survey, plans, sources)
+    for number, source in sources.items():
+        one, item, state = survey.files[number], source.item, state_of(db, source.item)
         owner = state.begun_by or people.me
         said = FileNote(shown(one.file.path), _YOU if owner == people.me else people.name(owner)[0])
         is_present = owner != people.me and owner in people.members(state.circle or "")
         # Two of the user's folders may each have a README.md.
         is_asked = is_present or (not is_copy and file_of(db, item) is not None)
+        if is_upload:
+            # It has no path by which it could be known, and an equal file changes nothing.
+            is_asked = (is_present or not is_copy) and source.digest != one.file.digest
         if is_asked and not confirmed and (may_edit(state, people) or source.digest == one.file.digest):
             found.unconfirmed.append(said)
             continue
@@ -81,6 +92,17 @@ def _is_newer_copy(
     return not survey.keeps and len(matched) > max(1, len(pages) / 2) and 2 * equal >= len(matched)
 
 
+def _is_upload(survey: Survey) -> bool:
+    return any(is_uploaded(path / "-") for path in survey.typed)
+
+
+def _is_newer_upload(survey: Survey, plans: Mapping[int, Plan], sources: Mapping[int, Source]) -> bool:
+    """Tell the same of an upload, by the versions' contents."""
+    texts = {at for at in plans if not survey.files[at].is_shown} or set(plans)
+    equal = [one.digest == survey.files[at].file.digest for at, one in sources.items() if at in texts]
+    return len(equal) > max(1, len(texts) / 2) and 2 * sum(equal) >= len(equal)
+
+
 def leave_in_place(placing: Placing, continued: Mapping[int, FileNote]) -> None:
     """Keep continued items where people have put them."""
     for number in continued:
@@ -93,8 +115,10 @@ def _matches(
     db: sqlite3.Connection, survey: Survey, plans: Mapping[int, Plan], placing: Placing
 ) -> Iterator[tuple[int, Cid]]:
     unknown = defaultdict[str, dict[int, tuple[str, str]]](dict)
+    is_upload = _is_upload(survey)
     for number, plan in plans.items():
-        if survey.files[number].source is None and name_in(plan.audience) is not None:
+        has_namesakes = name_in(plan.audience) is not None or (is_upload and plan.audience == PRIVATE)
+        if survey.files[number].source is None and has_namesakes:
             unknown[plan.audience][number] = (
                 placing.paths.get(number, TOP),
                 survey.unfolded.conversions.name_of(survey.path(number)),

@@ -35,7 +35,7 @@ from pknd.storage.store.records.places import place_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader
 from pknd.storage.store.records.versions import records_of
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import get_setting, put_setting, remove_setting
 from pknd.storage.store.sources.source_files import Source, places_below
 from pknd.transfer.importing.survey import Survey
 
@@ -58,6 +58,10 @@ def import_top(db: sqlite3.Connection, path: Path) -> ImportTop | None:
 
 def put_import_top(db: sqlite3.Connection, path: Path, top: ImportTop) -> None:
     put_setting(db, _setting_key(path), json.dumps(top).encode())
+
+
+def forget_import_top(db: sqlite3.Connection, path: Path) -> None:
+    remove_setting(db, _setting_key(path))
 
 
 def _setting_key(path: Path) -> str:

@@ -30,6 +30,7 @@ from pknd.library.links.targets import hrefs_of, named_item, names_of, vault_of,
 from pknd.library.publishing.attachments import MARKUP
 from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.stated_circles import with_circle
+from pknd.library.publishing.uploads import is_uploaded
 from pknd.library.sources.files import digest_of, file_now, source_of
 from pknd.library.sources.planning import Readers
 from pknd.library.sources.returned_items import ReturnedItems
@@ -153,11 +154,15 @@ class Survey:
                 self.failed.append(failure(path, problem))
                 continue
             self.names.call(number, file.names)
-            source = (self._renamed(db, place) or source_of(db, file, self._taken)) if known else None
+            # An upload is no moved file: its twin may be an item for other readers.
+            has_past = not is_uploaded(place)
+            source = None
+            if known and has_past:
+                source = self._renamed(db, place) or source_of(db, file, self._taken)
             if source is not None and source.path != place and path in self.unfolded.conversions.attached:
                 # An equal file belongs to another page, which may have other readers.
                 source = None
-            if source is None and self.returned is not None:
+            if source is None and self.returned is not None and has_past:
                 source = self.returned.take(db, file, captured)
             elif source is not None and self.returned is not None:
                 source = self.returned.caught_up(db, source, file, captured)

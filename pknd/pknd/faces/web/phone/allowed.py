@@ -13,7 +13,7 @@ _READ = (
     *("/", "/events", "/inbox", "/inbox/events", "/inbox/unread", "/open/{path:.+}"),
     *("/search", "/tags", "/who", "/unconfirmed"),
     *("/circle", "/mine", "/people/{person}", "/folder", "/recent", "/trash"),
-    *("/circle/people", "/tree", "/viewed"),
+    *("/circle/people", "/tree", "/viewed", "/templates"),
     "/items/{item}/pictures/{number}",
     *("/complete/titles", "/complete/people", "/complete/question", "/pending/{key}/content"),
     *("/items/{item}" + part for part in ("", "/events", "/content", "/small", "/changes")),
@@ -23,7 +23,7 @@ _FORMS = ("/write", "/move", *("/items/{item}/" + part for part in ("edit", "sug
 _ACTS = (
     *("/preview", "/news/seen", "/searches", "/searches/{name}/remove"),
     *("/items/{item}/" + part for part in ("comments", "rating", "tags", "tasks", "verdict")),
-    *("/items/{item}/" + part for part in ("decline", "restore", "retract", "favourite", "pin")),
+    *("/items/{item}/" + part for part in ("decline", "restore", "retract", "favourite", "pin", "template")),
 )
 ALLOWED = frozenset({("GET", path) for path in _READ + _FORMS} | {("POST", path) for path in _FORMS + _ACTS})
 

@@ -1,5 +1,6 @@
 // What scripts add to the frame of every view: the tree, menus that close, and choices that send their form.
 import "./moving.js";
+import "./naming.js";
 import "./tree.js";
 
 /** @returns {NodeListOf<HTMLDetailsElement>} */

@@ -1,0 +1,215 @@
+"""Files that a browser sends for an import: their way to the disk, and their stay until it has ended."""
+
+from __future__ import annotations
+
+import asyncio
+import hmac
+from collections.abc import AsyncIterator, Coroutine
+from contextlib import aclosing
+from dataclasses import dataclass
+from pathlib import Path
+from typing import IO, Any
+
+from aiohttp import BodyPartReader, web
+from aiohttp.http_exceptions import HttpProcessingError
+
+from pkn_protocol import amounts
+from pkn_protocol.control.errors import ErrorBody, ErrorCode
+from pkn_protocol.control.work import ImportRequest, ImportSummary, Progress
+from pknd.base.errors import DomainError
+from pknd.base.tasks import Tasks
+from pknd.base.threads import over
+from pknd.faces.control.replies import CLOSE_SECONDS, explained
+from pknd.faces.web.face import COOKIE, FACE, TOKEN_FIELD, Face
+from pknd.library.publishing.uploads import name_on_disk
+
+MOST_FILES, MOST_BYTES = 50_000, 8 * 1000**3
+"""More belongs to `pkn import`, which needs no copy."""
+_MOST_LEVELS = 40
+_MOST_WAITING = 8
+_KEPT_SECONDS = 3600.0
+_CHUNK_BYTES, _CHECKED_BYTES = 256 * 1024, 16 * 1024 * 1024
+"""The free room is checked again after the second."""
+_TOKEN_BYTES = 1024
+
+
+@dataclass(slots=True)
+class Upload:
+    """Received files. They are imported by `request`, or the only one becomes the next version of `item`."""
+
+    folder: Path
+    request: ImportRequest
+    circle: str | None
+    item: str | None = None
+    work: asyncio.Task[None] | None = None
+    progress: Progress | None = None
+    summary: ImportSummary | None = None
+    trouble: ErrorBody | None = None
+    expiry: asyncio.TimerHandle | None = None
+
+    @property
+    def is_busy(self) -> bool:
+        return self.work is not None and not self.work.done()
+
+    @property
+    def is_importing(self) -> bool:
+        return self.is_busy and not self.request.dry_run
+
+
+class Uploads:
+    """The uploads that wait for the user's word, are imported, or show their account."""
+
+    def __init__(self, face: Face) -> None:
+        self._face = face
+        self._held: dict[str, Upload] = {}
+        self._tasks = Tasks()
+
+    def __getitem__(self, key: str) -> Upload:
+        if key not in self._held:
+            raise DomainError(ErrorCode.NO_SUCH_ITEM, "these files are no longer here", "drop them again")
+        return self._held[key]
+
+    async def add(self, upload: Upload) -> str:
+        key = self._face.random_bytes(8).hex()
+        idle = [name for name, one in self._held.items() if not one.is_importing]
+        self._held[key] = upload
+        self._expire_later(key)
+        for name in idle[: 1 - _MOST_WAITING]:
+            await self.discard(name)
+        return key
+
+    def run(self, key: str, wanted: ImportRequest, request: web.Request) -> None:
+        """Begin a plan or the import. It goes on if the browser leaves."""
+        upload = self[key]
+        upload.request, upload.progress, upload.summary, upload.trouble = wanted, None, None, None
+        upload.work = self._tasks.begin(self._import(upload, request))
+        self._expire_later(key)
+
+    async def discard(self, key: str) -> None:
+        if (upload := self._held.pop(key, None)) is None:
+            return
+        if upload.expiry is not None:
+            upload.expiry.cancel()
+        if upload.work is not None:
+            upload.work.cancel()
+            await asyncio.wait([upload.work], timeout=CLOSE_SECONDS)
+        await self._face.services.work.uploads.remove(upload.folder)
+
+    async def close(self) -> None:
+        for key in list(self._held):
+            await self.discard(key)
+        await self._tasks.stop(patience=CLOSE_SECONDS)
+
+    async def _import(self, upload: Upload, request: web.Request) -> None:
+        work, wanted = self._face.services.work, upload.request
+        try:
+            async with aclosing(work.import_paths(wanted)) as steps:
+                async for step in steps:
+                    if isinstance(step, Progress):
+                        upload.progress = step
+                    else:
+                        upload.summary = step
+        except Exception as error:
+            upload.trouble = explained(error, request)
+        finally:
+            if not wanted.dry_run:
+                await _whole(work.uploads.remove(upload.folder, [Path(one) for one in wanted.paths]))
+
+    def _expire_later(self, key: str) -> None:
+        def expire() -> None:
+            if upload.is_busy:
+                self._expire_later(key)
+            else:
+                self._tasks.begin(self.discard(key))
+
+        if (upload := self._held[key]).expiry is not None:
+            upload.expiry.cancel()
+        upload.expiry = asyncio.get_running_loop().call_later(_KEPT_SECONDS, expire)
+
+
+UPLOADS = web.AppKey("uploads", Uploads)
+
+
+async def keep_uploads(app: web.Application) -> AsyncIterator[None]:
+    app[UPLOADS] = uploads = Uploads(app[FACE])
+    yield
+    await uploads.close()
+
+
+async def receive(request: web.Request) -> tuple[Path, list[Path]]:
+    """Write the files of a form into a new folder. Return it, and the files and folders at its top.
+
+    Raises:
+        DomainError: the form is not this browser's, is damaged or empty, or does not fit.
+    """
+    folders = request.app[FACE].services.work.uploads
+    folder = await asyncio.to_thread(folders.new_folder)
+    try:
+        try:
+            await _receive(request, folder)
+        except (ValueError, RuntimeError, HttpProcessingError) as error:
+            raise DomainError(ErrorCode.BAD_REQUEST, "the files did not arrive whole", "try again") from error
+        if not (top := await asyncio.to_thread(lambda: sorted(folder.iterdir()))):
+            raise DomainError(ErrorCode.BAD_REQUEST, "no file was chosen", "choose files or a folder")
+    except BaseException:
+        await _whole(folders.remove(folder))
+        raise
+    return folder, top
+
+
+async def _receive(request: web.Request, folder: Path) -> None:
+    face = request.app[FACE]
+    if request.content_type != "multipart/form-data":
+        raise ValueError("the form has no files")
+    parts = await request.multipart()
+    first, given = await parts.next(), b""
+    if isinstance(first, BodyPartReader) and first.name == TOKEN_FIELD:
+        while len(given) < _TOKEN_BYTES and not first.at_eof():
+            given += await first.read_chunk()
+    if not hmac.compare_digest(given, face.gate.form_token(request[COOKIE]).encode()):
+        raise DomainError(ErrorCode.BAD_REQUEST, "this form is too old", "open the page again")
+    count = size = checked = 0
+    while (part := await parts.next()) is not None:
+        if (count := count + 1) > MOST_FILES:
+            raise _too_much(f"{MOST_FILES:,} files")
+        if not isinstance(part, BodyPartReader) or not part.filename:
+            continue
+        file = await asyncio.to_thread(_create, folder, part.filename)
+        try:
+            while not part.at_eof():
+                chunk = await part.read_chunk(_CHUNK_BYTES)
+                if (size := size + len(chunk)) > MOST_BYTES:
+                    raise _too_much(amounts.size(MOST_BYTES))
+                if size > checked:
+                    checked = size + _CHECKED_BYTES
+                    await asyncio.to_thread(face.services.work.uploads.check_room, _CHECKED_BYTES)
+                await asyncio.to_thread(file.write, chunk)
+        finally:
+            await asyncio.to_thread(file.close)
+
+
+def _create(folder: Path, name: str) -> IO[bytes]:
+    """Open a new file below a folder, whatever its name says. A namesake gets a number."""
+    # Browsers write a quote so.
+    names = [name_on_disk(one) for one in name.replace("%22", '"').split("/") if one.strip(".")] or ["file"]
+    if len(names) > _MOST_LEVELS:
+        raise _too_much(f"{_MOST_LEVELS} levels of folders")
+    path = first = folder.joinpath(*names)
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+    except (FileExistsError, NotADirectoryError) as error:
+        raise DomainError(ErrorCode.BAD_REQUEST, f'a folder of "{name}" has the name of a file') from error
+    number = 1
+    while path.exists():
+        path = first.with_stem(f"{first.stem}-{(number := number + 1)}")
+    return path.open("xb")
+
+
+def _too_much(most: str) -> DomainError:
+    return DomainError(
+        ErrorCode.TOO_LARGE, f"an import in the browser takes at most {most}", "send it in parts"
+    )
+
+
+async def _whole(work: Coroutine[Any, Any, None]) -> None:
+    await over(asyncio.ensure_future(work))

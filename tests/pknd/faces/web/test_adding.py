@@ -1,0 +1,222 @@
+"""Adding to a team in the browser: dropped files, new versions, templates, and the usual readers."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from io import BytesIO
+from pathlib import Path
+
+import aiohttp
+from lxml import html
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.summaries import ListFilter
+from pknd.storage.store.sources.imports import import_roots
+from pknd.storage.store.sources.source_files import all_sources
+from tests.support.authoring import seen
+from tests.support.documents import docx, zipped
+from tests.support.folders import imported, write
+from tests.support.inside import Inside
+from tests.support.page import KEY, Browser, anna, browser, browser_of, part_of
+from tests.support.settling import settle
+from tests.support.wiki import change, wiki
+
+__all__ = ["anna", "browser"]
+
+Files = Mapping[str, str | bytes]
+LOGO = '<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"/>'
+LEAVE = "# Leave\n\nAsk early.\n\n![logo](img/logo.svg)\n\n[Pay](https://old.example/hr/pay)\n\nTen days.\n"
+BOOK: Files = {
+    "book/leave.md": LEAVE,
+    "book/hr/pay.md": "# Pay\n\nMonthly.\n",
+    "book/hr/hours.md": "# Hours\n\nNine to five.\n",
+    "book/hr/Travel.docx": docx("Take the train."),
+    "book/idea.md": "---\ndraft: true\n---\n# Idea\n",
+    "book/img/logo.svg": LOGO,
+    "book/id_rsa": KEY,
+    "book/scan.bin": b"\0\1\2" * 400_000,
+}
+
+
+async def drop(browser: Browser, query: str, files: Files, token: str = "") -> tuple[str, str]:
+    """Send files, and return the address and the words of the view that follows."""
+    form = aiohttp.FormData(quote_fields=False, default_to_multipart=True)
+    form.add_field("token", token or part_of((await browser.get("/"))[1], "places").get("data-token"))
+    for name, content in files.items():
+        data = BytesIO(content.encode() if isinstance(content, str) else content)
+        form.add_field("files", data, filename=name)
+    async with browser.session.post(f"{browser.address}/import?{query}", data=form) as answer:
+        if not answer.ok:
+            return "", words(await answer.text())
+    await settle()
+    return answer.url.path, words((await browser.get(answer.url.path))[1])
+
+
+async def confirm(browser: Browser, address: str, **fields: str) -> str:
+    await browser.send(address, do="import", **fields)
+    await settle()
+    return words((await browser.get(address))[1])
+
+
+def words(view: str) -> str:
+    return " ".join(part_of(view, "main").text_content().split())
+
+
+async def places(person: Inside, audience: str = "aero") -> dict[str, str]:
+    """Map "folder/title" to the item, and check that no two have the same."""
+    items = person.daemon.library.items
+    summaries = (await items.listed(ListFilter(audience=audience, limit=100))).items
+    listed = [await items.show(one.item, fetch=False, timeout_s=0, related=False) for one in summaries]
+    found = {
+        f"{(one.folder or '').rstrip('/')}/{one.name if one.kind == 'file' else one.title}": one.item
+        for one in listed
+    }
+    assert len(found) == len(listed), [(one.folder, one.title) for one in listed]
+    return found
+
+
+async def assert_nothing_is_left(person: Inside, homes: Path) -> None:
+    store = person.daemon.library.items._env.store
+    paths = await store.read(lambda db: [*(one.path for one in all_sources(db)), *import_roots(db)])
+    assert not [one for one in (*paths, *homes.rglob("*")) if "pkn-upload" in str(one)]
+
+
+async def content(browser: Browser, item: str) -> bytes:
+    async with browser.session.get(f"{browser.address}/items/{item}/content") as answer:
+        return await answer.read()
+
+
+async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_copy(tmp_path: Path) -> None:
+    async with (
+        wiki(tmp_path, "Ann", "Ben") as (ann, ben),
+        browser_of(ann.daemon) as anns,
+        browser_of(ben.daemon) as bens,
+    ):
+        address, plan = await drop(anns, "circle=aero", BOOK)
+        assert "Everyone in aero can read" in plan and "Only you can read 1 file" in plan and "id_rsa" in plan
+        assert "pkn-upload" not in plan and not await places(ben)
+        account = await confirm(anns, address, former="old.example")
+        assert "Working: " in account and "Without a target" not in account and "pkn-upload" not in account
+        first = await places(ben)
+        assert {"/Leave", "/hr/Pay", "/hr/Garden"} <= set(first) and "/Idea" not in first
+        assert first["/hr/Pay"] in (await seen(ben.daemon, first["/Leave"])).targets.values()
+        assert await content(bens, first["/scan.bin"]) == BOOK["book/scan.bin"]
+        await assert_nothing_is_left(ann, tmp_path)
+
+        await change(ben, first["/Leave"], "Ask early", "Ask Ben")
+        await settle()
+        newer = {**BOOK, "book/leave.md": LEAVE.replace("Ten", "Thirty")}
+        address, plan = await drop(anns, "circle=aero", newer)
+        assert "1 new or changed file" in plan and "newer versions of these" not in plan
+        await confirm(anns, address)
+        assert await places(ben) == first and len(await places(ann, "private")) == 1
+        assert re.findall("Ask Ben|Thirty", (await seen(ben.daemon, first["/Leave"])).text or "") == [
+            "Ask Ben",
+            "Thirty",
+        ]
+
+        # Another folder of that name replaces nothing, unless the user says so.
+        other = {"hr/pay.md": "# Pay rises\n\nIn May.\n", "hr/hours.md": "# Opening\n\nAt eight.\n"}
+        address, plan = await drop(anns, "circle=aero", other)
+        assert "newer versions of these" in plan
+        assert "Nothing is shared yet" in await confirm(anns, address, into="shop")
+        await confirm(anns, address, into="shop")
+        assert (await places(ben)).items() > first.items() and "/shop/Opening" in await places(ben)
+
+        # The same files for other readers leave the team's pages alone.
+        before = await places(ben)
+        await confirm(anns, (await drop(anns, "", BOOK))[0])
+        assert await places(ben) == before and "/book/Leave" in await places(ann, "private")
+
+        scan, data = first["/scan.bin"], b"\0\3" * 600_000
+        for one, name, why in ((bens, "scan.bin", "or an admin"), (anns, "scan.pdf", "another format")):
+            address, question = await drop(one, f"item={scan}", {name: b"\0"})
+            assert why in question and (await one.send(address, do="version"))[0] == 422
+            await one.send(address, do="cancel")
+        address, _ = await drop(anns, f"item={scan}", {"scan (2).bin": data})
+        assert "new version is saved" in (await anns.send(address, do="version"))[1]
+        await settle()
+        assert await content(bens, scan) == data and await places(ben) == before
+
+        await anns.send("/circles/role", name="aero", person="Ben", role="reader")
+        await settle()
+        assert "You are a reader" in (await drop(bens, "circle=aero", other))[1]
+        assert "/import" not in (await bens.get("/circle?name=aero"))[1]
+        for person in (ann, ben):
+            await assert_nothing_is_left(person, tmp_path)
+
+
+async def test_a_zip_is_continued_and_bad_uploads_leave_nothing(
+    anna: Inside, browser: Browser, tmp_path: Path, monkeypatch
+) -> None:
+    await anna.daemon.social.circles.new("aero", CircleRequest())
+    notes = {f"notes/{name}.md": f"# {name}\n\nAll about {name}.\n" for name in ("Oven", "Resin", "Wax")}
+    for more in ({}, {"notes/Wax.md": "# Wax\n\nAll about Wax, and polish.\n"}):
+        await confirm(
+            browser, (await drop(browser, "circle=aero&path=/shop", {"a.zip": zipped(notes | more)}))[0]
+        )
+        found = await places(anna)
+        assert len(found) == 3 and all(one.startswith("/shop/") for one in found)
+    assert "polish" in ((await seen(anna.daemon, found[max(found)])).text or "")
+
+    address, _ = await drop(browser, "", {"../../up.md": "# Up", "./up.md": "# Twin"})
+    assert sorted(one.name for one in next(tmp_path.rglob("pkn-upload-*")).iterdir()) == ["up-2.md", "up.md"]
+    await browser.send(address, do="cancel")
+    assert (await browser.get(address))[0] == 404
+    assert "too old" in (await drop(browser, "", notes, token="stale"))[1]
+    assert "No file was chosen" in (await drop(browser, "", {}))[1]
+    assert "name of a file" in (await drop(browser, "", {"a": "x", "a/b": "y"}))[1]
+    monkeypatch.setattr("pknd.faces.web.uploads.MOST_BYTES", 40)
+    assert "at most" in (await drop(browser, "", notes))[1]
+    await drop(browser, "", {"forgotten.md": "# Forgotten"})
+    await anna.daemon.faces.browser.stop()
+    await assert_nothing_is_left(anna, tmp_path)
+
+
+async def form_at(browser: Browser, address: str) -> tuple[str, dict[str, str]]:
+    form = part_of((await browser.get(address))[1], "editor")
+    return form.action, {name: value.lstrip("\n") for name, value in form.form_values()}
+
+
+async def test_templates_and_copies_stay_in_the_team_with_their_pictures(tmp_path: Path) -> None:
+    files = {"hr/minutes.md": "# Minutes template\n\n![logo](logo.svg)\n\n## Agenda\n", "hr/logo.svg": LOGO}
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ben.daemon) as bens:
+        await imported(ann, write(tmp_path / "book", files), audience="aero", pages=True)
+        await settle()
+        template, logo = [(await places(ben))[one] for one in ("/hr/Minutes template", "/hr/logo.svg")]
+        async with browser_of(ann.daemon) as anns:
+            await anns.send(f"/items/{template}/template", wanted="yes")
+        await settle()
+        view = (await bens.get("/templates?circle=aero&path=/meetings"))[1]
+        assert ".templates" not in view
+        for address, place in (
+            (part_of(view, "templates").xpath(".//a/@href")[0], r"/meetings/Minutes \d{4}-"),
+            (f"/items/{template}/cut", "/hr/Copy of Minutes template"),
+        ):
+            action, fields = await form_at(bens, address)
+            await bens.send(action, **fields)
+            await settle()
+            [made] = [item for name, item in (await places(ann)).items() if re.match(place, name)]
+            shown = await seen(ann.daemon, made)
+            assert (shown.kind, (shown.text or "").strip()) == ("page", f"![logo](pkn:{logo})\n\n## Agenda")
+        await bens.send(f"/items/{template}/template", wanted="no")
+        assert "no templates yet" in (await bens.get("/templates?circle=aero"))[1]
+
+
+async def test_new_things_go_to_the_team_that_the_user_is_in(anna: Inside, browser: Browser) -> None:
+    async def readers() -> set[str]:
+        views = [html.fromstring((await browser.get(one))[1]) for one in ("/bookmarks", "/folders")]
+        return {form.fields["to"] for view in views for form in view.forms if "to" in form.fields}
+
+    for name in ("aero", "board"):
+        await anna.daemon.social.circles.new(name, CircleRequest())
+    assert await readers() == {"private"}
+    for address, wanted in (
+        ("/circle?name=board", "board"),
+        ("/circle?name=aero", "aero"),
+        ("/mine", "private"),
+    ):
+        await browser.get(address)
+        await browser.get("/search?q=resin")
+        assert await readers() == {wanted}
