@@ -1,4 +1,4 @@
-"""Views of versions: what changed, joining two versions, bringing one back, and cuttings."""
+"""Views of versions: what changed, joining two versions, and bringing one back."""
 
 from __future__ import annotations
 
@@ -10,9 +10,8 @@ from typing import Any
 from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import DIRECTLY, PAGE_LENGTH, EditRequest, ItemDetail, TextState
-from pkn_protocol.control.pages import CutRequest, Merged, MergeRequest
-from pkn_protocol.control.people import Trust
+from pkn_protocol.control.items import DIRECTLY, PAGE_LENGTH, EditRequest, ItemDetail
+from pkn_protocol.control.pages import Merged, MergeRequest
 from pkn_protocol.control.references import FIRST_VERSION
 from pknd.base.errors import DomainError
 from pknd.faces.web.differences import choices, chosen, places
@@ -35,8 +34,6 @@ def routes() -> list[web.RouteDef]:
         web.post("/items/{item}/drop", _drop),
         web.get("/items/{item}/merge", _merge),
         web.post("/items/{item}/merge", _join),
-        web.get("/items/{item}/cut", _open),
-        web.post("/items/{item}/cut", _cut),
     ]
 
 
@@ -195,30 +192,3 @@ async def _join_written(request: web.Request, others: tuple[str, ...]) -> web.St
 def _place(named: tuple[str, Any]) -> int:
     number = named[0].removeprefix("place-")
     return int(number) if number.isascii() and number.isdigit() and len(number) < _NUMBER_CHARS else -1
-
-
-async def _open(request: web.Request) -> web.StreamResponse:
-    """The text of an item, to keep a part of it."""
-    face, ref = request.app[FACE], request.match_info["item"]
-    detail = await face.services.items.show(ref, fetch=True, timeout_s=_WAIT_SECONDS)
-    if detail.text is None or detail.text_state is not TextState.WHOLE:
-        raise DomainError(ErrorCode.CONFLICT, "a cutting needs a text that is here and not too long")
-    if detail.audience == "public":
-        default = (await face.services.config.setting("default_audience")).value
-        audiences = ["private", "trusted", "public", default]
-    else:
-        default = detail.audience if detail.trust is Trust.SELF else "private"
-        audiences = ["private", default]
-    return face.render(request, "cut.html", item=detail, audiences=dict.fromkeys(audiences), default=default)
-
-
-async def _cut(request: web.Request) -> web.StreamResponse:
-    face, ref = request.app[FACE], request.match_info["item"]
-    fields = await face.form(request)
-    wanted = CutRequest(
-        text=field(fields, "text"),
-        title=" ".join(field(fields, "title").split()) or None,
-        audience=field(fields, "to") or None,
-    )
-    published = await face.services.editing.cut(ref, wanted)
-    return go_to(f"/items/{published.item}")

@@ -14,6 +14,7 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
+from pknd.library.contents.document_excerpts import excerpt_here
 from pknd.library.editing.erasing_plans import ERASED_TITLE
 from pknd.library.versions.history import named
 from pknd.social.trust.audiences import audience_label
@@ -137,7 +138,7 @@ def _told(
         tuple(Contributor(*named(view, one), own=one == view.me) for one in people),
         acts[0].time,
         bool(moves),
-        lead.record.body.excerpt if lead and isinstance(lead.record.body, Item) else "",
+        excerpt_here(db, lead) if lead else "",
     )
 
 

@@ -12,6 +12,7 @@ from pkn_protocol.records.ids import AuthorId, DeviceId, cid_text, did_key
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.excerpts import shown_excerpt
+from pknd.library.contents.document_excerpts import excerpt_here
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.network.channel.network import Network
 from pknd.social.trust.audiences import audience_label
@@ -62,7 +63,7 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
         distance=view.distance(record.author, record.audience),
         time=record.time,
         tags=wording.tags,
-        excerpt=shown_excerpt(item.excerpt, None if item.payload is None else item.payload.type),
+        excerpt=shown_excerpt(excerpt_here(db, held), None if item.payload is None else item.payload.type),
         audience=audience_label(view, record.audience or PUBLIC),
         lang=item.lang,
         media_type=None if item.payload is None else item.payload.type,
