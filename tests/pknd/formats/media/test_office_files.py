@@ -210,6 +210,7 @@ def test_numbers_read_as_their_formats_show_them() -> None:
         (99999, "0.00E+00", "1.00E+05"),
         (0.125, "?/4", "1/4"),
         (45356, "[$-411]ge.m.d", "2024.3.5"),
+        (-0.25, "[h]:mm;-[h]:mm", "-6:00"),
         (1e300, "yyyy", "1E+300"),
     ):
         assert shown_number(value, code) == text

@@ -46,7 +46,7 @@ def shown_number(value: float, code: str, day_zero: datetime = DAY_ZERO) -> str:
     try:
         tokens, has_sign = _section(value, _sections(code))
         if _is_time(tokens):
-            return _moment(value, tokens, day_zero).strip()
+            return _moment(value if has_sign else abs(value), tokens, day_zero).strip()
         text = " ".join(_number(Decimal(f"{abs(value):.15g}"), tokens).split())
         return f"-{text}" if has_sign and re.search("[1-9]", text) else text
     except (ArithmeticError, ValueError):
@@ -87,11 +87,12 @@ def _section(value: float, sections: tuple[_Tokens, ...]) -> tuple[_Tokens, bool
         at = 1 if value < 0 else 2 if value == 0 else 0
         return (numeric[at], False) if 0 < at < len(numeric) else (numeric[0], value < 0)
     for at, (tokens, condition) in enumerate(zip(numeric, conditions, strict=True)):
+        has_sign = value < 0 and not {"-", "\\-", "(", "\\(", "[<0]"} & set(tokens)
         if condition is None:
             if at != 1 or len(numeric) == 2 or value < 0:
-                return tokens, value < 0 and not {"-", "\\-", "(", "\\("} & set(tokens)
+                return tokens, has_sign
         elif _COMPARE[condition[1]](value, float(condition[2])):
-            return tokens, value < 0 and not {"-", "\\-", "(", "\\("} & set(tokens)
+            return tokens, has_sign
     raise ValueError("no section applies")
 
 
@@ -104,7 +105,7 @@ def _general(value: float) -> str:
 def _literal(token: str) -> str:
     if token.startswith("[$"):
         return token[2:-1].partition("-")[0]
-    return {'"': token.strip('"'), "\\": token[1:], "_": " ", "*": " ", "[": ""}.get(token[0], token)
+    return {'"': token.strip('"'), "\\": token[1:], "_": " ", "*": "", "[": ""}.get(token[0], token)
 
 
 def _number(value: Decimal, tokens: _Tokens) -> str:
@@ -205,7 +206,7 @@ def _moment(value: float, tokens: _Tokens, day_zero: datetime) -> str:
 
     def part(at: int, token: str) -> str:
         if token in ("am/pm", "a/p"):
-            return tokens[at].split("/")[moment.hour >= 12].upper()
+            return tokens[at].split("/")[moment.hour >= 12]
         if token == "0":  # noqa: S105
             return next(fraction, "0")
         if not _TIME.fullmatch(token):
