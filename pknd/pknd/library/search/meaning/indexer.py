@@ -15,6 +15,7 @@ from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.passages import READ_CHARS
 from pkn_protocol.values import value_class
+from pknd.library.contents.document_excerpts import excerpt_here
 from pknd.library.search.meaning.model import Model
 from pknd.library.search.meaning.unchanged import Embedded, unchanged_passages
 from pknd.library.search.meaning.vectors import packed, sentence_type
@@ -134,10 +135,10 @@ def _next(db: sqlite3.Connection, store: Store, width: int) -> list[_Document]:
             is_covered = text.split() == item.excerpt.split()
             sentences = [] if is_covered else list(sentences_in(text, plain_form(item)))
             summary = [blob[:width] for blob in embeddings.vectors_of(db, [one.doc]).values()]
-            found.append(_Document(one, item.title, item.excerpt, sentences, summary))
+            found.append(_Document(one, item.title, excerpt_here(db, held), sentences, summary))
             _take_over(db, store, found[-1], width)
         else:
-            found.append(_Document(one, item.title, item.excerpt))
+            found.append(_Document(one, item.title, excerpt_here(db, held)))
             _take_over(db, store, found[-1], width)
     return found
 
