@@ -93,7 +93,7 @@ class MoveRequest:
     title: str | None = None
     """The title of `folder`; empty for none."""
     mine: bool = False
-    """The position of an item of a circle is meant in the user's own collection."""
+    """The user's own collection is meant, without the items of their circles."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -56,7 +56,8 @@ async def _all(request: web.Request) -> web.StreamResponse:
 
 async def _home(said: _Said, request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    near, circle = await face.speakers(), await face.services.circles.circle(request.query.get("name", ""))
+    circle = await face.services.circles.circle(request.query.get("name", ""), copies=False)
+    near = await face.speakers()
     context = _shared_context(said, circle, near)
     if not circle.joined:
         return face.render(request, "circle_outside.html", **context)

@@ -127,7 +127,7 @@ async def _move(request: web.Request) -> web.StreamResponse:
         first=side == "first",
         # An untouched field must not undo a colleague's new title.
         title=field(form, "title") if field(form, "title") != field(form, "old_title") else None,
-        mine=wanted.circle is None and ("author" in request.query or "viewed" in form),
+        mine=wanted.circle is None and (not item or "author" in request.query or "viewed" in form),
     )
     try:
         async with aclosing(collections.move(move)) as steps:

@@ -52,6 +52,8 @@ COOKIE = web.RequestKey("cookie", str)
 UNREAD = web.RequestKey("unread", int)
 SHOWN = web.RequestKey("shown", tuple[str, Mapping[str, Any]])
 """The template of the answer and its values, for the sidebar."""
+STAMP = web.RequestKey("stamp", int)
+"""The state of the trees before the view was read. Scripts ask whether it has changed."""
 ON_PHONE = web.AppKey("on_phone", bool)
 _MOST_DIGITS = 9
 TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
@@ -262,7 +264,8 @@ class Face:
 
     def text(self, request: web.Request, template: str, **context: Any) -> str:
         return self._templates.get_template(template).render(
-            here=request.path,
+            here=context.pop("here", request.path),
+            stamp=request.get(STAMP, 0),
             on_phone=ON_PHONE in request.app,
             admitted=COOKIE in request,
             unread=request.get(UNREAD, 0),

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import re
 from collections.abc import Awaitable, Callable
 from pathlib import Path
+from zlib import crc32
 
 from aiohttp import web
 from aiohttp.typedefs import Middleware
@@ -58,6 +60,7 @@ COOKIE_SECONDS = 400 * 24 * 3600
 _FORM_BYTES = MOST_COPIED_BYTES
 _STATIC = Path(__file__).with_name("static")
 _TYPES = {".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
+_STATIC_NAME = re.compile(r"(?:[\w-]{1,40}/){0,4}[\w-]{1,40}\.(?:js|css|svg)", re.ASCII)
 _OPEN = ("/static/", "/enter/", "/feeds/")
 """Addresses that need no cookie: they show nothing of anybody, or hold a secret themselves."""
 _OF_PROXIES = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP", "Via")
@@ -138,6 +141,7 @@ def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteD
     middlewares = [guard, sidebar.with_sidebar, _errors_as_views, inbox.counted]
     made = web.Application(middlewares=middlewares, client_max_size=_FORM_BYTES)
     made[FACE], made[sidebar.OPEN] = face, {}
+    face.services.items.memo.on_clear.append(sidebar.forget_rows)
     made.on_response_prepare.append(_with_headers)
     made.add_routes([web.get("/static/style.css", _style), web.get("/static/{name:.+}", _static)])
     for route in routes:
@@ -155,28 +159,32 @@ async def _with_headers(request: web.Request, response: web.StreamResponse) -> N
         response.headers["Cache-Control"] = "max-age=60"
 
 
-async def _style(_: web.Request) -> web.StreamResponse:
+async def _style(request: web.Request) -> web.StreamResponse:
     """All style sheets in the order of their names, so that a view waits for one request."""
 
     def joined() -> bytes:
         own = b"".join(sheet.read_bytes() for sheet in sorted(_STATIC.glob("styles/*.css")))
         return own + text_style()
 
-    return web.Response(body=await asyncio.to_thread(joined), content_type="text/css", charset="utf-8")
+    return await _file(request, joined, "text/css")
 
 
 async def _static(request: web.Request) -> web.StreamResponse:
     """A script or picture. aiohttp's own handler leaves the file open if the browser goes away meanwhile."""
-
-    def find() -> web.Response | None:
-        for file in _STATIC.rglob("*.*"):
-            if file.relative_to(_STATIC).as_posix() == request.match_info["name"] and file.suffix in _TYPES:
-                return web.Response(body=file.read_bytes(), content_type=_TYPES[file.suffix], charset="utf-8")
-        return None
-
-    if (response := await asyncio.to_thread(find)) is None:
+    if not _STATIC_NAME.fullmatch(name := request.match_info["name"]):
         raise web.HTTPNotFound
-    return response
+    file = _STATIC / name
+    return await _file(request, lambda: file.read_bytes() if file.is_file() else None, _TYPES[file.suffix])
+
+
+async def _file(request: web.Request, read: Callable[[], bytes | None], kind: str) -> web.StreamResponse:
+    """Send a static file, unless the browser has it already."""
+    if (body := await asyncio.to_thread(read)) is None:
+        raise web.HTTPNotFound
+    headers = {"ETag": f'"{len(body):x}-{crc32(body):x}"'}
+    if request.headers.get("If-None-Match") == headers["ETag"]:
+        return web.Response(status=304, headers=headers)
+    return web.Response(body=body, headers=headers, content_type=kind, charset="utf-8")
 
 
 async def _enter(request: web.Request) -> web.StreamResponse:

@@ -3,17 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import lru_cache
-from typing import Any, NamedTuple
+from typing import NamedTuple
+from urllib.parse import quote, urlencode
 
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
 from pkn_protocol.control.collections import TreeRequest
+from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.paths import TOP
+from pknd.base.errors import DomainError
 from pknd.faces.control.replies import explained
-from pknd.faces.web.face import COOKIE, FACE, SHOWN, Face
+from pknd.faces.web.events import send_changes
+from pknd.faces.web.face import COOKIE, FACE, SHOWN, STAMP, Face
 from pknd.faces.web.inbox import is_read
 from pknd.faces.web.trees import SIDEBAR_ROWS, Root, TreeView
 from pknd.library.reading.collections import Level
@@ -69,10 +74,10 @@ class Trees:
     """The open levels of all trees, for the template."""
 
     def __init__(
-        self, levels: Mapping[_Place, Level], tree: TreeView | None = None, item: Any = None
+        self, levels: Mapping[_Place, Level], tree: TreeView | None = None, item: Row | None = None
     ) -> None:
         self._levels, self._tree = levels, tree
-        self._item = None if item is None or item.attached_to or item.trashed else item
+        self._item = item if item is not None and item.is_current else None
 
     rendered = staticmethod(_rendered)
 
@@ -101,53 +106,104 @@ class Trees:
         if tree is None or path not in paths:
             return None
         # A folder stands for its front page too.
-        is_folder = item is None or tree.is_front(item.item)
+        is_folder = item is None or tree.is_front(item.key)
         if path == tree.folder.path:
-            if item is None or is_folder:
-                return None
-            return Row(item.item, item.title or "Untitled", item.kind, f"/items/{item.item}", path, True)
+            return None if item is None or is_folder else item._replace(folder=path)
         below = tree.levels[paths.index(path) + 1]
         is_current = is_folder and below is tree.folder
         return Row(f"{below.path}/", below.label, "folder", root.address(below.path), below.path, is_current)
 
 
+def forget_rows() -> None:
+    """Keep no title of an erased page in memory."""
+    _row.cache_clear()
+    _rendered.cache_clear()
+
+
 def routes() -> list[web.RouteDef]:
-    return [web.get("/tree", _unfold)]
+    return [web.get("/tree", _unfold), web.get("/tree/events", _events), web.get("/sidebar", _again)]
 
 
 @web.middleware
 async def with_sidebar(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Fill in the sidebar after the handler, so that only whole views pay for it."""
+    request[STAMP] = request.app[FACE].services.collections.stamp()
     response = await handler(request)
     body = response.body if isinstance(response, web.Response) and SHOWN in request else None
     if isinstance(response, web.Response) and isinstance(body, bytes) and COOKIE in request and _MARK in body:
-        response.body = body.replace(_MARK, (await _sidebar(request)).encode(errors="replace"), 1)
+        response.body = body.replace(_MARK, (await _first(request)).encode(errors="replace"), 1)
     return response
 
 
-async def _sidebar(request: web.Request) -> str:
-    face, opened = request.app[FACE], _open_in(request)
+async def _first(request: web.Request) -> str:
+    """Render the sidebar of a whole view, and note what the user looks at."""
     template, context = request[SHOWN]
     tree: TreeView | None = context.get("tree")
-    item, teams = context.get("item"), face.services.collections.teams()
+    if tree is not None and is_read(request):
+        _open_in(request).branch = [(tree.root, one.path) for one in tree.levels]
+    if (read := context.get(_READ.get(template, ""))) is not None and is_read(request):
+        await request.app[FACE].services.shelf.note_view(read.item)
+    item = context.get("item")
+    if item is not None:
+        is_listed = not (item.attached_to or item.trashed)
+        item = Row(item.item, item.title or "Untitled", item.kind, f"/items/{item.item}", TOP, is_listed)
+    return await _sidebar(request, request.path, tree, item)
+
+
+async def _again(request: web.Request) -> web.StreamResponse:
+    """Render the sidebar of an open view, if any tree has changed since `stamp`."""
+    face, query, tree, item = request.app[FACE], request.query, None, None
+    if query.get("stamp") == str(request[STAMP]):
+        return web.Response(status=204)
+    collections = face.services.collections
+    # The page or its team may be gone.
+    with suppress(DomainError, ValueError):
+        branch = None
+        if "item" in query:
+            item = Row(query["item"], "", "", "", TOP, False)
+            branch = await collections.branch_of(item.key, limit=SIDEBAR_ROWS)
+            for one in await face.services.shelf.shown([parse_cid(item.key)] if "listed" in query else []):
+                item = Row(one.id, one.title or "Untitled", one.kind, f"/items/{one.id}", TOP, True)
+        elif "path" in query:
+            wanted = TreeRequest(query.get("circle"), query.get("author"), query["path"], limit=SIDEBAR_ROWS)
+            branch = await collections.branch(wanted)
+        tree = None if branch is None else TreeView(branch, await face.speakers())
+    text = await _sidebar(request, query.get("here", "/"), tree, item)
+    return web.Response(body=text.encode(errors="replace"), content_type="text/html", charset="utf-8")
+
+
+async def _events(request: web.Request) -> web.StreamResponse:
+    async def current() -> str:
+        return str(request.app[FACE].services.collections.stamp())
+
+    return await send_changes(request, current)
+
+
+async def _sidebar(request: web.Request, here: str, tree: TreeView | None, item: Row | None) -> str:
+    face, opened = request.app[FACE], _open_in(request)
+    teams = face.services.collections.teams()
     levels = {} if tree is None else {(tree.root, one.path): one for one in tree.levels}
-    if levels:
-        opened.branch = list(levels)
-    branch = [(Root(one.name), TOP) for one in teams[:1]] if opened.branch is None else opened.branch
+    first = [(Root(one.name), TOP) for one in teams[:1]]
+    branch = list(levels) or (first if opened.branch is None else opened.branch)
     favourites: list[Shelved] = []
     try:
-        if (read := context.get(_READ.get(template, ""))) is not None and is_read(request):
-            await face.services.shelf.note_view(read.item)
         favourites = await face.services.shelf.favourites()
         levels |= await _levels(request, [one for one in {*branch, *opened.unfolded} if one not in levels])
     except Exception as error:
         # The view itself may be the one that says how to repair the store.
         explained(error, request)
+    again = urlencode({"stamp": request[STAMP], "here": here})
+    if item is not None:
+        again += f"&item={quote(item.key)}{'&listed' * item.is_current}"
+    elif tree is not None:
+        again += f"&{tree.query}&path={quote(tree.folder.path)}"
     names = [name for one in teams for name in (one.name, *one.sections)]
     wanted = (request.query.get("circle"), request.query.get("name"), *(root.circle for root, _ in branch))
     return face.text(
         request,
         "sidebar.html",
+        here=here,
+        again=again,
         tree=tree,
         item=item,
         trees=Trees(levels, tree, item),

@@ -27,7 +27,7 @@ def routes() -> list[web.RouteDef]:
 
 async def _trash(request: web.Request) -> web.StreamResponse:
     face, name = request.app[FACE], request.query.get("circle", "")
-    name = name and (await face.services.circles.circle(name)).name
+    name = name and (await face.services.circles.circle(name, copies=False)).name
     wanted = ListFilter(audience=name or None, cursor=request.query.get("after") or None, trash=True)
     return face.render(
         request,

@@ -259,7 +259,8 @@ class _Planner:
 
     def _reader(self, audience: str | None, owner: AuthorId | None = None) -> TreeReader:
         owner = None if audience in self._view.circles else owner or self._view.me
-        return TreeReader(self._db, Filter(audience=audience, now=self._now), owner)
+        without = self._view.circles if self._request.mine and owner == self._view.me else ()
+        return TreeReader(self._db, Filter(audience=audience, now=self._now), owner, without)
 
 
 def _is_below(path: str, folder: str) -> bool:

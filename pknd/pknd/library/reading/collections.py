@@ -92,6 +92,10 @@ class Collections:
         self._publisher = publisher
         self._known: tuple[object, _Levels] = None, {}
 
+    def stamp(self) -> int:
+        """Return a number that grows with every change of any tree."""
+        return self._env.store.changes.count(*_TREE_TOPICS)
+
     def circle_names(self) -> list[str]:
         """List the names of the user's circles (teams), without reading the database."""
         view = self._publisher.people
@@ -129,12 +133,15 @@ class Collections:
         return await self._env.store.read(lambda db: [level(db, one) for one in requests])
 
     async def tree(self, request: TreeRequest) -> Tree:
-        """List the items and subfolders of a folder, down to the requested depth."""
+        """List the items and subfolders of a folder, down to the requested depth.
+
+        Here the user's own tree has what they began in circles too. The browser shows that with each circle.
+        """
         top = checked_folder(request.folder)
         above = len(names_in(top))
 
         def work(db: sqlite3.Connection) -> Tree:
-            reader = self._reader(db, request)
+            reader = self._reader(db, request, is_whole=True)
             counts, totals = reader.counts(top), Counter[str]()
             if not counts and top != TOP:
                 raise no_folder(top)
@@ -260,7 +267,7 @@ class Collections:
 
     def _known_levels(self) -> _Levels:
         """Return the folders that were read since the last change. Every view of the browser has some."""
-        stamp = self._env.store.changes.count(*_TREE_TOPICS), self._env.now() // _KNOWN_MS
+        stamp = self.stamp(), self._env.now() // _KNOWN_MS
         if stamp != self._known[0] or len(self._known[1]) > _MOST_KNOWN:
             self._known = stamp, {}
         return self._known[1]
@@ -284,7 +291,7 @@ class Collections:
         circle = None if audience is None else audience_label(view, audience)
         return Branch(circle, request.author, levels, only_reads(view, audience))
 
-    def _reader(self, db: sqlite3.Connection, request: TreeRequest) -> TreeReader:
+    def _reader(self, db: sqlite3.Connection, request: TreeRequest, *, is_whole: bool = False) -> TreeReader:
         view = self._publisher.people
         audience = None if request.circle is None else find_audience(view, request.circle)
         owner = None if audience in view.circles else view.me
@@ -293,4 +300,5 @@ class Collections:
         wanted = Filter(
             clean_tags(request.tags), None, request.kind, request.since, audience, self._env.now()
         )
-        return TreeReader(db, replace(wanted, private=request.private), owner)
+        without = view.circles if owner == view.me and audience is None and not is_whole else ()
+        return TreeReader(db, replace(wanted, private=request.private), owner, without)

@@ -22,6 +22,7 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Filter, decoded, filter_clauses, get
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.trees import outside_of
 
 ADDED, EDITED, MOVED, TRASHED, RESTORED = "added", "edited", "moved", "trashed", "restored"
 _MOST_RECORDS = 20
@@ -60,22 +61,31 @@ def changes_in(
 
     With `since`, list all that others' records did which arrived after that time, however old they are.
     """
+    values: list[object]
     if isinstance(collection, bytes):
-        inside, values = "owner = ? AND folder NOT NULL", list[object]([collection])
+        without = view.circles if collection == view.me else ()
+        inside, values = f"owner = ? AND folder NOT NULL{outside_of(without)}", [collection, *without]
     else:
-        inside, values = f"circle IN ({', '.join('?' * len(collection))})", list[object](collection)
+        inside, values = f"circle IN ({', '.join('?' * len(collection))})", [*collection]
     # Nobody's key is empty, so without `since` the user's own changes count too.
     values += [-1, b""] if since is None else [since, view.me]
     shown, limits = filter_clauses(Filter(now=now))
+    # A team's latest texts are near the end of the index by time, so that way is shorter than all its items.
+    is_by_time = since is None and not isinstance(collection, bytes)
+    tables = (
+        "record INDEXED BY record_listed CROSS JOIN item_state"
+        if is_by_time
+        else "item_state CROSS JOIN record"
+    )
     rows = db.execute(
-        "SELECT item FROM (SELECT record.item, time, record.rowid AS row FROM item_state"
-        " CROSS JOIN record ON record.rowid = item_state.record"
-        f" WHERE live AND NOT attached AND {inside} AND received > ? AND (author <> ? OR state NOT NULL)"
-        f" AND {shown} UNION ALL SELECT record.item, time, record.rowid FROM record"
+        f"SELECT item FROM (SELECT * FROM (SELECT record.item, time, record.rowid AS row FROM {tables}"
+        f" ON record.rowid = item_state.record WHERE live AND NOT attached AND {inside} AND received > ?"
+        f" AND (author <> ? OR state NOT NULL) AND {shown} ORDER BY time DESC, row DESC LIMIT ?)"
+        " UNION ALL SELECT record.item, time, record.rowid FROM record"
         f" CROSS JOIN item_state USING (item) WHERE kind = '{PLACE}' AND understood AND NOT attached"
         f" AND {inside} AND received > ? AND author <> ? AND {_NOT_BLOCKED})"
         " GROUP BY item ORDER BY max(time) DESC, max(row) DESC LIMIT ? OFFSET ?",
-        (*values, *limits, *values, limit + 1, skip),
+        (*values, *limits, skip + limit + 1, *values, limit + 1, skip),
     ).fetchall()
     found = (_change(db, view, state_of(db, item), since) for (item,) in rows[:limit])
     return Changes(sorted(filter(None, found), key=lambda one: -one.time), len(rows) > limit)

@@ -17,6 +17,7 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.places import Placement
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
+from pknd.library.contents.document_excerpts import excerpt_here
 from pknd.library.editing.filing import set_folders
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_item
@@ -27,7 +28,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.records.audience_changes import present_id
 from pknd.storage.store.records.folder_settings import setting_of, settings_in
-from pknd.storage.store.records.lookup import Filter, decoded, filter_clauses
+from pknd.storage.store.records.lookup import Filter, filter_clauses, get_row
 from pknd.storage.store.records.places import key_path
 from pknd.storage.store.records.states import OF_ITEM, state_of
 from pknd.storage.store.settings import get_setting, put_setting
@@ -94,11 +95,11 @@ class Shelf:
                 await self._save(await self._loaded())
 
     async def favourites(self) -> list[Shelved]:
-        return await self._shown((await self._loaded()).favourites)
+        return await self.shown((await self._loaded()).favourites)
 
     async def viewed(self, limit: int = MOST_VIEWED) -> list[Shelved]:
         """List the pages that the user opened, the last first."""
-        return (await self._shown((await self._loaded()).viewed))[:limit]
+        return (await self.shown((await self._loaded()).viewed))[:limit]
 
     async def note_view(self, item: str) -> None:
         kept, cid = await self._loaded(), parse_cid(item)
@@ -194,7 +195,7 @@ class Shelf:
         label = audience_label(self._publisher.people, circle)
         return [one for one in self._read(db, ids) if one.audience == label][: _MOST_MARKED[among]]
 
-    async def _shown(self, items: Iterable[Cid]) -> list[Shelved]:
+    async def shown(self, items: Iterable[Cid]) -> list[Shelved]:
         ids = tuple(items)
         return await self._env.store.read(lambda db: self._read(db, ids)) if ids else []
 
@@ -202,15 +203,15 @@ class Shelf:
         """Read the items that are still there, outside of the trash and of circles that the user has left."""
         view, found = self._publisher.people, {}
         clause, values = filter_clauses(Filter(now=self._env.now()))
-        columns = "record.item, title, kind, circle, audience, folder, block"
+        columns = "record.item, title, kind, circle, audience, folder, record.rowid"
         query = f"SELECT {columns} FROM {OF_ITEM} AND live AND {clause}"  # noqa: S608
         for cid in items:
             row = db.execute(query, (cid, *values)).fetchone()
             row = row or db.execute(query, (present_id(db, cid), *values)).fetchone()
             if row is not None and (row[3] is None or row[3] in view.circles):
-                item, title, kind, _, audience, folder, block = row
+                item, title, kind, _, audience, folder, rowid = row
                 label, path = audience_label(view, audience or PUBLIC), key_path(folder or TOP)
-                excerpt = getattr(decoded(block).body, "excerpt", "") or ""
+                excerpt = excerpt_here(db, held) if (held := get_row(db, rowid)) else ""
                 found[item] = Shelved(cid_text(item), title, kind, label, path, excerpt)
         return list(found.values())
 

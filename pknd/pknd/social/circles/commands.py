@@ -68,12 +68,16 @@ class CircleCommands:
 
         return await self._env.store.read(work)
 
-    async def circle(self, ref: str) -> Circle:
+    async def circle(self, ref: str, *, copies: bool = True) -> Circle:
         view = self._people.view
         found = await self._env.store.read(lambda db: any_circle(db, view, ref))
 
         def work(db: sqlite3.Connection) -> Circle:
-            kept = circle_work(db, view, found.id, now=self._env.now()) if found.id in view.circles else None
+            kept = (
+                circle_work(db, view, found.id, now=self._env.now(), copies=copies)
+                if found.id in view.circles
+                else None
+            )
             invitations = membership(found).invitations(db, view.me, self._env.now())
             return replace(shown_circle(db, view, found), work=kept, links=len(invitations))
 

@@ -36,17 +36,22 @@ MOST_NAMED = 20
 _WRITTEN_KINDS = ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE])
 
 
-def circle_work(db: sqlite3.Connection, view: PeopleView, circle: str, *, now: int) -> CircleWork:
-    """Report a circle's items that have fewer than two copies, are hidden, or are not on this machine."""
+def circle_work(
+    db: sqlite3.Connection, view: PeopleView, circle: str, *, now: int, copies: bool = True
+) -> CircleWork:
+    """Report a circle's items that have fewer than two copies, are hidden, or are not on this machine.
+
+    Without `copies`, only the hidden ones are looked for. The others need a pass over all items.
+    """
     single: list[Content] = []
     lost: list[Content] = []
-    for file in kept_files(db, view, [circle], now=now):
+    for file in kept_files(db, view, [circle], now=now) if copies else ():
         one = file.content
         unstated = ({one.author} & file.members) | ({view.me} if one.is_here else set())
         machines = len(file.copies) + len(unstated.difference(member for member, _ in file.copies))
         if one.is_head and machines < 2:
             (single if machines else lost).append(one)
-    single += uncopied_texts(db, [circle], view.me)
+    single += uncopied_texts(db, [circle], view.me) if copies else ()
     withheld = _withheld(db, view, circle)
 
     def named(contents: list[Content]) -> tuple[Contribution, ...]:
@@ -60,7 +65,7 @@ def circle_work(db: sqlite3.Connection, view: PeopleView, circle: str, *, now: i
         lost_total=len(lost),
         withheld=tuple(_contribution(db, view, one) for one in withheld[:MOST_NAMED]),
         withheld_total=len(withheld),
-        missing_texts=sum(one.is_head for one in missing_texts(db, [circle])),
+        missing_texts=sum(one.is_head for one in missing_texts(db, [circle])) if copies else 0,
         cut=bool(_cut(db, view, circle)),
     )
 

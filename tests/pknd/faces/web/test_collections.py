@@ -23,7 +23,7 @@ async def test_a_handbook_is_browsed_written_into_and_rearranged(anna, browser, 
     await imported(anna, write(tmp_path / "book", FILES), audience="team")
     assert 'href="/circle?name=team"' in (await browser.get("/tags"))[1]
     assert "3 pages" in (await browser.get("/"))[1]
-    for address in ("/circle?name=team", "/mine", "/recent?circle=team"):
+    for address in ("/circle?name=team", "/recent?circle=team"):
         _, page = await browser.get(address)
         assert "Welcome" in page
         assert "calendar" not in page

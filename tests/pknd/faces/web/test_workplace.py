@@ -135,3 +135,43 @@ async def test_the_sidebar_has_the_open_folders_and_results_are_filtered(anna, b
     assert await found("q=logo&by=me&team=private") == ["Diary"]
     assert set(await found("team=aero&folder=/hr")) == {"People", "Tax"}
     assert "People / us" in await words(browser, "/search?q=tax", "main")
+
+
+async def test_my_notes_leave_a_teams_pages_to_the_team(anna, browser, tmp_path) -> None:
+    await browser.send("/circles/new", name="aero")
+    await imported(
+        anna, write(tmp_path / "book", {"hr/tax.md": "# Tax", "it/vpn.md": "# VPN"}), audience="aero"
+    )
+    await browser.send("/write", text="# Diary", to="private", folder="hr")
+    assert part_of((await browser.get("/mine"))[1], "pages").xpath(".//@data-key") == ["/hr/"]
+    assert not re.search("Tax|VPN", await words(browser, "/mine", "main"))
+    await browser.send("/move?path=/hr", folder="life")
+    assert "Diary" in await words(browser, "/folder?path=/life", "pages")
+    assert "Tax" in await words(browser, "/folder?circle=aero&path=/hr", "pages")
+
+
+async def test_an_open_sidebar_follows_changes_and_a_lost_right(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ben.daemon) as bens:
+        rota = await page(ann, "# Rota\n")
+        await bens.send(f"/items/{rota}/favourite", wanted="yes")
+        await settle()
+        again = part_of((await bens.get(f"/items/{rota}"))[1], "places").get("data-again")
+        assert (await bens.get(again))[0] == 204
+        await page(ann, "# \\<b>Keys\n")
+        places = part_of((await bens.get(again))[1], "places")
+        assert "<b>Keys" in places.text_content()
+        assert places.xpath(".//*[@aria-current]/span/text()") == ["Rota"]
+        for odd in ("item=x&listed", "circle=none&path=/", "path=/.."):
+            assert (await bens.get(f"/sidebar?{odd}"))[0] == 200
+        await ann.daemon.social.circles.remove("aero", CircleRequest(("Ben",), yes=True))
+        await settle()
+        assert not re.search("Favourites|aero", await words(bens, again, "places"))
+
+
+async def test_a_browser_gets_a_static_file_once(browser) -> None:
+    for name in ("style.css", "workplace/tree.js"):
+        async with browser.session.get(f"{browser.address}/static/{name}") as answer:
+            tag = answer.headers["ETag"]
+        assert (await browser.get(f"/static/{name}", **{"If-None-Match": tag}))[0] == 304
+    for name in ("none.js", "..%2Fserver.py", "workplace", "x" * 300 + ".js"):
+        assert (await browser.get(f"/static/{name}"))[0] == 404

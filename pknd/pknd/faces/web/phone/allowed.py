@@ -13,7 +13,7 @@ _READ = (
     *("/", "/events", "/inbox", "/inbox/events", "/inbox/unread", "/open/{path:.+}"),
     *("/search", "/tags", "/who", "/unconfirmed"),
     *("/circle", "/mine", "/people/{person}", "/folder", "/recent", "/trash"),
-    *("/circle/people", "/tree", "/viewed", "/templates"),
+    *("/circle/people", "/tree", "/tree/events", "/sidebar", "/viewed", "/templates"),
     "/items/{item}/pictures/{number}",
     *("/complete/titles", "/complete/people", "/complete/question", "/pending/{key}/content"),
     *("/items/{item}" + part for part in ("", "/events", "/content", "/small", "/changes")),

@@ -87,7 +87,7 @@ if (followed) {
   const typedIn = (part) => [...part.querySelectorAll("textarea, input:not([type])")].some((one) => one.value !== one.defaultValue);
   const inUse = (part) =>
     typedIn(part) ||
-    part.querySelector("details[open]:not(.callout, .suggestion, .same), :focus-visible, :active, [aria-busy]") ||
+    part.querySelector("details[open]:not(.callout, .suggestion, .same), :focus-visible, :active, [aria-busy], [data-dragged]") ||
     [...part.querySelectorAll("audio, video")].some((one) => one.currentTime && !one.ended);
   let isFirstDay = Boolean(document.querySelector("#first"));
   // A reload would cancel the link that the user has just followed.

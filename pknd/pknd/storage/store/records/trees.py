@@ -4,7 +4,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -72,19 +72,21 @@ class TreeReader:
     """Reader of the items that match a filter, and that `owner` began if one is given.
 
     `tree` has the titles and ranks of its folders. Those of another person's folders are not known.
+    The items of the circles in `without` are left out.
     """
 
-    def __init__(self, db: sqlite3.Connection, wanted: Filter, owner: AuthorId | None) -> None:
+    def __init__(
+        self, db: sqlite3.Connection, wanted: Filter, owner: AuthorId | None, without: Collection[str] = ()
+    ) -> None:
         self._db = db
         circle = wanted.audience if name_in(wanted.audience or "") is not None else None
         is_own = wanted.private and owner is not None and owner == get_setting(db, OWNER)
         self.tree = circle or (OWN_TREE if is_own else None)
-        self._members = {
-            column: one for column, one in (("circle", circle), ("owner", owner)) if one is not None
-        }
-        self._is_member = "".join(f" AND item_state.{column} = ?" for column in self._members)
+        members = {column: one for column, one in (("circle", circle), ("owner", owner)) if one is not None}
+        self._members = (*members.values(), *without)
+        self._is_member = "".join(f" AND item_state.{column} = ?" for column in members) + outside_of(without)
         clause, values = filter_clauses(wanted)
-        self._values = (*values, *self._members.values())
+        self._values = (*values, *self._members)
         self._rows = (
             "item_state CROSS JOIN record ON record.rowid = item_state.record"
             f" WHERE live AND NOT attached AND {clause}{self._is_member}"
@@ -124,7 +126,7 @@ class TreeReader:
         rows = self._db.execute(
             f"SELECT record.item FROM {self._rows} AND folder >= ? AND folder < ? UNION ALL SELECT item"
             f" FROM item_state WHERE trashed IS NOT NULL{self._is_member} AND folder >= ? AND folder < ?",
-            (*self._values, key, _end(key), *self._members.values(), key, _end(key)),
+            (*self._values, key, _end(key), *self._members, key, _end(key)),
         )
         return [item for (item,) in rows]
 
@@ -174,6 +176,11 @@ class TreeReader:
             if front.title.casefold() not in (*FRONT_NAMES, (front.name or "").casefold()):
                 return folder._replace(title=front.title)
         return folder
+
+
+def outside_of(circles: Collection[str]) -> str:
+    """Return a further SQL condition on `item_state`, whose parameters are these circles."""
+    return f" AND coalesce(item_state.circle, '') NOT IN ({', '.join('?' * len(circles))})" if circles else ""
 
 
 def whole_tree(db: sqlite3.Connection, tree: str, me: AuthorId, now: int) -> TreeReader:

@@ -127,6 +127,7 @@ function mark(row, side) {
 document.addEventListener("dragstart", (event) => {
   const row = rowAt(event.target);
   dragged = row && keyOf(row) !== "/" ? row : null;
+  dragged?.setAttribute("data-dragged", "");
 });
 /** @param {DragEvent} event */
 function hover(event) {
@@ -143,6 +144,7 @@ document.addEventListener("drop", (event) => {
   move(dragged, /** @type {Side} */ (marked.dataset.drop), marked);
 });
 document.addEventListener("dragend", () => {
+  dragged?.removeAttribute("data-dragged");
   dragged = null;
   mark(null, null);
 });

@@ -1,5 +1,7 @@
-// The trees of the sidebar: folders load when they open, arrow keys walk, and the place stays in sight.
+// The trees of the sidebar: folders load when they open, arrow keys walk, the place stays in sight,
+// and colleagues' changes appear.
 
+const BUSY_MS = 1000;
 const scroller = document.querySelector("#places")?.parentElement;
 
 /**
@@ -69,7 +71,50 @@ scroller?.addEventListener("scroll", () => sessionStorage.setItem("sidebar", Str
   passive: true,
 });
 
-for (const list of document.querySelectorAll("details[open] > [data-rows]:has(> [data-unloaded])")) {
-  if (list.parentElement instanceof HTMLDetailsElement && list.checkVisibility())
-    unfold(list.parentElement, true);
+function loadOpenFolders() {
+  for (const list of document.querySelectorAll("details[open] > [data-rows]:has(> [data-unloaded])")) {
+    if (list.parentElement instanceof HTMLDetailsElement && list.checkVisibility())
+      unfold(list.parentElement, true);
+  }
 }
+loadOpenFolders();
+
+/**
+ * Replace the trees. What is open stays open, and the focus stays on its row.
+ * @param {Element} old
+ * @param {Element} fresh
+ */
+function replacePlaces(old, fresh) {
+  /** @param {Element | null} row */
+  const twin = (row) => fresh.querySelector(`a[href="${CSS.escape(row?.getAttribute("href") ?? "")}"]`);
+  for (const folder of old.querySelectorAll("details")) {
+    const row = twin(folder.previousElementSibling);
+    (row && folderOf(row))?.toggleAttribute("open", folder.open);
+  }
+  const active = old.contains(document.activeElement) ? document.activeElement : null;
+  const row = active && twin(active.closest("li")?.firstElementChild ?? active);
+  const focused = row && active?.matches("summary") ? folderOf(row)?.firstElementChild : row;
+  old.setAttribute("data-again", fresh.getAttribute("data-again") ?? "");
+  if (old.isEqualNode(fresh)) return;
+  old.replaceWith(fresh);
+  if (focused instanceof HTMLElement) focused.focus({ preventScroll: true });
+  loadOpenFolders();
+}
+
+let asked = 0;
+async function renew() {
+  const old = document.querySelector("#places");
+  if (!old || document.hidden) return;
+  const mine = ++asked;
+  const text = await fetch(old.getAttribute("data-again") ?? "").then(
+    (answer) => answer.text().catch(() => ""),
+    () => "",
+  );
+  const fresh = new DOMParser().parseFromString(text, "text/html").querySelector("#places");
+  if (!fresh || mine !== asked || !old.isConnected) return;
+  // A click or a drag would lose its row.
+  if (old.querySelector(":active, [data-drop], [data-dragged]")) setTimeout(renew, BUSY_MS);
+  else replacePlaces(old, fresh);
+}
+document.addEventListener("pkn:changed", renew);
+document.addEventListener("visibilitychange", renew);
