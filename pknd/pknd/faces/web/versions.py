@@ -19,6 +19,7 @@ from pknd.faces.web.editing import context_of, write_choice
 from pknd.faces.web.editor import BLANK, Sheet, submitted
 from pknd.faces.web.face import FACE, field, go_to
 from pknd.faces.web.formatted import formatted_changes
+from pknd.faces.web.inbox import is_read
 from pknd.faces.web.paging import Paging, asked_page
 from pknd.faces.web.trees import tree_around
 
@@ -44,9 +45,7 @@ def may_edit(item: ItemDetail) -> bool:
 
 async def note_read(request: web.Request, item: ItemDetail) -> bool:
     """Note that the user reads an item's current text. Return whether it has changed since the last time."""
-    # A view that only refreshes itself, or is loaded ahead, may have no reader.
-    is_read = request.headers.get("Sec-Fetch-Dest", "document") == "document"
-    if not is_read or "Sec-Purpose" in request.headers or item.id not in item.heads or item.text is None:
+    if not is_read(request) or item.id not in item.heads or item.text is None:
         return False
     return await request.app[FACE].services.items.read_marks.note(item.item, item.shown)
 
