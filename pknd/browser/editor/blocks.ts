@@ -3,7 +3,7 @@
 import { lift, setBlockType, wrapIn } from "prosemirror-commands";
 import { type Attrs, Fragment, type Node, type NodeType, type ResolvedPos } from "prosemirror-model";
 import { liftListItem, wrapRangeInList } from "prosemirror-schema-list";
-import { type Command, type EditorState, NodeSelection, Selection } from "prosemirror-state";
+import { type Command, type EditorState, NodeSelection, Plugin, Selection } from "prosemirror-state";
 import { schema } from "./markdown/index.ts";
 
 const { nodes } = schema;
@@ -168,7 +168,7 @@ export function moveBlock(step: -1 | 1): Command {
     if (!block) return false;
     const end = block.pos + block.node.nodeSize;
     const other = step < 0 ? state.doc.resolve(block.pos).nodeBefore : state.doc.resolve(end).nodeAfter;
-    if (!other || other.type === nodes.callout_title || other.attrs.kind === "front_matter") return false;
+    if (!other || other.type === nodes.callout_title) return false;
     // The neighbour moves, so the selection stays where it is.
     const { tr } = state;
     if (step < 0) tr.insert(end, other).delete(block.pos - other.nodeSize, block.pos);
@@ -198,3 +198,18 @@ export function setAround(type: NodeType, name: string, value: unknown): Command
     return found !== null;
   };
 }
+
+export const isFrontMatter = (node: Node | null) => node?.attrs.kind === "front_matter";
+
+/** Front matter counts only at the top of a text. It can be changed or deleted, but not moved or wrapped. */
+export const frontMatterFirst = new Plugin({
+  filterTransaction({ before, doc }) {
+    if (!isFrontMatter(before.firstChild) || isFrontMatter(doc.firstChild)) return true;
+    let isElsewhere = false;
+    doc.descendants((node) => {
+      isElsewhere ||= node === before.firstChild;
+      return !node.isTextblock;
+    });
+    return !isElsewhere;
+  },
+});

@@ -8,7 +8,7 @@ import { EditorState, Selection } from "prosemirror-state";
 import { isInTable, tableEditing } from "prosemirror-tables";
 import { EditorView } from "prosemirror-view";
 import { formatBar } from "./bar.ts";
-import { insertBlock } from "./blocks.ts";
+import { frontMatterFirst, insertBlock, isFrontMatter } from "./blocks.ts";
 import { completion } from "./completion.ts";
 import { inlineOf } from "./dialogs.ts";
 import { handles } from "./handles.ts";
@@ -41,12 +41,14 @@ function stateOf(doc: Node, menu: Menu, host: Host): EditorState {
     dropCursor({ class: "drop-cursor", color: false, width: 2 }),
     tableEditing({ allowTableNodeSelection: true }),
     tidyTables,
+    frontMatterFirst,
     caretHints,
     linkHints,
     formatBar(menu, host),
     ...handles(menu, host),
   ];
-  return EditorState.create({ doc, plugins });
+  const start = isFrontMatter(doc.firstChild) ? doc.child(0).nodeSize : 0;
+  return EditorState.create({ doc, plugins, selection: Selection.near(doc.resolve(start)) });
 }
 
 export class Editor {
