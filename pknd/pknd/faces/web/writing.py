@@ -11,10 +11,10 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
-from pkn_protocol.control.status import SettingSource
 from pknd.base.errors import DomainError
 from pknd.faces.web.editor import BLANK, Sheet, has_visual_editor, submitted
 from pknd.faces.web.face import FACE, Face
+from pknd.faces.web.usual_readers import usual_readers
 from pknd.faces.web.words import few
 from pknd.formats.capture.captured import first_line
 from pknd.formats.capture.notes.markdown import capture_markdown
@@ -36,25 +36,8 @@ async def _blank(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     values = BLANK | {name: request.query.get(name, "") for name in ("title", "text", "tags", "folder")}
     values["kind"] = _KINDS.get(request.query.get("kind", ""), "")
-    values["to"] = await _preselected(face, request.query.get("to", ""))
+    values["to"] = await usual_readers(request, request.query.get("to", ""))
     return face.render(request, "write.html", values=values, **await _context(face))
-
-
-async def _preselected(face: Face, asked: str) -> str:
-    """Choose the readers that the form shows first. `asked` comes from the address."""
-    circles = [one.name for one in await face.writable_circles()]
-    # An address may come from anywhere, so it cannot make a text public.
-    if asked in (PRIVATE, *circles):
-        return asked
-    default = await face.services.config.setting("default_audience")
-    if any(one.reader and one.name in (asked, default.value) for one in await face.circles()):
-        # A text that was meant for a circle must not go to other people instead.
-        return PRIVATE
-    is_unchosen = not asked and default.source is SettingSource.DEFAULT
-    # An invitation link makes nobody trust anybody, so the usual readers would be nobody.
-    if is_unchosen and len(circles) == 1 and not (await face.speakers()).trusted:
-        return circles[0]
-    return default.value
 
 
 async def _write(request: web.Request) -> web.StreamResponse:

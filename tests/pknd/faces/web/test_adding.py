@@ -206,7 +206,7 @@ async def test_templates_and_copies_stay_in_the_team_with_their_pictures(tmp_pat
 
 async def test_new_things_go_to_the_team_that_the_user_is_in(anna: Inside, browser: Browser) -> None:
     async def readers() -> set[str]:
-        views = [html.fromstring((await browser.get(one))[1]) for one in ("/bookmarks", "/folders")]
+        views = [html.fromstring((await browser.get(one))[1]) for one in ("/write", "/bookmarks", "/folders")]
         return {form.fields["to"] for view in views for form in view.forms if "to" in form.fields}
 
     for name in ("aero", "board"):
