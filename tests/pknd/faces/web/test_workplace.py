@@ -7,6 +7,7 @@ from pathlib import Path
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.readers import ReadersRequest
 from tests.support.folders import imported, write
 from tests.support.page import Browser, anna, browser, browser_of, part_of
 from tests.support.settling import settle
@@ -175,3 +176,14 @@ async def test_a_browser_gets_a_static_file_once(browser) -> None:
         assert (await browser.get(f"/static/{name}", **{"If-None-Match": tag}))[0] == 304
     for name in ("none.js", "..%2Fserver.py", "workplace", "x" * 300 + ".js"):
         assert (await browser.get(f"/static/{name}"))[0] == 404
+
+
+async def test_a_pin_ends_when_its_page_goes_to_other_readers(anna, browser) -> None:
+    await browser.send("/circles/new", name="aero")
+    await anna.daemon.social.circles.new("board", CircleRequest(team="aero"))
+    item = await page(anna, "# Budget\n")
+    await browser.send(f"/items/{item}/pin", wanted="yes")
+    for audience in ("board", "aero"):
+        await anna.daemon.library.readers.change(item, ReadersRequest(audience, confirmed=True))
+        await settle()
+        assert 'id="pinned"' not in (await browser.get(HOME))[1]
