@@ -192,8 +192,10 @@ class Shelf:
         for name, one in sorted(settings_in(db, circle, among).items(), key=lambda pair: pair[1].titled):
             with suppress(ValueError):
                 ids += [parse_cid(name)] if one.title else []
-        label = audience_label(self._publisher.people, circle)
-        return [one for one in self._read(db, ids) if one.audience == label][: _MOST_MARKED[among]]
+        # A page that has been with other readers has a new id, by which its old mark could not be removed.
+        label, marked = audience_label(self._publisher.people, circle), set(map(cid_text, ids))
+        found = [one for one in self._read(db, ids) if one.audience == label and one.id in marked]
+        return found[: _MOST_MARKED[among]]
 
     async def shown(self, items: Iterable[Cid]) -> list[Shelved]:
         ids = tuple(items)
