@@ -12,7 +12,7 @@ from pknd.daemon import Daemon
 from tests.support.authoring import TEXT, friends, has_states, reads, seen, text_of
 from tests.support.folders import write
 from tests.support.inside import until_so
-from tests.support.page import Browser, browser_of
+from tests.support.page import Browser, browser_of, part_of
 from tests.support.settling import settle
 from tests.support.titles import listed_titles
 
@@ -88,7 +88,7 @@ async def test_a_followed_file_and_a_colleague_take_turns(tmp_path: Path) -> Non
         await until_so(
             "the changed file", lambda: text_of(ben, page), TEXT.replace("Bake at 230 degrees.", both)
         )
-        _, choice = await bens.get(f"/items/{page}")
+        choice = part_of((await bens.get(f"/items/{page}"))[1], "main").text_content()
         assert "Fry at 230" in choice and "Bake well well at 230" in choice
 
 
