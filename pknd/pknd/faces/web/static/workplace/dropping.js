@@ -1,12 +1,11 @@
 // Send dropped or chosen files to an import, and follow its progress. The daemon then shows a plan.
+import { toast } from "./moving.js";
 
 /** @typedef {[path: string, file: File]} Named */
 
 const POLL_MS = 300;
 /** A repository's history is never imported, and may be larger than all else. */
 const HISTORY = ".git";
-const toast = Object.assign(document.createElement("p"), { className: "toast", role: "status" });
-document.querySelector(".bar")?.append(toast);
 let isSending = false;
 let isOwnDrag = false;
 /** @type {Element | undefined} */

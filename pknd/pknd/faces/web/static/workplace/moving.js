@@ -5,7 +5,7 @@ import { folderOf, unfold } from "./tree.js";
 
 const UNFOLD_MS = 700;
 const SHOWN_MS = 6000;
-const toast = Object.assign(document.createElement("p"), { className: "toast", role: "status" });
+export const toast = Object.assign(document.createElement("p"), { className: "toast", role: "status" });
 document.querySelector(".bar")?.append(toast);
 let toastTimer = 0;
 let unfoldTimer = 0;
