@@ -80,6 +80,7 @@ def test_an_xml_export_shares_what_its_readers_saw(team: Team, circle: str, tmp_
         "draft": ["Idea"],
         "page or file in the trash": ["Complaint"],
         "passage for some readers only": ["Lathe"],
+        "restricted attachments and comments": ["Saw", "keys.txt"],
         "macro without a counterpart": ["gantt"],
         "link to a private page or its file": ["Lathe"],
     }
@@ -119,6 +120,7 @@ def test_a_newer_export_continues_its_pages(team: Team, circle: str, tmp_path: P
     assert (got["Big lathe"]["item"], got["Big lathe"]["folder"]) == (lathe["item"], "/Tools")
     assert got["Big lathe"]["text"].split() == "## Oil it Daily. Then sweep. Lights off.".split()  # noqa: SIM905
     assert got["Shop"]["text"].strip() == "[x](Tools/Big%20lathe.md#oil-it)"
+    assert _bring(ann, _zip(tmp_path / "b.zip", made.html_export(pages, "H")), circle)["imported"] == 0
 
     # Another site has the same key and ids.
     foreign = made.html_export([(1, 0, "Kitchen", "Soup"), (2, 1, "Pots", "Iron")], "H")
@@ -137,9 +139,16 @@ def test_exports_within_a_folder_stay_private(team: Team, circle: str, tmp_path:
         "blog.bak": '<!-- a --><!-- b --><rss xmlns:wp="http://wordpress.org/export/1.2/"></rss>',
         "Plan.md": "# Plan\n\n`<hibernate-generic>` begins an export.",
         "data/prices.json": '{"text": 1}',
+        "shop/users.json": "[]",
+        "shop/sales/2026-05-04.json": "[1]",
+        "team.txt": '{"type":"direct_post","direct_post":{"message":"Hi"}}',
+        "ida.txt": "12/03/2024, 10:11 - Messages and calls are end-to-end encrypted.",
+        "ida.json": '{\n "name": "Ida",\n "type": "personal_chat",\n "messages": []}',
+        "renamed/dump": made.WORKSHOP["entities.xml"],
+        "renamed/attachments/5/31/1": "Bands",
     }
     done = _bring(ann, made.write_folder(tmp_path, files), circle)
-    assert set(_items(ben, circle)) == {"Plan", "prices.json"}
+    assert set(_items(ben, circle)) == {"Plan", "prices.json", "users.json", "2026-05-04.json"}
     assert set(_omitted(done)) == {
         f"files of an export of {name}" for name in ("Slack", "Confluence XML", "Confluence HTML")
     }
@@ -155,7 +164,7 @@ def test_two_archives_of_one_name_stay_apart(team: Team, circle: str, tmp_path: 
     garden = {"README.md": "# Garden\n\nAbout our project.", "rules.md": rules, "beds.md": "# Beds\n\nDig."}
     choir = {"README.md": "# Choir\n\nAbout our project.", "rules.md": rules, "songs.md": "# Songs\n\nSing."}
     assert _bring(ann, _zip(tmp_path / "a" / "export.zip", garden), circle)["imported"] == 3
-    assert _bring(ann, _zip(tmp_path / "b" / "export.zip", choir), circle)["imported"] == 3
+    assert _bring(ann, _zip(tmp_path / "a" / "export (2).zip", choir), circle)["imported"] == 3
     garden["beds.md"] = "# Beds\n\nRake."
     done = _bring(ann, _zip(tmp_path / "a" / "export (1).zip", garden), circle)
     assert (done["imported"], done["unchanged"]) == (1, 2)

@@ -28,6 +28,8 @@ from pknd.transfer.importing.placing import Placing
 from pknd.transfer.importing.survey import Survey
 
 _YOU = "you"
+_MOST_BOILERPLATE = 10
+"""Two projects may have so many equal pages, such as a licence and a code of conduct."""
 
 
 @dataclass(slots=True)
@@ -87,9 +89,21 @@ def _is_newer_copy(
 ) -> bool:
     """Tell whether a wiki was imported from another folder: most pages have namesakes, and half are equal."""
     pages = {at for at, plan in plans.items() if plan.as_page and not survey.files[at].is_shown}
-    matched = [(survey.files[at].file.digest, item) for at, item in matches if at in pages]
-    equal = sum(any(one.digest == digest for one in sources_of(db, item)) for digest, item in matched)
-    return not survey.keeps and len(matched) > max(1, len(pages) / 2) and 2 * equal >= len(matched)
+    matched = [(at, item) for at, item in matches if at in pages]
+    changed = [
+        (at, item)
+        for at, item in matched
+        if all(one.digest != survey.files[at].file.digest for one in sources_of(db, item))
+    ]
+    equal = len(matched) - len(changed)
+    if survey.keeps or 2 * len(matched) <= len(pages) or equal < max(2, len(changed)):
+        return False
+    try:
+        return equal > _MOST_BOILERPLATE or all(
+            survey.captured(at).title == state_of(db, item).title for at, item in changed
+        )
+    except (DomainError, OSError):
+        return False
 
 
 def _is_upload(survey: Survey) -> bool:

@@ -6,7 +6,7 @@ import asyncio
 from collections.abc import AsyncGenerator, Callable, Generator, Sequence
 from pathlib import Path
 
-from pkn_protocol.control.work import Progress
+from pkn_protocol.control.work import ImportRequest, Progress
 from pknd.base.threads import over
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.formats import recognise
@@ -14,6 +14,7 @@ from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.exports.unpacked import Unpacked, has_others, unpacked_at
 from pknd.formats.capture.files.reading import shown
 from pknd.storage.environment import Environment
+from pknd.transfer.importing.former_addresses import FormerAddresses
 from pknd.transfer.importing.known_entries import settle_keys
 from pknd.transfer.importing.same_archives import settle_archives
 from pknd.transfer.importing.unfolded import Export, Unfolded
@@ -35,27 +36,35 @@ class Exports:
         self._kept: Unfolded | None = None
 
     async def write_out(
-        self, paths: Sequence[Path], unfolded: Unfolded, former_addresses: Sequence[str] = ()
+        self, paths: Sequence[Path], unfolded: Unfolded, request: ImportRequest
     ) -> AsyncGenerator[Progress, None]:
         """Write out those of some files and folders that are exports; others stay as they are.
 
         Raises:
             DomainError: an export is damaged or hostile, or the volume has no room for it.
         """
-        unfolded.state = (*await asyncio.to_thread(_state_of, paths), *former_addresses)
+        unfolded.state = (
+            *await asyncio.to_thread(_state_of, paths),
+            request.audience,
+            *request.former_addresses,
+        )
         is_settled = False
         if self._kept is not None and self._kept.state == unfolded.state:
             is_settled = True
             unfolded.exports += self._kept.exports
             self._kept = None
             paths = ()
+        addresses = await self._env.store.read(
+            lambda db: FormerAddresses(db, request.former_addresses, request.audience)
+        )
         for path in paths:
             found = await asyncio.to_thread(recognise, path)
             if found is None:
                 continue
             name = f"import-{self._env.random_bytes(8).hex()}"
             folder = await asyncio.to_thread(self._env.store.files.new_folder, name)
-            out = Unfolding(folder, shown(path), self._check_room, former_addresses=former_addresses)
+            former = await asyncio.to_thread(addresses.of_export, found.place)
+            out = Unfolding(folder, shown(path), self._check_room, former_addresses=former)
             unfolded.exports.append(Export(path, found, out, *await asyncio.to_thread(_lying_in, path)))
             entries = found.unfold(path, out)
             work: asyncio.Future[bool] | None = None

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from pknd.formats.capture.sites.sources import names_in
+from pknd.library.sources.places import EXPORTS
 from pknd.storage.store.settings import get_setting, put_setting
 
 _KEY = "former-addresses"
@@ -58,6 +59,11 @@ class FormerAddresses:
             and len({*names} & {*one.names}) >= max(_LEAST_SHARED_NAMES, len({*names, *one.names}) * 0.6)
         )
         return found.addresses if (found := next(same, None) or next(alike, None)) else []
+
+    def of_export(self, program: str) -> list[str]:
+        """List the addresses of the wiki whose exports go to this audience. Each has another file name."""
+        place = EXPORTS / program / (self._audience or "")
+        return self.of(place, place)
 
     def keep(self, db: sqlite3.Connection) -> None:
         put_setting(db, _KEY, json.dumps(self._known).encode())

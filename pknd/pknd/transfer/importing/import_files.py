@@ -151,7 +151,7 @@ class Importer:
         try:
             # A followed folder is never an export: its files change one by one.
             named = [Path(path) for path in request.paths if chosen is None]
-            writing = self._exports.write_out(named, unfolded, request.former_addresses)
+            writing = self._exports.write_out(named, unfolded, request)
             async with aclosing(writing), aclosing(self._import(request, unfolded, pool, chosen)) as steps:
                 async for progress in writing:
                     yield progress

@@ -79,6 +79,7 @@ class _Judge:
         `is_near`: the earlier archive lay in the same folder.
         """
         missing = {one.file.content for key, one in earlier.items() if key not in self._notes}
+        is_wiki = self._export.format.is_wiki
         same = similar = unlike = renamed = titled = rewritten = 0
         for key, path in self._notes.items():
             if key not in earlier:
@@ -88,13 +89,16 @@ class _Judge:
             titled += title == old_title
             if content == earlier[key].file.content and (words or title == old_title):
                 same += 1
-            elif 2 * len(words & old_words) >= max(1, min(len(words), len(old_words))):
+            # Notes from one template have most words in common. A wiki's ids outlast a new title.
+            elif (is_wiki or title == old_title) and (
+                2 * len(words & old_words) >= max(1, min(len(words), len(old_words)))
+            ):
                 similar += 1
             else:
                 unlike += 1
                 rewritten += title == old_title
         both = same + similar + unlike
-        if self._export.format.is_wiki:
+        if is_wiki:
             # An export may have any part of a wiki, so missing pages say nothing.
             if not (titled or same) and both > is_near:
                 return 0

@@ -11,6 +11,7 @@ from urllib.parse import unquote
 
 from pkn_protocol.file_formats import suffix_of
 from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.sites.generators import Generator, Layout, layout_at
@@ -18,7 +19,6 @@ from pknd.formats.capture.sites.links import PICTURES
 from pknd.formats.capture.sites.navigation import FOLDER_ORDERS, POSITIONS, Entry, navigation_of
 from pknd.formats.capture.sites.scaffolding import is_scaffolding
 from pknd.formats.capture.sites.site import MARKDOWN, Site
-from pknd.formats.capture.sites.source_page import TEMPLATE
 from pknd.formats.capture.sites.sources import joined_path, names_in, text_at
 from pknd.formats.capture.sites.translation import translated
 from pknd.library.sources.places import ZIPPED_FOLDERS
@@ -30,6 +30,12 @@ SCAFFOLDING = OmissionKind(
     "files of the site's scaffolding",
     "left out of the tree",
     "import one by its name if you need it",
+)
+_UNPUBLISHED = OmissionKind(
+    "page that the site excludes",
+    "pages that the site excludes",
+    "kept private",
+    "share one with `pkn edit ITEM --to CIRCLE`",
 )
 _MEDIA = (*PICTURES, ".mp4", ".webm", ".mov", ".mp3")
 _UPLOADS = re.compile(r"/\.(?:gitbook/assets|attachments|assets)/")
@@ -57,6 +63,9 @@ class Sites:
     ) -> None:
         unfolded = unfolded or Unfolded()
         self.addresses = addresses or FormerAddresses()
+        for export in unfolded.exports:
+            if export.format.is_wiki:
+                self.addresses.of_export(export.format.place)  # Given ones are remembered.
         self.as_pages = as_pages
         self.held: set[Path] = set()
         """Scaffolding that no page has linked to so far."""
@@ -96,7 +105,8 @@ class Sites:
 
     def translated(self, path: Path, captured: Captured) -> Captured:
         site = self._site_of(path) if suffix_of(path.name) in MARKDOWN else None
-        if site is None:
+        # Braces among a person's notes are words, or templates that are meant to stay as they are.
+        if site is None or not (self.as_pages or site.addresses or site.generator is not Generator.NONE):
             return captured
         if self.as_pages and site not in self._ordered:
             head = text_at(path, _HEAD_BYTES)
@@ -104,9 +114,9 @@ class Sites:
                 self._ordered[site] = None
         label = self._labels(site).get(path, "") if site.generator is Generator.MKDOCS else ""
         found = translated(captured, path, site, label)
-        if site.generator is Generator.NONE and not self.as_pages:
-            # The templates among a person's notes are meant to stay unfilled.
-            found = replace(found, omissions=tuple(one for one in found.omissions if one[0] != TEMPLATE))
+        if self.as_pages and path in site.unpublished and path not in self._files:
+            omissions, reason = (*found.omissions, (_UNPUBLISHED, "")), "the site's settings exclude it"
+            found = replace(found, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions)
         # A text that pkn has exported returns as it left.
         return captured if found == captured or read_front_matter(text_at(path)).is_exported else found
 
@@ -173,23 +183,25 @@ class Sites:
         above = () if root in self._unfolded.folders else root.parents[:_LEVELS_ABOVE]
         layouts = (layout_at(folder, names_in(folder)) for folder in above)
         layout = (
-            layout_at(root, names_in(root), guesses=True)
+            layout_at(root, names_in(root), guesses=self.as_pages)
             or next((one for one in layouts if one and _has_pages_in(one, root)), None)
             or Layout(Generator.NONE, root, root)
         )
         place = next((one.file for one in self._unfolded.exports if one.out.folder == root), root)
-        return Site(layout, root, self.addresses.of(root, place))
+        return Site(layout, root, self.addresses.of(root, place), self._unfolded.is_export)
 
     def _inner(self, folder: Path, outer: Site) -> Site:
         names = names_in(folder)
         if not FOLDER_ORDERS.isdisjoint(names):
             self._ordered[outer] = None
         is_wrapped = folder.parent == outer.root and len(names_in(outer.root)) == 1
-        layout = None if folder == outer.root else layout_at(folder, names, guesses=is_wrapped)
+        layout = (
+            None if folder == outer.root else layout_at(folder, names, guesses=is_wrapped and self.as_pages)
+        )
         if layout is None or layout.docs == outer.docs:
             return outer
         is_part = outer.generator is not Generator.NONE and layout.generator is Generator.WIKI
-        return outer if is_part else Site(layout, outer.root, outer.addresses)
+        return outer if is_part else Site(layout, outer.root, outer.addresses, self._unfolded.is_export)
 
 
 def _has_pages_in(layout: Layout, folder: Path) -> bool:

@@ -133,6 +133,10 @@ class Unfolded:
             and not is_archive_or_export(one)
         ]
 
+    def is_export(self, path: Path) -> bool:
+        """Tell whether a file stays private as an archive, an export or a part of one. Blocking."""
+        return self._export_folders.around(str(path)) is not None or is_archive_or_export(path)
+
     def place(self, path: Path) -> Path:
         """Return the place by which a file is known from one import to the next."""
         found = self._within(path)

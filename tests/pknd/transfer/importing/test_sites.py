@@ -57,7 +57,7 @@ def translated(folder, name):
 
 
 async def test_a_gitbook_brings_its_pictures_and_remembers_its_address(team, tmp_path):
-    files = {
+    files: dict[str, str | bytes] = {
         ".gitbook.yaml": "redirects:\n  old/pay: hr/pay.md\n",
         ".gitignore": "ignored.png\n",
         "CODEOWNERS": "# Lines are comments\n* @ann\n",
@@ -108,7 +108,7 @@ async def test_a_gitbook_brings_its_pictures_and_remembers_its_address(team, tmp
 
 
 async def test_a_followed_github_wiki_keeps_the_order_of_its_sidebar(team, tmp_path):
-    files = {
+    files: dict[str, str | bytes] = {
         "_Sidebar.md": "**Start**\n* [[Set up|Your-laptop]]\n* [Release](Release-(old))\n* [[About us]]",
         "_Footer.md": "Edited by us",
         "Home.md": "[[how|release (old)#Tag it]] [[web|https://example.org]] [[new|Missing]] `[[a|b]]`",
@@ -137,7 +137,7 @@ async def test_the_sections_of_a_large_wiki_become_folders(team, tmp_path):
     days, rooms = [f"Day {n}" for n in range(14, 0, -1)], ["Shed", "Hall", "Attic"]
     lines = ["# Wiki", "[[Home]]", "### Days/nights", *(f"* [[{day}]]" for day in days), "**Rooms**"]
     lines[-1:] = ["### House", "* [[Rooms]]", *(f"  * [[{room}]]" for room in rooms), "* [[Keys]]"]
-    files = {
+    files: dict[str, str | bytes] = {
         f"{name.replace(' ', '-')}.md": name for name in (*days, *rooms, "Home", "Rooms", "Keys", "Other")
     }
     wiki = write(tmp_path / "wiki", files | {"_Sidebar.md": "\n".join(lines)})
@@ -205,6 +205,42 @@ async def test_scaffolding_that_a_page_shows_comes_along_once(team, tmp_path):
     assert (await shown(team, "A"))[1] == ["b.png"]
 
 
+async def test_what_a_site_did_not_show_stays_private(team, tmp_path):
+    files: dict[str, str | bytes] = {
+        "mkdocs.yml": "draft_docs: |\n  *_wip.md  # Not yet\n",
+        "docs/index.md": '# Start\n\n--8<-- "dump.xml"\n\n![](https://example.org/a.png)',
+        "docs/dump.xml": "<hibernate-generic>Wages</hibernate-generic>",
+        "docs/plan_wip.md": "# Plan",
+    }
+    done = await brought(team, write(tmp_path / "site", files))
+    assert done["by_audience"] == {"team": 1, "private": 2}
+    assert "Wages" not in (await shown(team, "Start"))[0]
+    assert {"picture from the web", "page that the site excludes"} < {
+        one["what"] for one in done["account"]["omissions"]
+    }
+
+
+async def test_a_folder_from_the_same_template_is_no_newer_copy(team, tmp_path):
+    shared = {"LICENSE.md": "# Licence\n\nTake it.", "CONDUCT.md": "# Conduct\n\nBe kind."}
+    await brought(team, write(tmp_path / "a", {**shared, "README.md": "# Garden\n\nOur project."}))
+    done = await brought(team, write(tmp_path / "b", {**shared, "README.md": "# Choir\n\nOur project."}))
+    assert {"Garden", "Choir"} <= set(await items(team)) and done["unconfirmed"]
+
+
+async def test_notes_outside_a_site_keep_their_braces_and_links(team, tmp_path):
+    text = "[[Project-Alpha|Plans]] has {# this #} from Jinja."
+    await imported(team, write(tmp_path / "n", {"Home.md": text, "Project-Alpha.md": "a", "Plans.md": "b"}))
+    assert await shown(team, "Home") == (text, ["Project-Alpha"])
+
+
+def test_a_gitbook_page_keeps_its_description(tmp_path):
+    write(
+        tmp_path,
+        {".gitbook.yaml": "", "a.md": "---\ndescription: >-\n  Who\n  pays\n---\n\n# Pay\n\nMonthly."},
+    )
+    assert translated(tmp_path, "a.md")[0].strip() == "# Pay\n\nWho pays\n\nMonthly."
+
+
 def test_myst_becomes_plain_markdown(tmp_path):
     page = """(vote)=
 # Voting
@@ -265,7 +301,11 @@ export const Big = ({children}) => (
 
 <img src={require('@site/static/a.png').default} style={{width: 3}} />
 """
-    others = {"docs/_part.mdx": "A part.", "docs/01-b.md": "---\nslug: /start\n---", "static/a.png": PNG}
+    others: dict[str, str | bytes] = {
+        "docs/_part.mdx": "A part.",
+        "docs/01-b.md": "---\nslug: /start\n---",
+        "static/a.png": PNG,
+    }
     write(tmp_path, {"docusaurus.config.js": "", "docs/a.mdx": page, **others})
     assert translated(tmp_path, "docs/a.mdx") == (
         "**Mac OS**\n\nDrag it to <Folder>, see [more](01-b.md#top).\n\n"

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 
 from pknd.formats.capture.captured import CaptureError
-from pknd.formats.capture.exports.unfolding import MOST_ENTRIES, Note, Unfolding, href
+from pknd.formats.capture.exports.unfolding import MOST_ENTRIES, TRASH, Note, Unfolding, href
 from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.capture.syntax.html_markdown import markdown_of_html
 
@@ -127,6 +127,8 @@ def _write_note(text: str, contents: _Contents, out: Unfolding) -> None:
     title, body, fields = _parted(text)
     number = fields.get("id", "")
     path = contents.paths.get(number)
+    if fields.get("type_") == _NOTE and _is_trash(fields):
+        out.omissions.add(TRASH, title)
     if fields.get("type_") != _NOTE or path is None or path in out.keys or _is_trash(fields):
         return
     if fields.get("encryption_applied") == "1":

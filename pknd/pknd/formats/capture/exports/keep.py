@@ -18,7 +18,7 @@ from typing import IO
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.json_fields import Fields, fields_in, list_in, read_fields, text_in
 from pknd.formats.capture.exports.layouts import KEEP_NOTE
-from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of, title_in
+from pknd.formats.capture.exports.unfolding import TRASH, Note, Unfolding, href, key_of, title_in
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import HEAD_BYTES, copy_entry, head_of, visible_files
 
@@ -107,20 +107,18 @@ def unfold_keep(path: Path, out: Unfolding) -> Generator[int, None, None]:
         folder, files = keep_folder(archive), visible_files(archive)
         entries = [one for one in files if dirname(one.filename) == folder]
         attachments = _Attachments(archive, entries, out)
-        trashed = 0
         for entry in entries:
             if not entry.filename.endswith(".json") or not (fields := read_fields(archive, entry, out)):
                 continue
-            if fields.get("isTrashed"):
-                trashed += 1
-                continue
             note = _note(fields)
+            if fields.get("isTrashed"):
+                out.omissions.add(TRASH, note.title)
+                continue
             links = [attachments.link(one) for one in list_in(fields, "attachments")]
             note.body = "\n\n".join(filter(None, (note.body, *links)))
             key = key_of(str(note.created), basename(entry.filename))
             out.write_note(out.place((), note.title, ".md"), key, note)
             yield out.notes
-        out.left_out(trashed, "in the trash")
         others = [one for one in files if dirname(one.filename) not in (folder, dirname(folder or ""))]
         out.left_out(len(others), "not from Google Keep")
 

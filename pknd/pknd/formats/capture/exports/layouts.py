@@ -13,6 +13,11 @@ from pkn_protocol.values import value_class
 CONFLUENCE_HTML, CONFLUENCE_XML = "Confluence HTML", "Confluence XML"
 KEEP, SIMPLENOTE = "Google Keep", "Simplenote"
 KEEP_NOTE = re.compile(r'\s*\{(?=.*?"isTrashed"\s*:).*?"(?:isPinned|userEditedTimestampUsec)"\s*:', re.DOTALL)
+MATTERMOST_LINE = (
+    r'\s*\{\s*"type"\s*:\s*"(version|team|channel|user|post|emoji|role|scheme|direct_\w+)"\s*,\s*"\1"\s*:'
+)
+WHATSAPP_LINE = r"\W{0,3}\d{1,4}[./-]\d\d?[./-]\d{1,4},? \d\d?[:.]\d\d"
+TELEGRAM_CHAT = r'"type"\s*:\s*"(?:personal_chat|saved_messages|private_(?:group|supergroup|channel))"'
 _TRIED = 3
 """Files read from each end of a folder's list. Google Photos has a JSON file for every picture."""
 _MEDIA = r".*\.(?:png|jpe?g|gif|webp|heic|3gp|m4a|aac|amr|opus|mp[34])"
@@ -22,7 +27,7 @@ _CHATS = "direct messages and private channels"
 
 @value_class
 class Layout:
-    """The files of one program's export. All fields from `marker` to `inner` are regular expressions."""
+    """The files of one program's export. Names and contents are regular expressions."""
 
     program: str
     marker: str  # The name of a file that tells the program.
@@ -30,7 +35,7 @@ class Layout:
     members: str  # The names of the files and folders beside it that belong to the export.
     inner: str = ""  # A folder also belongs to it if "folder/entry" matches for one of its entries.
     holds: str = "private notes"
-    needs_inner: bool = False
+    inner_content: str = ""  # If set, one such entry must have it.
 
 
 def _all(*marks: str) -> str:
@@ -69,7 +74,7 @@ _LAYOUTS = (
         r".*\.(?:json|csv|html)|__\w+|attachments|files|lists|canvases|FC[:_].*|[CDG][A-Z0-9]{8,}|mpdm-.*",
         rf"[^/]+/{_DAY}",
         _CHATS,
-        needs_inner=True,
+        inner_content=r'"ts"\s*:',
     ),
     Layout(
         "Slack",
@@ -78,7 +83,7 @@ _LAYOUTS = (
         rf"{_DAY}|attachments|files",
         holds=_CHATS,
     ),
-    Layout("Mattermost", r".*\.jsonl", r'\A\s*\{\s*"type"\s*:\s*"version"', "data", holds=_CHATS),
+    Layout("Mattermost", r".*\.jsonl", rf"\A{MATTERMOST_LINE}", "data", holds=_CHATS),
     Layout("Zulip", r"realm\.json", '"zerver_', r".*\.json|uploads|avatars|emoji|realm_icons", holds=_CHATS),
     Layout(
         "Discord", r"channel\.json", _all('"id"', '"(?:recipients|guild)"'), r"messages\.\w+", holds=_CHATS
@@ -86,14 +91,14 @@ _LAYOUTS = (
     Layout(
         "Telegram",
         r"result\.json|messages\d*\.html|export_results\.html",
-        r'"date_unixtime"|"personal_information"|<title>Exported Data</title>',
+        rf'{TELEGRAM_CHAT}|"date_unixtime"|"personal_information"|<title>Exported Data</title>',
         r"messages\d*\.html|chats|lists|photos|files|stickers|contacts|profile_pictures|\w*(?:video|voice)_\w+",
         holds=_CHATS,
     ),
     Layout(
         "WhatsApp",
-        r"_chat\.txt|WhatsApp.*\.txt",
-        r"\A\W{0,3}\d{1,4}[./-]\d\d?[./-]\d{1,4},? \d\d?[:.]\d\d",
+        r"_chat\.txt|.*WhatsApp.*\.txt",
+        rf"\A{WHATSAPP_LINE}",
         r"\d{8}-.*|\w{3}-\d{8}-WA.*",
         holds=_CHATS,
     ),
@@ -151,20 +156,25 @@ def exports_among(
     names = entries_of("")
     if "source" in names and '"activeNotes"' in head_of("source/notes.json"):
         yield _SIMPLENOTE, frozenset(filter(re.compile(_SIMPLENOTE.members).fullmatch, names))
-    if not (candidates := sorted(filter(_ANY_MARKER.fullmatch, names))):
+    candidates = sorted(filter(_ANY_MARKER.fullmatch, names))
+    # Beside Confluence's attachments, its dump may have any name.
+    is_attached = "attachments" in names and any(map(str.isdigit, entries_of("attachments")))
+    if not (candidates or is_attached):
         return
     for one in _LAYOUTS:
         named = list(filter(re.compile(one.marker).fullmatch, candidates))
+        if is_attached and one.program == CONFLUENCE_XML:
+            named = sorted(names)
         usual = [name for name in named if re.fullmatch(one.members, name)]
         tried = {*named[:_TRIED], *named[-_TRIED:], *usual[:_TRIED]}
         markers = {name for name in tried if re.search(one.content, head_of(name), re.DOTALL | re.MULTILINE)}
         if not markers or (one.program == KEEP and 2 * len(markers) <= len(tried)):
             continue
-        inner = {
-            name
-            for name in (names if one.inner else ())
-            if any(re.fullmatch(one.inner, f"{name}/{entry}") for entry in entries_of(name))
-        }
-        is_lone_page = one.program == CONFLUENCE_HTML and not inner and "index.html" not in markers
-        if (inner or not one.needs_inner) and not is_lone_page:
+        paths = (f"{name}/{entry}" for name in (names if one.inner else ()) for entry in entries_of(name))
+        entries = list(filter(re.compile(one.inner).fullmatch, paths))
+        if one.inner_content and not any(re.search(one.inner_content, head_of(path)) for path in entries):
+            continue
+        inner = {path.partition("/")[0] for path in entries}
+        # A single page that somebody saved from Confluence is an ordinary file.
+        if one.program != CONFLUENCE_HTML or inner or "index.html" in markers:
             yield one, frozenset((*markers, *inner, *filter(re.compile(one.members).fullmatch, names)))

@@ -8,7 +8,7 @@ from collections.abc import Generator
 from pathlib import Path
 
 from pknd.formats.capture.exports.json_fields import list_in, read_fields, text_in
-from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of, title_in
+from pknd.formats.capture.exports.unfolding import TRASH, Note, Unfolding, href, key_of, title_in
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import head_of, visible_files
 from pknd.formats.capture.fields.dates import moment_of
@@ -39,4 +39,5 @@ def unfold_simplenote(path: Path, out: Unfolding) -> Generator[int, None, None]:
         )
         out.write_note(paths[name], key_of(name), note)
         yield out.notes
-    out.left_out(len(list_in(fields, "trashedNotes")), "in the trash")
+    for one in list_in(fields, "trashedNotes"):
+        out.omissions.add(TRASH, title_in(text_in(one, "content")))

@@ -9,7 +9,7 @@ from collections.abc import Generator, Mapping, Sequence
 from pathlib import Path, PurePosixPath
 
 from pknd.formats.capture.exports.json_fields import Fields, fields_in, read_fields, text_in
-from pknd.formats.capture.exports.unfolding import Note, Unfolding, key_of
+from pknd.formats.capture.exports.unfolding import TRASH, Note, Unfolding, key_of
 from pknd.formats.capture.exports.zips import copy_entry, open_zip, read_entry, visible_files
 from pknd.formats.capture.fields.dates import moment_of
 
@@ -27,7 +27,7 @@ def unfold_textbundles(path: Path, out: Unfolding) -> Generator[int, None, None]
     """Write the notes and assets of zipped TextBundles as files. Yield the count of notes so far."""
     with open_zip(path, out.name) as archive:
         bundles = defaultdict[str, dict[str, zipfile.ZipInfo]](dict)
-        trashed = others = 0
+        others = 0
         for entry in visible_files(archive):
             name, _, within = entry.filename.partition(_BUNDLE)
             if within:
@@ -38,13 +38,12 @@ def unfold_textbundles(path: Path, out: Unfolding) -> Generator[int, None, None]
             fields = read_fields(archive, files["info.json"], out) if "info.json" in files else {}
             bear = fields_in(fields_in(fields).get("net.shinyfrog.bear"))
             if bear.get("trashed"):
-                trashed += 1
+                out.omissions.add(TRASH, name.rpartition("/")[2])
             elif bear.get("encrypted"):
                 out.failed(name, "it is encrypted; remove its password in Bear and export again")
             elif fields is not None:
                 _write_bundle(archive, name, files, bear, out)
                 yield out.notes
-        out.left_out(trashed, "in the trash")
         out.left_out(others, "not in a TextBundle")
 
 

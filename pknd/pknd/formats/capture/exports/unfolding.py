@@ -34,6 +34,7 @@ _NOT_IN_NAMES = re.compile(r"[\x00-\x1f\x7f/\\]+")
 _NOT_IN_HREFS = re.compile(r"[\s%()<>#?\"'\[\]]")
 _TITLE_CHARS, _BEGINNING_CHARS = 80, 500
 _HELD_BACK = OmissionKind("private entry", "private entries", "kept private, as in the old program")
+TRASH = OmissionKind("entry in the trash", "entries in the trash", "left out")
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 

@@ -8,7 +8,13 @@ from pathlib import Path
 
 from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.exports.formats import READABLE, XML_PROLOG, format_of_text, layouts_in, recognise
-from pknd.formats.capture.exports.layouts import KEEP_NOTE, Layout
+from pknd.formats.capture.exports.layouts import (
+    KEEP_NOTE,
+    MATTERMOST_LINE,
+    TELEGRAM_CHAT,
+    WHATSAPP_LINE,
+    Layout,
+)
 from pknd.formats.capture.exports.unpacked import read_head
 from pknd.formats.capture.exports.zips import (
     HEAD_BYTES,
@@ -34,7 +40,10 @@ _EXPORT_SUFFIXES = (".enex", ".jex", ".one", ".mbox", ".pst", ".ctb", ".ctd", ".
 _COMPRESSED_PICTURES = (".svgz", ".emz", ".wmz", ".dia", ".xopp", ".blend")
 _OTHER_EXPORTS = {
     "Slack": ('"type"', '"message"', '"ts"', '"text"'),
-    "Mattermost": ('"type"', '"version"', '"mattermost'),
+    "Zulip": ('"zerver_',),
+    "Discord": ('"guild"', '"channel"', '"messages"', '"author"'),
+    "Google Chat": ('"messages"', '"creator"', '"created_date"', '"topic_id"'),
+    "Messenger": ('"participants"', '"sender_name"', '"timestamp_ms"'),
     "Ghost": ('"db"', '"exported_on"'),
     "Trello": ('"idOrganization"', '"shortLink"'),
     "Claude": ('"chat_messages"', '"uuid"'),
@@ -62,6 +71,10 @@ _OTHER_TEXTS = {
         + r"<feed\b.*?(?:blogger\.com,1999:blog-\d+\.archive|schemas\.google\.com/blogger/2018)",
         "XWiki": XML_PROLOG + r"<xwikidoc\b",
         "Jira": XML_PROLOG + r"<entity-engine-xml\b",
+        "Mattermost": MATTERMOST_LINE,
+        "Telegram": rf'\s*\{{\s*(?:"name"\s*:[^\n]{{0,300}}?,\s*)?{TELEGRAM_CHAT}',
+        "WhatsApp": WHATSAPP_LINE
+        + r"[^\n]*(?:end-to-end encrypted|Ende-zu-Ende|bout en bout|extremo a extremo)",
         "a mailbox": r"From \S+ +\w{3} \w{3} [^\n]*\n[\w-]+: ",
     }.items()
 }

@@ -50,6 +50,7 @@ class Layout:
     navigation: Path | None = None
     address: str = ""  # The site's web address, if its files state it.
     redirects: Mapping[str, Value] = field(default_factory=dict)
+    excluded: tuple[str, ...] = ()  # Patterns as in `.gitignore`, of pages that the site does not show.
 
 
 def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -> Layout | None:
@@ -86,7 +87,9 @@ def _sphinx(top: Path, docs: Path, names: AbstractSet[str]) -> Layout | None:
         return None
     start = _setting(source, "(?:root|master)_doc") or "index"
     root = first_of(docs, (f"{name}{end}" for name in (start, "contents") for end in (".md", ".rst")))
-    return Layout(Generator.SPHINX, top, docs, root, _setting(source, "html_baseurl"))
+    listed = re.search(r"^exclude_patterns\s*=\s*\[([^\]]*)", re.sub("#.*", "", source), re.MULTILINE)
+    excluded = tuple(f"/{one}" for one in re.findall(r"""["']([^"'\n]+)["']""", listed[1] if listed else ""))
+    return Layout(Generator.SPHINX, top, docs, root, _setting(source, "html_baseurl"), excluded=excluded)
 
 
 def _mkdocs(config: Path) -> Layout:
@@ -96,7 +99,12 @@ def _mkdocs(config: Path) -> Layout:
     for plugin in as_list(plugins) or [plugins]:
         redirects |= as_mapping(as_mapping(as_mapping(plugin).get("redirects")).get("redirect_maps"))
     docs = _inner(config.parent, as_text(settings.get("docs_dir")) or "docs")
-    return Layout(Generator.MKDOCS, config.parent, docs, config, as_text(settings.get("site_url")), redirects)
+    lines = (
+        line for key in ("exclude_docs", "draft_docs") for line in as_text(settings.get(key)).split("\n")
+    )
+    excluded = tuple(filter(None, (line.partition(" #")[0].strip() for line in lines)))
+    address = as_text(settings.get("site_url"))
+    return Layout(Generator.MKDOCS, config.parent, docs, config, address, redirects, excluded)
 
 
 def _docusaurus(config: Path) -> Layout:

@@ -27,12 +27,19 @@ FORMER = OmissionKind(
     "they still lead to the web",
     "if that is the wiki's former address, import again with --former-address",
 )
+REMOTE = OmissionKind(
+    "picture from the web",
+    "pictures from the web",
+    "shown as links, since pkn loads nothing from other sites",
+    "save them and add them to the pages",
+)
 PICTURES = (".png", ".jpg", ".jpeg", ".gif", ".webp", ".avif", ".bmp", ".svg")
 _WIKI = re.compile(r"(?<![!\\])\[\[([^\[\]\n]{1,1000})\]\](?![(\[])")
 _BARE = re.compile(
     r"(?<![^\s(*_])(?<!\]\()(?<!\]: )<?(https?://[^\s<>\[\]()\0|*]*[^\s<>\[\]()\0|*_.,;:!?'\"])>?"
 )
 _UNTITLED = re.compile(r"""(?<!!)\[([^\[\]\n]{0,200})\]\(([^()\s]{1,400})( "mention")?\)""")
+_WEB_PICTURE = re.compile(r"""(?:!\[[^\[\]\n]{0,400}\]\(<?|<img\s[^<>]{0,400}?src=["']?)https?://""")
 _SCHEME = re.compile(r"(?!pathname:)[a-zA-Z][\w+.-]*:|//|\{")
 
 
@@ -77,7 +84,9 @@ def with_plain_links(text: str, page: SourcePage, *, is_myst: bool) -> str:
             _, mark, fragment = link.target.partition("#")
             parts += [text[at : link.begin], href_to(path, page.path), mark, destination(fragment)]
             at = link.end
-    return "".join([*parts, text[at:]])
+    text = "".join([*parts, text[at:]])
+    page.omissions += [(REMOTE, "")] * len(_WEB_PICTURE.findall(text))
+    return text
 
 
 def _titled(found: re.Match[str], page: SourcePage, is_myst: bool) -> str:

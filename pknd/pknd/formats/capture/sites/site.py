@@ -6,7 +6,7 @@ import os
 import posixpath
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
 from pathlib import Path
 from typing import NamedTuple
@@ -44,10 +44,13 @@ class Label(NamedTuple):
 class Site:
     """A site within the imported folder `root`. `addresses` are those at which it was on the web."""
 
-    def __init__(self, layout: Layout, root: Path, addresses: Sequence[str] = ()) -> None:
+    def __init__(
+        self, layout: Layout, root: Path, addresses: Sequence[str], is_export: Callable[[Path], bool]
+    ) -> None:
         self.layout, self.root = layout, root
         self.generator, self.docs = layout.generator, layout.docs
         self.hidden = HiddenFiles(root)
+        self._is_export = is_export
         stated = [bare_address(one).lower().rstrip("/") for one in (*addresses, layout.address) if one]
         raw = [f"raw.githubusercontent.com/wiki/{wiki[1]}" for one in stated if (wiki := _GITHUB.match(one))]
         self.addresses = sorted({*stated, *raw}, key=len, reverse=True)
@@ -73,6 +76,19 @@ class Site:
                 found.setdefault((one[1] or one[2] or one[3]).lower(), Label(path, plain_title(one[4] or "")))
         return found
 
+    @cached_property
+    def unpublished(self) -> frozenset[Path]:
+        """The pages that the site's settings keep from its readers."""
+        from pathspec import GitIgnoreSpec
+
+        if not self.layout.excluded:
+            return frozenset()
+        try:
+            spec = GitIgnoreSpec.from_lines(self.layout.excluded)
+        except ValueError:
+            return frozenset()
+        return frozenset(one for one in self._documents() if spec.match_file(one.relative_to(self.docs)))
+
     def title(self, path: Path) -> str:
         """Choose the words of a link to a file. A private page's title is not quoted."""
         page = self.pages.get(path) if self.may_quote(path) else None
@@ -81,7 +97,8 @@ class Site:
         return spaced_name(path) if path in self.pages else path.name
 
     def may_quote(self, path: Path) -> bool:
-        return path.is_relative_to(self.root) and path in self.pages and self.pages[path].title is not None
+        is_published = path.is_relative_to(self.root) and path in self.pages and path not in self.unpublished
+        return is_published and self.pages[path].title is not None
 
     def included(self, target: str, page: Path) -> tuple[Path, str] | None:
         """Read a text that a page includes, unless the import or the text itself keeps it from readers."""
@@ -89,7 +106,7 @@ class Site:
             path = joined_path(base, target.removeprefix("@site"))
             is_part = ".gitbook" in path.parts and self.hidden.has(path)
             if is_part or (path in self.files and path.is_relative_to(self.root)):
-                found = Page(path).shared()
+                found = None if self._is_export(path) else Page(path).shared()
                 return (
                     None if found is None or found.data is None or found.text is None else (path, found.text)
                 )

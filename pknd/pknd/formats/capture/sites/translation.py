@@ -11,8 +11,8 @@ from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.sites import links, mdx, myst, tags
 from pknd.formats.capture.sites.generators import Generator
 from pknd.formats.capture.sites.site import Site, href_to, spaced_name
-from pknd.formats.capture.sites.source_page import SourcePage
-from pknd.formats.capture.sites.sources import joined_path
+from pknd.formats.capture.sites.source_page import SourcePage, literal
+from pknd.formats.capture.sites.sources import Page, joined_path
 from pknd.formats.capture.syntax.code import without_code
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.hashtags import hashtags
@@ -22,6 +22,8 @@ from pknd.formats.capture.syntax.links import LinkForm, found_links, links_of
 _SIGNS = ("{", ")=", "@site/", "@theme/", "8<")
 """A note outside a site is translated only if it has one of these."""
 _BLANK_LINES = re.compile(r"\n(?:[ \t]*\n){2,}")
+_TITLE = re.compile(r"\s*#+ [^\r\n]*")
+_LINE_ENDS = "\r\n"
 _MOST_INCLUDES = 100
 """Of one page, with those of its parts."""
 _MOST_INCLUDED_CHARS = 1024 * 1024
@@ -37,6 +39,12 @@ def translated(captured: Captured, path: Path, site: Site, label: str = "") -> C
         return captured
     translation = _Translation(site, path)
     text = translation.text(old, path)
+    if site.generator is Generator.GITBOOK and (said := Page(path).fields.get("description", "").split()):
+        # GitBook shows it below the title.
+        at = heading.end() if (heading := _TITLE.match(text)) else 0
+        text = f"{text[:at]}\n\n{literal(' '.join(said))}\n\n{text[at:].lstrip(_LINE_ENDS)}".lstrip(
+            _LINE_ENDS
+        )
     captured = replace(captured, omissions=(*captured.omissions, *translation.page.omissions))
     if text != old:
         captured = _with_text(captured, old, text, translation.page.comments)
@@ -60,14 +68,15 @@ class _Translation:
         if is_myst:
             text = myst.without_directives(text, page)
         text = page.without_code(mdx.unwrapped(text) if is_mdx else text, has_indented=not is_mdx)
-        text = tags.without_template_comments(text, page)
+        if generator is not Generator.WIKI:  # A wiki has no templates, so its braces are words.
+            text = tags.without_template_comments(text, page)
         if is_myst:
             text = myst.without_roles(text, page)
         if is_mdx:
             text = mdx.without_mdx(text, page)
         if generator is Generator.MKDOCS:
             text = tags.without_extensions(text, page)
-        if generator is not Generator.WIKI:  # A wiki has no templates, so its braces are words.
+        if generator is not Generator.WIKI:
             tags.count_placeholders(text, page)
         text = tags.with_snippets(tags.without_tags(text, page), page)
         if generator is not Generator.NONE:

@@ -35,6 +35,9 @@ _SHARE = "share one with `pkn edit ITEM --to CIRCLE`"
 _RESTRICTED = OmissionKind(
     "restricted page", "restricted pages", "kept private, with all that is attached or below", _SHARE
 )
+_RESTRICTED_PARTS = OmissionKind(
+    "restricted attachment or comment", "restricted attachments and comments", "left out"
+)
 _CLOSED = OmissionKind(
     "page of a personal or closed space",
     "pages of personal or closed spaces",
@@ -119,8 +122,10 @@ class _Site:
         self._people = self._names()
         self._comments = defaultdict[str, list[tuple[str, Fields]]](list)
         for number, one in sorted(of["Comment"].items(), key=lambda pair: pair[1].get("creationDate", "")):
-            if _status(one) == "current":
-                owner = one.get("containerContent") or one.get("owner") or one.get("page", "")
+            owner = one.get("containerContent") or one.get("owner") or one.get("page", "")
+            if number in self._locked:
+                out.omissions.add(_RESTRICTED_PARTS, self._fields.get(owner, {}).get("title", ""))
+            elif _status(one) == "current":
                 self._comments[owner].append((number, one))
         for one in (
             *of["Draft"].values(),
@@ -154,17 +159,18 @@ class _Site:
 
     def _restricted(self) -> Iterator[str]:
         """Yield the ids of the objects that only some may read. A rule that the export lacks counts too."""
-        rules = self._entities.of["ContentPermissionSet"]
+        of = self._entities.of
+        rules = of["ContentPermissionSet"]
         viewed = {
             one.get("owningSet")
-            for one in self._entities.of["ContentPermission"].values()
+            for one in of["ContentPermission"].values()
             if one.get("type", "").lower() == "view"
         }
         harmless = {
             number for number, one in rules.items() if one.get("type", "").lower() in ("edit", "share")
         } - viewed
         yield from (one.get("owningContent", "") for number, one in rules.items() if number not in harmless)
-        for number, one in self._fields.items():
+        for number, one in (self._fields | of["Attachment"] | of["Comment"]).items():
             if not harmless.issuperset(one.get("contentPermissionSets", "").split()):
                 yield number
 
@@ -224,7 +230,11 @@ class _Site:
             page = self.pages.get(one.get("containerContent") or one.get("content") or owners.get(number, ""))
             if page is None:
                 continue
-            if _status(one) not in ("current", "archived") and not (page.private and _status(one) == "draft"):
+            if number in self._locked and not page.private:
+                self._out.omissions.add(_RESTRICTED_PARTS, name)
+            elif _status(one) not in ("current", "archived") and not (
+                page.private and _status(one) == "draft"
+            ):
                 self._out.omissions.add(_CHANGES if _status(one) == "draft" else _TRASH, name)
             elif versions := files.get(number):
                 stated = _number(one.get("version") or one.get("attachmentVersion"))
