@@ -22,6 +22,7 @@ from pkn_protocol.control.work import (
     PlannedFile,
     Progress,
 )
+from pkn_protocol.file_formats import LAID_OUT, suffix_of
 from pknd.base.errors import DomainError
 from pknd.base.threads import over, release_free_memory
 from pknd.formats.capture.files.folder import FoundFile
@@ -234,6 +235,11 @@ class Importer:
         )
         done, linked, since = writer.done, 0, self._env.now()
         replaced = await self._env.store.read(lambda db: replaced_versions(db, planned.new, people))
+        if request.dry_run and chosen is None:
+            for seen, (number, one) in enumerate(planned.new.items(), 1):
+                if one.audience != PRIVATE and suffix_of(one.file.path.name) in LAID_OUT:
+                    done.notes += await asyncio.to_thread(_hidden_parts, survey, number, self._publisher)
+                    yield Progress(seen, len(planned.new), shown(one.file.path))
         if not request.dry_run:
             # First, since the doubt may come from the items that are noted next.
             if planned.doubted:
@@ -434,6 +440,17 @@ def _notes(survey: Survey, new: dict[int, Plan]) -> list[FileNote]:
         FileNote(shown(plan.file.path), note)
         for number, plan in new.items()
         for note in survey.files[number].notes
+    ]
+
+
+def _hidden_parts(survey: Survey, number: int, publisher: Publisher) -> list[FileNote]:
+    """Warn of what a document hides, before it is shared."""
+    try:
+        warnings = publisher.described(survey.captured(number)).warnings
+    except DomainError as error:
+        warnings = (error.line(),)
+    return [
+        FileNote(shown(survey.path(number)), one) for one in warnings if one not in survey.files[number].notes
     ]
 
 

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from html import unescape
 
 # Title and first lines stand near the beginning.
@@ -32,6 +33,25 @@ _INLINE = re.compile(
     re.IGNORECASE,
 )
 _TAG = re.compile(r"</?[a-z]" + _ATTRIBUTES + r"|<[!?/][^>]*+(?:>|\Z)", re.IGNORECASE)
+_NAMED_TAG = re.compile(r"<(/?)([a-z][^\s/>]*+)(" + _ATTRIBUTES + ")", re.IGNORECASE)
+_ATTRIBUTE = re.compile(r"""([^\s/>=]++)(?:\s*+=\s*+("[^"]*+"?|'[^']*+'?|[^\s>]*+))?""")
+_HIDING = re.compile(
+    r"(?<![\w-])(?:display\s*+:\s*+none|visibility\s*+:\s*+hidden|mso-hide\s*+:\s*+all)", re.I
+)
+_MAY_HIDE = re.compile("hid|none", re.IGNORECASE)
+_EMPTY = frozenset(
+    {"area", "base", "br", "col", "embed", "hr", "img", "input", "link", "meta", "source", "wbr"}
+)
+_NESTING = ("table", "ul", "ol", "dl")
+_ENDED_BY = {
+    "p": {"p", "div", "ul", "ol", "table", "pre", "blockquote", "h1", "h2", "h3", "h4", "h5", "h6"},
+    "li": {"li"},
+    "tr": {"tr"},
+    "option": {"option"},
+    **{name: {"td", "th", "tr"} for name in ("td", "th")},
+    **{name: {"dt", "dd"} for name in ("dt", "dd")},
+}
+"""Elements that need no end tag, and the start tags that end them."""
 _LINE_ENDS = re.compile(r"\s*\n\s*")
 _SPACES = re.compile(r"[^\S\n]+")
 
@@ -58,8 +78,44 @@ def title_and_text(source: str) -> tuple[str | None, str]:
     return title or None, text
 
 
+def without_hidden(source: str) -> str:
+    """Remove what no reader sees, such as an element that `hidden` or its own style hides."""
+    source = _UNSEEN.sub("", source)
+    kept, at, hidden = [], 0, ""
+    around, inner = Counter[str](), Counter[str]()  # Open elements outside and inside the `hidden` one.
+    for tag in _NAMED_TAG.finditer(source) if _MAY_HIDE.search(source) else ():
+        is_end, name = bool(tag[1]), tag[2].lower()
+        if hidden and is_end and inner[name]:
+            inner[name] -= 1
+        elif hidden and is_end and (name == hidden or around[name]):
+            at, hidden = tag.end() if name == hidden else tag.start(), ""
+            around[name] -= at == tag.start()
+        elif hidden and name in _ENDED_BY.get(hidden, ()) and not any(inner[one] for one in _NESTING):
+            at, hidden = tag.start(), ""
+        elif hidden:
+            inner[name] += not is_end
+        else:
+            around[name] = max(around[name] + (-1 if is_end else 1), 0)
+        if not hidden and not is_end and _is_hidden(name, tag[3]):
+            kept.append(source[at : tag.start()])
+            around[name] = max(around[name] - 1, 0)
+            at, inner = tag.end(), Counter()
+            hidden = "" if name in _EMPTY or tag[3].endswith("/>") else name
+    return "".join(kept) + ("" if hidden else source[at:])
+
+
+def _is_hidden(name: str, attributes: str) -> bool:
+    # A page that hides all of itself waits for a script.
+    if name in ("html", "body") or not _MAY_HIDE.search(attributes):
+        return False
+    said = {key.lower(): value for key, value in _ATTRIBUTE.findall(attributes)}
+    return "until-found" not in said.get("hidden", "until-found") or bool(
+        _HIDING.search(said.get("style", ""))
+    )
+
+
 def _read(source: str) -> tuple[str, str]:
-    seen = _UNSEEN.sub("", source)
+    seen = without_hidden(source)
     # The title of a drawing is a tooltip, not the document's.
     title = _TITLE.search(seen.partition("<svg")[0])
     # Line ends of the source are spaces to a reader.

@@ -42,7 +42,7 @@ _LANGUAGE = re.compile(r"(?:language-|lang-|highlight-source-|brush: *)([\w#+-]{
 _KEPT_TAGS = ("sub", "sup", "u", "ins", "mark")
 _BOX = re.compile(r"(?:- )?\[([x ])\]\s+")
 _STRUCK = re.compile(r"text-decoration[\w-]*:[^;]*line-through")
-_HIDDEN = re.compile(r"display: *none|mso-hide: *all")
+_HIDDEN = re.compile(r"display: *none|visibility: *hidden|mso-hide: *all", re.IGNORECASE)
 _IN_CELLS = {"- [x] ": "☑ ", "- [ ] ": "☐ ", "- ": "• "}
 _CELL_ITEM = re.compile(r"^( *)(- (?:\[[x ]\] )?|(?=\d+\. ))", re.MULTILINE)
 
