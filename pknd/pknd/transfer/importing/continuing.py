@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 
 from pkn_protocol.control.work import FileNote
 from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
@@ -22,7 +23,7 @@ from pknd.library.sources.planning import Plan
 from pknd.library.versions.editors import may_edit
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.source_files import Source, paths_of, sources_of
 from pknd.transfer.importing.placing import Placing
 from pknd.transfer.importing.survey import Survey
@@ -100,7 +101,7 @@ def _is_newer_copy(
         return False
     try:
         return equal > _MOST_BOILERPLATE or all(
-            survey.captured(at).title == state_of(db, item).title for at, item in changed
+            survey.captured(at).title == _title_of(db, item) for at, item in changed
         )
     except (DomainError, OSError):
         return False
@@ -115,6 +116,11 @@ def _is_newer_upload(survey: Survey, plans: Mapping[int, Plan], sources: Mapping
     texts = {at for at in plans if not survey.files[at].is_shown} or set(plans)
     equal = [one.digest == survey.files[at].file.digest for at, one in sources.items() if at in texts]
     return len(equal) > max(1, len(texts) / 2) and 2 * sum(equal) >= len(equal)
+
+
+def _title_of(db: sqlite3.Connection, item: Cid) -> str | None:
+    held = current_version(db, item)
+    return body.title if held is not None and isinstance(body := held.record.body, Item) else None
 
 
 def leave_in_place(placing: Placing, continued: Mapping[int, FileNote]) -> None:
