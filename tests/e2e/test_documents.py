@@ -69,6 +69,30 @@ def test_documents_of_a_released_home_are_read_again(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
+def test_hidden_parts_are_told_before_and_a_page_stands_for_its_original(tmp_path: Path) -> None:
+    (folder := tmp_path / "papers").mkdir()
+    (folder / "rules.docx").write_bytes(handbook("End", b""))
+    (tmp_path / "shed.html").write_text(
+        '<p>Rake<span style="DISPLAY:none">qqa<span>qqb</span></b>qqc</span> <a title="is hidden">hoe</a>'
+        "<ul><li hidden>qqd<ul><li>qqe</ul><li>spade<li hidden>qqf</ul><input hidden>fork"
+    )
+    anna = InsideNode("Anna", tmp_path)
+    with running(anna):
+        asked = ("import", str(folder), "--to", "public", "--kind", "page")
+        assert "still holds hidden text" in str(anna.pkn(*asked, "--dry-run"))
+        anna.pkn(*asked, "--yes")
+        assert [hit["kind"] for hit in anna.pkn("query", "sweep", "--local")["hits"]] == ["page"]
+        item = anna.pkn("publish", str(tmp_path / "shed.html"))["id"]
+        assert anna.pkn("show", item)["excerpt"].split() == ["Rake", "hoe", "spade", "fork"]
+        assert anna.titles("spade", "--local") and not anna.titles("qqa", "--local")
+        (tmp_path / "other.docx").write_bytes(handbook("Other", b""))
+        (tmp_path / "note.md").write_text("See ![the rules](other.docx)")
+        (tmp_path / "first.md").write_text("See")
+        note = anna.pkn("publish", "--to", "public", str(tmp_path / "first.md"))["id"]
+        assert "still holds hidden text" in anna.run("edit", note, str(tmp_path / "note.md")).stderr
+
+
+@pytest.mark.long
 @pytest.mark.needs("release")
 def test_the_hidden_text_that_a_release_indexed_is_found_no_more(tmp_path: Path) -> None:
     (tmp_path / "rules.docx").write_bytes(handbook("End", b""))
@@ -80,4 +104,5 @@ def test_the_hidden_text_that_a_release_indexed_is_found_no_more(tmp_path: Path)
     with running(anna):
         settle(_REST_SECONDS)
         assert anna.titles("sweep", "--local") and not anna.titles("qqstyle", "--local")
-        assert "2. Sweep" in anna.pkn("show", item)["document_text"]
+        shown = anna.pkn("show", item)
+        assert "2. Sweep" in shown["document_text"] and "qq" not in shown["excerpt"]

@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pknd.base import log
 from pknd.base.memo import Slot
 from pknd.base.worker import Worker, WorkerFailed
+from pknd.formats.capture.syntax.html import without_hidden
 from pknd.formats.html.diagrams import Diagrams
 from pknd.formats.html.wordings import as_written, framed
 
@@ -41,7 +42,7 @@ class Renderer:
         if media_type == "text/markdown":
             return await self.markdown(text, title, tasks=tasks, slot=slot)
         if media_type == "text/html":
-            return await asyncio.to_thread(framed, text, str, tasks)
+            return await asyncio.to_thread(framed, text, without_hidden, tasks)
         return await asyncio.to_thread(as_written, text, tasks)
 
     async def markdown(
