@@ -127,7 +127,7 @@ async def test_a_demoted_admin_forgets_what_he_removed_from_a_backup(office: Off
     assert office.members(bruno) == office.members(laptop) == {anna, bruno, chiara}
     assert "Written apart" in readable(anna) & readable(chiara)
     assert not await alerts(bruno)
-    assert "changed your role in the circle <bdi>aero</bdi> to writer" in await start_page(bruno)
+    assert "changed your role in the team <bdi>aero</bdi> to writer" in await start_page(bruno)
 
 
 async def test_a_third_admin_is_asked_who_comes_back(office: Office) -> None:

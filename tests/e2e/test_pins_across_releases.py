@@ -29,12 +29,12 @@ def test_the_last_release_keeps_in_step_with_a_team_that_pins(chromium: Browser,
         with page.expect_navigation():
             page.get_by_role("button", name="Pin to the home of aero").click()
         anna.publish("# Keys\n\nFriday.\n", "--to", "aero")
-        wait_for("the later page", lambda: bruno.titles("Friday", "--local"))
+        wait_for("the later page", lambda: bool(bruno.titles("Friday", "--local")))
         assert {one["title"] for one in bruno.pkn("list")["items"]} == {"Rota", "Keys"}
         assert "pinned" not in bruno.run("list", "--tree", "--circle", "aero").stdout
 
         bruno.pkn("edit", rota, "-", text="# Rota\n\nSunday.\n")
-        wait_for("his edit", lambda: anna.titles("Sunday", "--local"))
+        wait_for("his edit", lambda: bool(anna.titles("Sunday", "--local")))
         page.goto(f"{site}circle?name=aero")
         expect(page.locator("#pinned")).to_contain_text("Sunday")
         visit.close()

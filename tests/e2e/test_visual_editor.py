@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 from axe_playwright_python.sync_playwright import Axe
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import Browser, FilePayload, Page, expect
 
 from tests.support.chromium import PASTE, Visit, go
 from tests.support.chromium import chromium as chromium
@@ -228,7 +228,7 @@ def test_a_phone_takes_cells_files_and_other_alphabets(chromium: Browser, tmp_pa
         address, keys = page.url, page.keyboard
         names = ("Rota (1).csv", "a_b&c.csv")
         page.set_input_files(
-            "#files", [{"name": one, "mimeType": "text/csv", "buffer": one.encode()} for one in names]
+            "#files", [FilePayload(name=one, mimeType="text/csv", buffer=one.encode()) for one in names]
         )
         made = published(page, anna, "Keep it for myself")
         assert made["title"] == "Rota (1).csv and a_b&c.csv"

@@ -209,9 +209,8 @@ async def _old_pages(people: list[Member], pages: int, versions: int) -> list[st
             # Signs alone differ, so the sketch stays true.
             captured = _page(text + f"{number:b}".replace("0", ".").replace("1", ","))
             plan = plan_payload(captured, sealed=True, random_bytes=os.urandom, traces=True)
-            body = replace(
-                body_of(first.record), payload=plan and plan.payload, owner=first.record.author, placed=0
-            )
+            assert plan is not None
+            body = replace(body_of(first.record), payload=plan.payload, owner=first.record.author, placed=0)
             # The sixth of ten is written beside the fifth.
             replaced = earlier[: -1 if number % 10 == 6 else None][: -REPLACES - 1 : -1]
             record, wire = people[number % len(people)].daemon.library.publisher._sign(

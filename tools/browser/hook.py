@@ -14,8 +14,8 @@ from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
-BUILT = "pknd/faces/web/static/built"
-"""The folder in the wheel. In the repository it lies in `pknd`."""
+BUILT = "pknd/pknd/faces/web/static/built"
+"""Its path in the repository, which hatchling maps into the wheel like that of any source."""
 _SOURCES = ("package.json", "package-lock.json", "tsconfig.json", "tools/browser/bundle.js")
 _OLDEST_NODE = 18
 # Elsewhere the package has no wheel, and would compile Node.
@@ -42,7 +42,7 @@ class EditorHook(BuildHookInterface[Any]):
         for name in _SOURCES:
             (work / name).parent.mkdir(parents=True, exist_ok=True)
             shutil.copyfile(root / name, work / name)
-        built = work / "pknd" / BUILT
+        built = work / BUILT
         if failure := _npm(work, "ci", "--omit=dev", "--ignore-scripts", "--no-audit") or _npm(
             work, "run", "build"
         ):

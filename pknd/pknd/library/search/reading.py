@@ -107,7 +107,7 @@ class TextReader:
         try:
             # A busy moment must not cut a text for good.
             if cut := await store.read(lambda db: failed_with(db, Problem.BUSY, Problem.READER)):
-                await store.write(lambda db: [read_later(db, doc) for doc in cut])
+                await store.write(lambda db: read_later(db, *cut))
             while True:
                 began = self._env.monotonic()
                 comments = await loop.run_in_executor(threads, store.read_now, unread_comments)

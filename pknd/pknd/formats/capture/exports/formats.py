@@ -193,7 +193,7 @@ def _in_zip(path: Path) -> Format | None:
     try:
         with open_zip(path, path.name, checked=False) as archive:
             names = archive.namelist()
-            if is_encrypted(archive) or is_document(path):
+            if is_encrypted(archive) or (is_document(path) and not any(layouts_in(archive))):
                 return None
             wiki = READABLE.get(next((one.program for one in layouts_in(archive)), ""))
             # A zip of notes may have an export among them.

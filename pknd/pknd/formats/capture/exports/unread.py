@@ -136,7 +136,10 @@ def is_kept_private(captured: Captured) -> bool:
 def _described(path: Path, head: bytes) -> tuple[str, str] | None:
     """Describe an archive or export for the user. Return the description and advice on importing it."""
     name, text = path.name.lower(), head_text(head)
-    if name.endswith(_COMPRESSED_PICTURES) or (head.startswith(ZIP_MARK) and is_document(path)):
+    if head.startswith(ZIP_MARK):
+        if is_document(path) and _program_in(path) is None:
+            return None
+    elif name.endswith(_COMPRESSED_PICTURES):
         return None
     is_archive = _ARCHIVE.match(head) is not None or name.endswith(_ARCHIVE_SUFFIXES)
     if (known := recognise(path) if is_archive else format_of_text(text)) is not None:

@@ -39,10 +39,13 @@ _DAMAGE = (
     NotImplementedError,
     UnicodeDecodeError,
 )
-_DOCUMENT_MARKS = frozenset({"[Content_Types].xml", "mimetype"})
-_DOCUMENT_SUFFIXES = (
-    *(".docx", ".xlsx", ".pptx", ".odt", ".ods", ".odp", ".epub", ".pages", ".numbers", ".key"),
-    *(".xmind", ".sketch", ".fig", ".kmz", ".cbz", ".mscz", ".mxl", ".ggb", ".usdz", ".fcstd"),
+_DOCUMENT_MARKS = frozenset(
+    {"[Content_Types].xml", "_rels/.rels", "mimetype", "META-INF/container.xml", "META-INF/manifest.xml"}
+)
+_MARKED_SUFFIXES = (".docx", ".xlsx", ".pptx", ".odt", ".ods", ".odp", ".epub")
+_UNMARKED_SUFFIXES = (
+    *(".pages", ".numbers", ".key", ".xmind", ".sketch", ".fig", ".kmz", ".cbz"),
+    *(".mscz", ".mxl", ".ggb", ".usdz", ".fcstd"),
 )
 ZIP_MARK = b"PK\x03\x04"
 HEAD_BYTES = 16 * 1024
@@ -84,13 +87,13 @@ def _name_of(entry: zipfile.ZipInfo) -> str:
 def is_document(path: Path) -> bool:
     """Tell whether a zip file is really one document, such as a Word file. Blocking."""
     name = path.name.lower()
-    if name.endswith((*_DOCUMENT_SUFFIXES, ".zip")):
+    if name.endswith((*_UNMARKED_SUFFIXES, ".zip")):
         return not name.endswith(".zip")
     try:
         with open_zip(path, name, checked=False) as archive:
             return not _DOCUMENT_MARKS.isdisjoint(archive.namelist())
     except CaptureError:
-        return False
+        return name.endswith(_MARKED_SUFFIXES)
 
 
 def too_many(name: str) -> CaptureError:

@@ -59,9 +59,7 @@ def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -
         return None
     if config := _named(folder, names, "mkdocs.yml", "mkdocs.yaml"):
         return _mkdocs(config)
-    if config := _named(folder, names, *_DOCUSAURUS) or (
-        "docs" in names and _named(folder, names, *_SIDEBARS)
-    ):
+    if config := _named(folder, names, *_DOCUSAURUS, *(_SIDEBARS if "docs" in names else ())):
         return _docusaurus(config)
     if "website" in names and (config := first_of(folder / "website", _DOCUSAURUS)):
         return found if (found := _docusaurus(config)).top == folder else None

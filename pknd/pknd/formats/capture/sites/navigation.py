@@ -183,8 +183,8 @@ class _Reader:
                     yield from self._nav(one, folder, depth + bool(label))
         elif value:
             path = joined_path(folder, value.partition("#")[0])
-            child = path if path in self._children else self._site.document(value, folder)
-            yield from self._child(child, label, depth) if child else ()
+            found = path if path in self._children else self._site.document(value, folder)
+            yield from self._child(found, label, depth) if found else ()
 
     def _docusaurus(self, value: Value, depth: int) -> Iterator[Entry]:
         site, item = self._site, as_mapping(value)

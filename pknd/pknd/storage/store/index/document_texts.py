@@ -26,9 +26,10 @@ def put_text(db: sqlite3.Connection, doc: int, found: DocumentText) -> None:
     db.execute("DELETE FROM unread_document WHERE doc = ?", (doc,))
 
 
-def read_later(db: sqlite3.Connection, doc: int) -> None:
-    """Leave a document to the background reader."""
-    db.execute("INSERT OR IGNORE INTO unread_document (doc) SELECT doc FROM document WHERE doc = ?", (doc,))
+def read_later(db: sqlite3.Connection, *docs: int) -> None:
+    """Leave documents to the background reader."""
+    statement = "INSERT OR IGNORE INTO unread_document (doc) SELECT doc FROM document WHERE doc = ?"
+    db.executemany(statement, [(doc,) for doc in docs])
 
 
 def failed_with(db: sqlite3.Connection, *reasons: str) -> list[int]:
