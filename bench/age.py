@@ -6,9 +6,10 @@ All daemons of a team run in this process, and each figure is their CPU time unt
 from __future__ import annotations
 
 import gc
+import math
 import tempfile
 import time
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Callable, Coroutine, Mapping
 from functools import partial
 from pathlib import Path
 from statistics import median
@@ -22,12 +23,14 @@ VERSIONS = (10, 200, 2000)
 LINKS, PAGES, SAVE_MS = 748, 3000, 300.0
 _ROUNDS, _NEWCOMERS = 7, 3
 
-Scene = Callable[..., Awaitable[None]]
+Scene = Callable[..., Coroutine[object, object, None]]
 Costs = dict[str, list[float]]
 
 
 def run() -> list[Figure]:
     settling.install()
+    # A busy machine takes longer, but no more CPU time.
+    settling.DEADLINE_SECONDS = math.inf
     most = VERSIONS[-1]
     spread = {f"{pages} pages": _costs(old_wiki.newcomer, pages, most // pages) for pages in (most // 10, 1)}
     index = _costs(old_wiki.index_page, LINKS, PAGES)
@@ -64,12 +67,8 @@ def _costs(scene: Scene, *sizes: int) -> Costs:
     found: Costs = {}
     measure: Measure = partial(_measure, found)
     with tempfile.TemporaryDirectory(prefix="pkn-bench-") as temporary:
-        settling.run(_played(scene(Path(temporary), *sizes, measure)))
+        settling.run(scene(Path(temporary), *sizes, measure))
     return found
-
-
-async def _played(scene: Awaitable[None]) -> None:
-    await scene
 
 
 async def _measure(found: Costs, name: str, act: Act, before: Act | None = None) -> None:

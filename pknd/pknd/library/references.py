@@ -18,9 +18,7 @@ from pknd.storage.store.records.item_names import titled
 from pknd.storage.store.records.lookup import Held, current, get, with_prefix
 from pknd.storage.store.records.remarks import current_remark, edited_comment
 from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.version_list import (
-    numbered_versions,
-)
+from pknd.storage.store.records.version_list import numbered_versions
 
 _BEGINNING = "bafyrei"
 _LEAST_CHARS = 4

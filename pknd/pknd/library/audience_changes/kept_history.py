@@ -24,9 +24,7 @@ from pknd.storage.store.records.item_names import titled
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.version_list import (
-    version_numbers,
-)
+from pknd.storage.store.records.version_list import version_numbers
 
 
 def past_of(db: sqlite3.Connection, item: Cid, now: int) -> tuple[list[Held], list[Held]]:

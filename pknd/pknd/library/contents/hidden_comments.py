@@ -14,7 +14,6 @@ from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, inserted, read_insertions
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item, Record
-from pkn_protocol.text.ancestry import Ancestry
 from pkn_protocol.text.matching import LineMatcher, TooDifferent
 from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.fields.front_matter import read_front_matter
@@ -33,7 +32,8 @@ from pknd.formats.capture.syntax.comments import (
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.hidden import hidden_records
-from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.version_list import last_by
 
 _READ_BYTES = 1024 * 1024
 _MOST_BYTES = 128 * 1024 * 1024
@@ -119,20 +119,15 @@ def with_earlier_comments(
     query = "SELECT 1 FROM record WHERE item = ? AND kind = ? LIMIT 1"
     if db.execute(query, (bases[0].record.item_id, HIDDEN)).fetchone() is None:
         return text
-    found = versions(db, bases[0].record.item_id)
-    own = {one.record.id: one for one in found if one.record.author == me}
-    if not own:
-        return text
-    ancestry = Ancestry({one.record.id: one.record.replaces for one in found})
-    last = ancestry.newest(sorted(ancestry.upto(one.record.id for one in bases) & own.keys()))
+    last = last_by(db, bases[0].record.item_id, me, [one.record.id for one in bases])
     item = bases[0].record.body
     kind = item.payload.type if isinstance(item, Item) and item.payload is not None else None
     shared, typed = split(text.encode("utf-8", "replace"), kind)
     shifted = list(typed)
-    for cid in last:
+    for own in last:
         known = {comment.strip() for _, comment in shifted}
-        if missing := [one for one in insertions_of(db, own[cid].record) if one[1].strip() not in known]:
-            before = read_text(db, files, own[cid], most=SHOWN_TEXT_BYTES) or ""
+        if missing := [one for one in insertions_of(db, own.record) if one[1].strip() not in known]:
+            before = read_text(db, files, own, most=SHOWN_TEXT_BYTES) or ""
             shifted += _shifted(missing, before.encode(), shared)
     return text if shifted == typed else _with_comments(shared, shifted, kind) or text
 

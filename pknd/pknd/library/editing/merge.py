@@ -32,10 +32,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held, time_of, versions
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import (
-    number_of,
-    recent_history,
-)
+from pknd.storage.store.records.version_list import number_of, recent_history
 
 _MARKDOWN = "text/markdown"
 

@@ -49,9 +49,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.audience_changes import present_id
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import (
-    number_of,
-)
+from pknd.storage.store.records.version_list import number_of
 
 
 class Editing:

@@ -24,9 +24,7 @@ from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
-from pknd.storage.store.records.version_list import (
-    distinct_versions,
-)
+from pknd.storage.store.records.version_list import distinct_versions
 
 _Request = TypeVar("_Request", PublishRequest, EditRequest)
 _PROSE = ("text/markdown", "text/plain")

@@ -39,9 +39,7 @@ from pknd.storage.store.records.item_names import NAMED
 from pknd.storage.store.records.links import linked_ids, target_item
 from pknd.storage.store.records.lookup import VISIBLE, decoded, get
 from pknd.storage.store.records.states import OF_ITEM, state_of
-from pknd.storage.store.records.version_list import (
-    number_of,
-)
+from pknd.storage.store.records.version_list import number_of
 from pknd.storage.store.rows import select_found
 from pknd.storage.store.sources.source_files import path_of, source_at
 
@@ -68,7 +66,7 @@ def targets_in(db: sqlite3.Connection, record: Record, text: str) -> dict[str, C
     if unstated := [href for href in hrefs if link_key(href) not in table and named_item(href) is None]:
         is_full = TRUNCATED in table or (not table and len(item.links) == limits.LINKS)
         if is_full:
-            found = guessed(unstated, _namesakes(db, record, unstated), in_order=False) | found
+            found = _by_namesakes(db, record, unstated) | found
         if not table:
             found |= _by_own_files(db, record, unstated)
     if by_name := [
@@ -203,6 +201,8 @@ def _kept_targets(
     resolved = _for_any_reader(
         db, record, hrefs if len(kept) < len(rest) and (guesses or not table) else list(kept)
     )
+    if guesses and TRUNCATED in table:
+        resolved = _by_namesakes(db, record, [href for href in rest if href not in kept]) | resolved
     kept |= {href: resolved[href] for href in rest if href in resolved}
     kept = {href: one for href, one in kept.items() if not _is_deleted(db, one)}
     if waiting := [href for href, one in kept.items() if is_open(one) and one != NOWHERE]:
@@ -317,8 +317,8 @@ def _by_own_files(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) 
     return {href: ids[number] for href in hrefs if (number := names.find(href, str(place))) is not None}
 
 
-def _namesakes(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> dict[Cid, Item]:
-    """Read the items of a text's owner, for the same readers, that have the names in some links."""
+def _by_namesakes(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> dict[str, Cid]:
+    """Resolve links by the names of the items that a text's owner has for the same readers."""
     state = state_of(db, record.item_id)
     names = {name_key(path_in(href)[-1]) for href in hrefs}
     if any("." not in href.partition("#")[0].rpartition("/")[2] for href in hrefs):
@@ -333,7 +333,7 @@ def _namesakes(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> 
     )
     # Those of the same import come first.
     nearest = sorted(rows, key=lambda row: (abs(row[1] - state.begun), row[0]))[:_MOST_NAMESAKES]
-    return current_items(db, [Cid(cid) for cid, _ in nearest])
+    return guessed(hrefs, current_items(db, [Cid(cid) for cid, _ in nearest]), in_order=False)
 
 
 def _page_links(hrefs: Sequence[str]) -> tuple[str, ...]:

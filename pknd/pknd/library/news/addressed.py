@@ -11,9 +11,7 @@ from pkn_protocol.records.suggestions import ACCEPTED
 from pknd.storage.store.news.unread import was_seen
 from pknd.storage.store.records.lookup import COLUMNS, Held, get, get_row, held_of_row
 from pknd.storage.store.records.remarks import name_of, remarks_named
-from pknd.storage.store.records.version_list import (
-    distinct_versions,
-)
+from pknd.storage.store.records.version_list import distinct_versions
 
 
 def mentions(held: Held, me: AuthorId) -> bool:

@@ -31,9 +31,7 @@ from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.kept_copies import copy_of
 from pknd.storage.store.records.lookup import decoded, get_row
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import (
-    number_of,
-)
+from pknd.storage.store.records.version_list import number_of
 from pknd.storage.store.records.versions import records_of
 
 

@@ -18,6 +18,7 @@ from pknd.storage.store.records.links import LINKING, linked_ids
 from pknd.storage.store.records.lookup import COLUMNS, Held, backlinks, held_of_row, versions
 from pknd.storage.store.records.places import is_marked_attached, place_of
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.version_list import distinct_versions
 from pknd.storage.store.sources.folders import followed_folders
 from pknd.storage.store.sources.imports import imported_together
 from pknd.storage.store.sources.source_files import sources_of
@@ -123,7 +124,7 @@ def _shown_by(
             origin = () if body.derived_from is None else body.links[:1]
             targets |= {cid: body.payload.type for cid in linked_ids(db, record) if cid not in origin}
     for cid, note_type in targets.items():
-        held = None if cid in but else next((one for one in versions(db, cid) if one.head), None)
+        held = None if cid in but else next((one for one in distinct_versions(db, cid) if one.head), None)
         if (
             held is None
             or held.record.author != note[0].author

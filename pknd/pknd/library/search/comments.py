@@ -32,7 +32,8 @@ from pknd.library.search.texts import TextOf
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.comments import CommentScore, matching_comments
 from pknd.storage.store.index.index import IndexReader
-from pknd.storage.store.records.lookup import Filter, Held, filter_clauses, get_row, versions
+from pknd.storage.store.records.lookup import Filter, Held, filter_clauses, get_row
+from pknd.storage.store.records.version_list import VersionIds
 from pknd.storage.store.rows import select_in
 
 _MOST_LOOKED_UP = 1000
@@ -211,10 +212,9 @@ def shown_comments(
         return ()
     item = held.record.body
     lang = language_of_comments(item if isinstance(item, Item) else None)
-    about = {version.record.id for version in versions(db, held.record.item_id)}
     shown = []
     for comment in best:
-        for one in comments_of(db, [comment], view, versions=about):
+        for one in comments_of(db, [comment], view, versions=VersionIds(db, held.record.item_id)):
             passage = best_passage(plain_markdown(one.text), lang, query, statistics.weights())
             # The word may stand in the target of a link alone.
             if passage is None or not passage.marks:

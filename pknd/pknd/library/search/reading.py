@@ -29,7 +29,8 @@ from pknd.storage.store.index.comments import add_comments
 from pknd.storage.store.index.document_texts import DocumentText, failed_with, read_later
 from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.index.sketches import doubt
-from pknd.storage.store.records.lookup import get_row, versions
+from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.states import current_version
 from pknd.storage.store.records.versions import PUBLIC_SCOPE
 
 AT_ONCE = 200
@@ -57,7 +58,7 @@ def unread_comments(db: sqlite3.Connection) -> list[ReadComment]:
         held = get_row(db, rowid)
         if held is None or not isinstance(held.record.body, Comment):
             continue
-        about = next((one.record.body for one in versions(db, held.record.item_id)), None)
+        about = one.record.body if (one := current_version(db, held.record.item_id)) else None
         text = mark_note(held.record.body.text, held.record.body.mark)
         terms = comment_terms(text, about if isinstance(about, Item) else None)
         classes = dict.fromkeys(terms.stems, 0)

@@ -19,10 +19,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.records.version_list import (
-    has_drops,
-    recent_history,
-)
+from pknd.storage.store.records.version_list import has_drops, recent_history
 from pknd.storage.store.records.versions import knowledge, records_of
 
 

@@ -6,6 +6,7 @@ import asyncio
 import sqlite3
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from weakref import WeakKeyDictionary
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.cbor import BadEncoding
@@ -45,6 +46,7 @@ class GrantKeeper:
         self._env = env
         self._people = people
         self._taking = asyncio.Lock()
+        self._given = WeakKeyDictionary[PeerConnection, set[bytes]]()
 
     async def grants_for(
         self, connection: PeerConnection, has_proven: Callable[[bytes], bool] = lambda tag: False
@@ -61,17 +63,17 @@ class GrantKeeper:
                 if author in view.readers(circle) and self._people.may_get_key(circle, author):
                     grants = await self._grants_of(circle, connection.peer.device)
                     found |= dict.fromkeys(grant.block for grant in grants)
-        concerned = {view.me}
+        concerned, given = {view.me}, self._given.setdefault(connection, set())
         for named in self._people.view.circles.values():
             if author in named.people:
                 concerned |= named.people
-            tags = [
-                tag
-                for tag in membership(named).granted_tags(author, connection.peer.agent)
-                if not has_proven(tag)
-            ]
-            if tags and self._people.may_get_key(named.id, author):
-                found |= dict.fromkeys(await self._keys_of(named, tags, connection.peer.device))
+            tags = membership(named).granted_tags(author, connection.peer.agent)
+            due = [tag for tag in tags if tag not in given and not has_proven(tag)]
+            if due and self._people.may_get_key(named.id, author):
+                # A peer that has the newest key takes the others. A team's rosters may be written later.
+                if has_proven(tags[0]) and named.id not in view.teams:
+                    given.update(due)
+                found |= dict.fromkeys(await self._keys_of(named, due, connection.peer.device))
         if view.circles or view.offered:
             found |= dict.fromkeys(await self._env.store.read(lambda db: farewells_for(db, author)))
         if not found:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import field
+from functools import lru_cache
 from itertools import count
 from unicodedata import normalize
 
@@ -75,5 +76,6 @@ def _has_key(name: str) -> bool:
     return "z6mk" in _folded(name)
 
 
+@lru_cache(maxsize=4096)
 def _folded(name: str) -> str:
     return normalize("NFKC", " ".join(name.split())).casefold()

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 import numpy as np
 
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.believed import is_text
+from pkn_protocol.search.believed import document_of, is_text
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.passages import READ_CHARS
 from pkn_protocol.values import value_class
@@ -153,9 +153,9 @@ def _take_over(db: sqlite3.Connection, store: Store, new: _Document, width: int)
     held = get_row(db, row)
     if held is None or not isinstance(old := held.record.body, Item) or old.title != new.title:
         return
-    if not new.vectors and old.excerpt == new.excerpt:
+    # The text of a web page or a document, and so its excerpt, may have been read again since.
+    if not new.vectors and old.excerpt == new.excerpt and document_of(held.record) is None:
         new.vectors.append(vectors[:width])
-    # The text of a web page or a document may have been read again since.
     if new.left and new.vectors and old.payload and is_text(old.payload) and not has_page(held.record):
         before = sentences_in(_text_of(db, store, held, old), plain_form(old))
         then, now = ([(one.start, one.text) for one in some] for some in (before, new.left))

@@ -14,6 +14,7 @@ from hashlib import blake2b
 from pkn_protocol.pages.recent import RecentHistory
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.ancestry import Ancestry
 from pkn_protocol.values import value_class
@@ -22,6 +23,7 @@ from pknd.storage.store.records.distinct import distinct_records
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_handles
 from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, Held, get, held_of_row
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.rows import insert_rows
 
 _LISTED = "version CROSS JOIN record ON record.rowid = version.record"
@@ -92,6 +94,25 @@ def recent_history(db: sqlite3.Connection, item: Cid) -> RecentHistory:
     return RecentHistory(lambda cid: _number(db, item, cid), read)
 
 
+def last_by(db: sqlite3.Connection, item: Cid, author: AuthorId, bases: Collection[Cid]) -> list[Held]:
+    """Find an author's newest versions among some versions and those that they follow."""
+    history = recent_history(db, item)
+    if set(bases) == set(state_of(db, item).heads):
+        # All that count lie before the heads, so the versions in between need not be read.
+        rows = db.execute(
+            f"SELECT {COLUMNS} FROM {_LISTED} WHERE version.item = ? AND +author = ? AND +shown"  # noqa: S608
+            " ORDER BY number DESC LIMIT ?",
+            (item, author, REPLACES),
+        )
+        if own := [held_of_row(row).record for row in rows]:
+            replaced = {cid for one in own for cid in one.replaces}
+            bases = [one.id for one in own if one.id not in replaced]
+    found = history.nearest(
+        [bases], lambda cid: cid in history.versions and history.versions[cid].author == author
+    )
+    return [one for cid in sorted(found) if (one := get(db, cid))]
+
+
 def has_drops(db: sqlite3.Connection, item: Cid) -> bool:
     query = "SELECT 1 FROM record WHERE item = ? AND kind = ?"
     return db.execute(query, (item, DROP)).fetchone() is not None
@@ -143,7 +164,11 @@ def append_version(db: sqlite3.Connection, new: Held) -> None:
     is_listed = db.execute("SELECT 1 FROM version WHERE item = ?", (item,)).fetchone()
     if not is_listed and (first := get(db, item)) is not None:
         insert_rows(db, _INSERT, 5, [(first.rowid, item, 1, _facts(first.record, first.shown), True)])
-    parent = max([1, *(_number(db, item, cid) for cid in record.replaces)])
+    [parent] = db.execute(
+        "SELECT coalesce(max(number), 1) FROM record CROSS JOIN version ON version.record = record.rowid"  # noqa: S608
+        f" WHERE id IN ({', '.join('?' * len(record.replaces))}) AND +version.item = ?",
+        (*record.replaces, item),
+    ).fetchone()
     later = db.execute(
         f"SELECT number, time, id FROM {_LISTED} WHERE version.item = ? AND number > ? ORDER BY number",  # noqa: S608
         (item, parent),
