@@ -9,19 +9,19 @@ import gc
 import math
 import tempfile
 import time
-from collections.abc import Callable, Coroutine, Mapping
+from collections.abc import Callable, Coroutine
 from functools import partial
 from pathlib import Path
 from statistics import median
 
 from bench.report import Figure
 from tests.support import old_wiki, settling
-from tests.support.old_wiki import Act, Measure
+from tests.support.old_wiki import Act
 
 LEVEL = 1.5
 VERSIONS = (10, 200, 2000)
 LINKS, PAGES, SAVE_MS = 748, 3000, 300.0
-_ROUNDS, _NEWCOMERS = 7, 3
+_ROUNDS, _NEWCOMERS = 9, 2
 
 Scene = Callable[..., Coroutine[object, object, None]]
 Costs = dict[str, list[float]]
@@ -32,11 +32,10 @@ def run() -> list[Figure]:
     # A busy machine takes longer, but no more CPU time.
     settling.DEADLINE_SECONDS = math.inf
     most = VERSIONS[-1]
-    spread = {f"{pages} pages": _costs(old_wiki.newcomer, pages, most // pages) for pages in (most // 10, 1)}
-    index = _costs(old_wiki.index_page, LINKS, PAGES)
+    [index] = _costs(old_wiki.index_page, (PAGES,), links=LINKS).values()
     return [
         *_growth(old_wiki.old_page, VERSIONS, "versions"),
-        *_ratios(spread),
+        *_growth(old_wiki.newcomer, (most // 10, 1), f"pages with {most} versions", versions=most),
         # Both fill one page of comments, and of the inbox.
         *_growth(old_wiki.many_comments, (100, 1000), "comments"),
         *_growth(old_wiki.full_inbox, (100, 5000), "unread"),
@@ -46,28 +45,24 @@ def run() -> list[Figure]:
     ]
 
 
-def _growth(scene: Scene, sizes: tuple[int, ...], unit: str) -> list[Figure]:
-    return _ratios({f"{size} {unit}": _costs(scene, size) for size in sizes})
-
-
-def _ratios(costs: Mapping[str, Costs]) -> list[Figure]:
-    """Compare each act's cost in the last wiki with that in the first."""
-    first, *_, last = costs
-    figures = []
+def _growth(scene: Scene, sizes: tuple[int, ...], unit: str, **options: int) -> list[Figure]:
+    """Compare each act's cost at the last size with that at the first."""
+    costs, figures = _costs(scene, sizes, **options), []
+    first, *_, last = sizes
     for act in costs[first]:
-        ms = {size: median(one[act]) for size, one in costs.items()}
+        ms = {str(size): median(one[act]) for size, one in costs.items()}
         figures += [
-            Figure(f"{act}, {first}", ms[first], "ms", samples=costs[first][act]),
-            Figure(f"{act}, {last}", ms[last] / ms[first], "× that", LEVEL, details=ms),
+            Figure(f"{act}, {first} {unit}", ms[str(first)], "ms", samples=costs[first][act]),
+            Figure(f"{act}, {last} {unit}", ms[str(last)] / ms[str(first)], "× that", LEVEL, details=ms),
         ]
     return figures
 
 
-def _costs(scene: Scene, *sizes: int) -> Costs:
-    found: Costs = {}
-    measure: Measure = partial(_measure, found)
+def _costs(scene: Scene, sizes: tuple[int, ...], **options: int) -> dict[int, Costs]:
+    found: dict[int, Costs] = {size: {} for size in sizes}
+    stages = {size: partial(_measure, one) for size, one in found.items()}
     with tempfile.TemporaryDirectory(prefix="pkn-bench-") as temporary:
-        settling.run(scene(Path(temporary), *sizes, measure))
+        settling.run(scene(Path(temporary), stages, **options))
     return found
 
 

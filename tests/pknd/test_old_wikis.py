@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Awaitable, Callable
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -17,10 +18,10 @@ from tests.support.steps import counted_work
 Costs = dict[str, Counter[str]]
 
 
-async def costs(scene: Callable[..., Awaitable[None]], folder: Path, *size: int, without: str = "") -> Costs:
-    found: Costs = {}
-
-    async def measure(name: str, act: Act, before: Act | None = None) -> None:
+async def costs(
+    scene: Callable[..., Awaitable[None]], folder: Path, *stages: int, without: str = "", **options: int
+) -> list[Costs]:
+    async def measure(found: Costs, name: str, act: Act, before: Act | None = None) -> None:
         # The lesser of two rounds leaves out empty caches, and the index's occasional work.
         for _ in range(0 if name == without else 1 if name == old_wiki.NEWCOMER else 2):
             if before is not None:
@@ -31,8 +32,9 @@ async def costs(scene: Callable[..., Awaitable[None]], folder: Path, *size: int,
                 await settle()
             found[name] = found.get(name, counts) & counts
 
-    await scene(folder / "-".join(map(str, size)), *size, measure)
-    return found
+    found: dict[int, Costs] = {size: {} for size in stages}
+    await scene(folder, {size: partial(measure, one) for size, one in found.items()}, **options)
+    return list(found.values())
 
 
 def assert_level(young: Costs, old: Costs, *, steps: int = 1000, decodes: int = 20) -> None:
@@ -46,42 +48,37 @@ def assert_level(young: Costs, old: Costs, *, steps: int = 1000, decodes: int = 
     }
 
 
-@sizes("versions", 150, 2000)
+@sizes("versions", 100, 2000)
 async def test_a_page_costs_the_same_however_many_versions_it_has(tmp_path: Path, versions: int) -> None:
-    # Both fill a page of the history.
-    assert_level(*[await costs(old_wiki.old_page, tmp_path, size) for size in (60, versions)])
+    assert_level(*await costs(old_wiki.old_page, tmp_path, 20, versions))
 
 
 @pytest.mark.long
 async def test_a_newcomer_pays_no_more_for_the_versions_of_one_page(tmp_path: Path) -> None:
-    spread = await costs(old_wiki.newcomer, tmp_path, 50, 10)
+    spread, old = await costs(old_wiki.newcomer, tmp_path, 50, 1, versions=500)
     # Each version also marks the one before it as replaced, and each fork reads the latest ones.
-    assert_level(spread, await costs(old_wiki.newcomer, tmp_path, 1, 500), steps=300_000, decodes=1000)
+    assert_level(spread, old, steps=300_000, decodes=1000)
 
 
-@sizes("unread", 200, 5000)
+@sizes("unread", 160, 5000)
 async def test_views_do_not_read_all_unread_entries(tmp_path: Path, unread: int) -> None:
     # The views count the circle's items in an index.
-    assert_level(
-        *[await costs(old_wiki.full_inbox, tmp_path, size) for size in (60, unread)], steps=15 * unread
-    )
+    assert_level(*await costs(old_wiki.full_inbox, tmp_path, 60, unread), steps=15 * unread)
 
 
 @sizes("changes", 16, 100)
 async def test_a_circle_does_not_read_its_rosters_for_each_question(tmp_path: Path, changes: int) -> None:
-    young, old = [
-        await costs(old_wiki.old_circle, tmp_path, size, without=old_wiki.NEWCOMER) for size in (4, changes)
-    ]
+    young, old = await costs(old_wiki.old_circle, tmp_path, 4, changes, without=old_wiki.NEWCOMER)
     front = "its front page"
     assert_level({front: young[front]}, old, steps=25 * changes)
     # A change of members reads the circle's keys and departures.
     assert_level(young, old, steps=250 * changes, decodes=4 * changes)
 
 
-@sizes("links, pages", (20, 200), (1500, 4000))
+@sizes("links, pages", (20, 150), (1500, 4000))
 async def test_saving_links_reads_no_other_pages(tmp_path: Path, links: int, pages: int) -> None:
     """1,500 links do not fit into a record, so readers find some by name."""
     assert_level(
-        *[await costs(old_wiki.index_page, tmp_path, links, size) for size in (links, pages)],
+        *await costs(old_wiki.index_page, tmp_path, links, pages, links=links),
         steps=25 * pages,
     )

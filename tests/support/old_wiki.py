@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import os
 import re
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import replace
 from functools import partial
 from itertools import count
@@ -16,9 +16,10 @@ from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.news import NewsLine
 from pkn_protocol.control.pages import MergeRequest
+from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.pages.history import body_of
-from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid
+from pkn_protocol.records.ids import cid_text, did_key, parse_cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Comment
 from pknd.formats.capture.captured import Captured, ItemKind
@@ -46,150 +47,170 @@ class Measure(Protocol):
         """Measure an act some times, until all daemons are at rest. `before` prepares each time."""
 
 
-async def old_page(folder: Path, versions: int, measure: Measure) -> None:
-    """Work on a page that three people have written, with a merge after every ten versions."""
+Stages = Mapping[int, Measure]
+"""The sizes to which one wiki grows, each with its measure."""
+
+
+async def old_page(folder: Path, stages: Stages) -> None:
+    """Work on pages that three people have written, with a merge after every ten versions."""
     async with wiki(folder, *TEAM) as people, browser_of(people[0].daemon) as browser:
-        anna, bruno, chiara = people
-        [item] = await _old_pages(people, 1, versions)
-        other, items, marks = await page(anna, "# Minutes\n"), anna.daemon.library.items, count()
-        post = await _poster(browser)
-
-        async def fork() -> None:
-            shown = await seen(anna.daemon, item)
-            for person, place in ((bruno, "First"), (chiara, "Last")):
-                text = (shown.text or "").replace(place, f"{place} {next(marks)}")
-                await write(person, [Draft(_page(text), _circle(anna), parse_cid(item), heads(shown.shown))])
-
-        async def tick() -> None:
-            [(name, wish)] = re.findall(r'name="(done|open)" value="([^"]+)"', tick_view[0])[:1]
-            await post(f"/items/{item}/tasks", {name: wish})
-
-        async def look() -> None:
-            tick_view[:] = [await _view(browser, f"/items/{item}", "Step 11")]
-
-        def heads(shown: tuple[str, ...]) -> tuple[Cid, ...]:
-            return tuple(map(parse_cid, shown))
-
-        tick_view: list[str] = []
-        await measure("showing", look)
-        await measure("its history", partial(_view, browser, f"/items/{item}/changes", "Rota"))
-        await measure("editing", lambda: change(anna, item, "First", f"First {next(marks)}"))
-        await measure("ticking", tick, look)
-        await measure("receiving", lambda: change(bruno, item, "Last", f"Last {next(marks)}"))
-        await measure("receiving two edits at once", fork)
-        merge = partial(anna.daemon.library.editing.merge, item, MergeRequest(), timeout_s=5)
-        await measure("merging", merge, fork)
-        await measure(
-            "completing a link", partial(_view, browser, f"/complete/titles?to={CIRCLE}&q=Rota", "Rota")
-        )
-        await measure(
-            "previewing a link", partial(post, "/preview", {"to": CIRCLE, "text": "See [[Rota 0]]."})
-        )
-        await measure(
-            "saving a link",
-            lambda: items.edit(other, EditRequest(text=f"# Minutes\n\n[[Rota 0|{next(marks)}]]\n")),
-        )
+        for versions, measure in stages.items():
+            [item] = await _old_pages(people, 1, versions)
+            await _work_on(item, f"Rota {versions}-0", people, browser, measure)
 
 
-async def newcomer(folder: Path, pages: int, versions: int, measure: Measure) -> None:
-    """Join a circle whose pages have so many versions each. Only its admin is there."""
-    async with wiki(folder, *TEAM) as people:
-        await people[1].stop()
-        await people[2].stop()
-        items = await _old_pages(people, pages, versions)
-        assert await _join(people[0], measure) == len(items)
+async def _work_on(item: str, title: str, people: list[Member], browser: Browser, measure: Measure) -> None:
+    anna, bruno, chiara = people
+    library, marks, tick_view = anna.daemon.library, count(), list[str]()
+    other, post = await page(anna, "# Minutes\n"), await _poster(browser)
+
+    async def fork() -> None:
+        shown = await seen(anna.daemon, item)
+        for person, place in ((bruno, "First"), (chiara, "Last")):
+            text, heads = (
+                (shown.text or "").replace(place, f"{place} {next(marks)}"),
+                map(parse_cid, shown.shown),
+            )
+            await write(person, [Draft(_page(text), _circle(anna), parse_cid(item), tuple(heads))])
+
+    async def tick() -> None:
+        [(name, wish)] = re.findall(r'name="(done|open)" value="([^"]+)"', tick_view[0])[:1]
+        await post(f"/items/{item}/tasks", {name: wish})
+
+    async def look() -> None:
+        tick_view[:] = [await _view(browser, f"/items/{item}", "Step 11")]
+
+    async def receive() -> None:
+        await change(bruno, item, "Last", f"Last {next(marks)}")
+
+    await measure("showing", look)
+    await measure("its history", partial(_view, browser, f"/items/{item}/changes", title))
+    await measure("editing", lambda: change(anna, item, "First", f"First {next(marks)}"))
+    await measure("ticking", tick, look)
+    await measure("receiving", receive)
+    await measure("receiving two edits at once", fork)
+    await measure("merging", partial(library.editing.merge, item, MergeRequest(), timeout_s=60), fork)
+    await measure("commenting", partial(library.remarks.comment, item, CommentRequest("Agreed.")))
+    await measure(
+        "completing a link", partial(_view, browser, f"/complete/titles?to={CIRCLE}&q={title}", title)
+    )
+    await measure("previewing a link", partial(post, "/preview", {"to": CIRCLE, "text": f"See [[{title}]]."}))
+    await measure(
+        "saving a link",
+        lambda: library.items.edit(other, EditRequest(text=f"# Minutes\n\n[[{title}|{next(marks)}]]\n")),
+    )
+    await change(anna, item, "keeps it.", "keeps it. <!-- Ask him. -->")
+    await settle()
+    await measure("showing it with a hidden comment", look, receive)
+    assert (await seen(anna.daemon, item)).hidden_comments
 
 
-async def many_comments(folder: Path, comments: int, measure: Measure) -> None:
+async def newcomer(folder: Path, stages: Stages, versions: int) -> None:
+    """Join circles that have the same number of versions in so many pages. Only the admin is there."""
+    for pages, measure in stages.items():
+        async with wiki(folder / str(pages), *TEAM) as people:
+            await people[1].stop()
+            await people[2].stop()
+            items = await _old_pages(people, pages, versions // pages)
+            assert await _join(people[0], measure) == len(items)
+
+
+async def many_comments(folder: Path, stages: Stages) -> None:
     async with wiki(folder, *TEAM[:2]) as (anna, bruno), browser_of(anna.daemon) as browser:
-        item, publisher = parse_cid(await page(anna, f"# Rota\n\n{_TASKS}")), bruno.daemon.library.publisher
-        audience = _circle(anna)
-        sign = partial(publisher._sign, audience=audience, epoch=await publisher.epoch(audience), item=item)
-        said = (
-            sign("comment", Comment(item, f"Week {n} is mine."), replaces=(), dated=None)
-            for n in range(comments)
-        )
-        await publisher.write([], records=[Arrival(wire, record) for record, wire in said])
-        await settle()
-        await measure("showing", partial(_view, browser, f"/items/{cid_text(item)}", "Step 11"))
+        audience, publisher = _circle(anna), bruno.daemon.library.publisher
+        sign = partial(publisher._sign, audience=audience, epoch=await publisher.epoch(audience), dated=None)
+        for comments, measure in stages.items():
+            item = parse_cid(await page(anna, f"# Rota\n\n{_TASKS}"))
+            said = (
+                sign("comment", Comment(item, f"Week {n} is mine."), item=item, replaces=())
+                for n in range(comments)
+            )
+            await publisher.write([], records=[Arrival(wire, record) for record, wire in said])
+            await settle()
+            await measure("showing", partial(_view, browser, f"/items/{cid_text(item)}", "Step 11"))
 
 
-async def full_inbox(folder: Path, unread: int, measure: Measure) -> None:
+async def full_inbox(folder: Path, stages: Stages) -> None:
     """Look around with so many unread mentions."""
     async with wiki(folder, *TEAM[:2]) as (anna, bruno), browser_of(anna.daemon) as browser:
         quiet, marks = await page(anna, "# Quiet\n\nNothing happens.\n"), count()
+        news, newest = anna.daemon.library.news, list[NewsLine]()
 
         async def mention(pages: int) -> None:
             texts = (f"# Minutes {next(marks)}\n\n@Anna takes this.\n" for _ in range(pages))
             await write(bruno, [Draft(_page(text), _circle(anna)) for text in texts])
-
-        async def read_one() -> None:
-            [line, *_] = newest
-            await _view(browser, f"/items/{line.item.item}", "takes this")
+            await settle()
 
         async def find_one() -> None:
             await mention(1)
-            await settle()
-            newest[:] = await anna.daemon.library.news.personal(limit=1, bundled=True)
+            newest[:] = await news.personal(limit=1, bundled=True)
 
-        newest: list[NewsLine] = []
-        for done in range(0, unread, _AT_ONCE):
-            await mention(min(_AT_ONCE, unread - done))
-            await settle()
-        assert await anna.daemon.library.news.unread(bundled=False) == unread
-        await measure("another page", partial(_view, browser, f"/items/{quiet}", "Nothing happens"))
-        for name, address in (
-            ("the start page", "/"),
-            ("the inbox", "/inbox"),
-            ("all entries", "/inbox?all"),
-        ):
-            await measure(name, partial(_view, browser, address, "Bruno"))
-        await measure("reading an entry", read_one, find_one)
+        for unread, measure in stages.items():
+            for done in range(await news.unread(bundled=False), unread, _AT_ONCE):
+                await mention(min(_AT_ONCE, unread - done))
+            assert await news.unread(bundled=False) == unread
+            await measure("another page", partial(_view, browser, f"/items/{quiet}", "Nothing happens"))
+            for name, address in (
+                ("the start page", "/"),
+                ("the inbox", "/inbox"),
+                ("all entries", "/inbox?all"),
+            ):
+                await measure(name, partial(_view, browser, address, "Bruno"))
+            await measure(
+                "reading an entry",
+                lambda: _view(browser, f"/items/{newest[0].item.item}", "takes this"),
+                find_one,
+            )
 
 
-async def old_circle(folder: Path, changes: int, measure: Measure) -> None:
+async def old_circle(folder: Path, stages: Stages) -> None:
     """Manage a circle after so many joins and removals, with three links that a removal has ended."""
     async with wiki(folder, "Anna") as [anna], browser_of(anna.daemon) as browser:
         await page(anna, "# Home\n\nWelcome.\n")
-        circles, marks, added = anna.daemon.social.circles, count(), list[str]()
+        circles, people, added = anna.daemon.social.circles, list[str](), list[str]()
 
         async def add() -> None:
-            number = next(marks)
-            added.append(did_key(Person(f"guest {number}").author))
-            await circles.add(CIRCLE, CircleRequest((added[-1],), past=True, name=f"Guest {number}"))
+            people.append(name := f"Person {len(people)}")
+            added.append(did_key(Person(name).author))
+            await circles.add(CIRCLE, CircleRequest((added[-1],), past=True, name=name))
 
         async def remove() -> None:
             while added:
                 await circles.remove(CIRCLE, CircleRequest((added.pop(),), yes=True))
 
-        for number in range(changes):
-            await add()
-            if number < 3:
-                await invite(anna)
-            await remove()
-        await measure("its front page", partial(_view, browser, f"/circle?name={CIRCLE}", "Welcome"))
-        await measure("adding", add, remove)
-        await measure("removing", remove, add)
-        await _join(anna, measure)
+        for changes, measure in stages.items():
+            while len(people) < changes:
+                await add()
+                if len(people) <= 3:
+                    await invite(anna)
+                await remove()
+            await measure("its front page", partial(_view, browser, f"/circle?name={CIRCLE}", "Welcome"))
+            await _join(anna, measure)
+            await measure("adding", add, remove)
+            await measure("removing", remove, add)
 
 
-async def index_page(folder: Path, links: int, pages: int, measure: Measure) -> None:
-    """Save an imported page with many links."""
+async def index_page(folder: Path, stages: Stages, links: int) -> None:
+    """Save an imported page with many links, in a wiki of so many pages."""
     text = "# Overview\n\n" + "".join(f"- [Topic {n}](topic-{n}.md)\n" for n in range(links))
-    texts = {"overview": text} | {f"topic-{n}": f"# Topic {n}\n\nAll about {n}.\n" for n in range(pages)}
-    await asyncio.to_thread(_write_files, folder / "wiki", texts)
     async with wiki(folder, "Anna") as [anna], browser_of(anna.daemon) as browser:
-        request = ImportRequest((str(folder / "wiki"),), CIRCLE)
-        async for _ in anna.daemon.transfer.work.import_paths(request):
-            pass
-        item, marks = (await seen(anna.daemon, "Overview")).item, count()
+        marks, done = count(), 0
+        await asyncio.to_thread(_write_files, folder / "wiki", {"overview": text})
 
         async def save() -> None:
             await anna.daemon.library.items.edit(item, EditRequest(text=f"{text}\nChange {next(marks)}.\n"))
 
-        await measure("saving", save)
-        await measure("showing it then", partial(_view, browser, f"/items/{item}", "Topic 0"), save)
-        assert len((await seen(anna.daemon, item)).targets) == links
+        for pages, measure in stages.items():
+            texts = {f"topic-{n}": f"# Topic {n}\n\nAll about {n}.\n" for n in range(done, pages)}
+            await asyncio.to_thread(_write_files, folder / "wiki", texts)
+            async for _ in anna.daemon.transfer.work.import_paths(
+                ImportRequest((str(folder / "wiki"),), CIRCLE)
+            ):
+                pass
+            item, done = (await seen(anna.daemon, "Overview")).item, pages
+            await measure("saving", save)
+            await measure("showing it then", partial(_view, browser, f"/items/{item}", "Topic 0"), save)
+            assert len((await seen(anna.daemon, item)).targets) == links
 
 
 async def write(person: Inside, drafts: list[Draft]) -> list[Made]:
@@ -200,7 +221,7 @@ async def _old_pages(people: list[Member], pages: int, versions: int) -> list[st
     """Sign the versions in each writer's name, and store them at the first. Editing would take minutes."""
     anna = people[0]
     audience, publisher = _circle(anna), anna.daemon.library.publisher
-    texts = [f"# Rota {n}\n\nFirst\n\n{_TASKS}\n@Bruno keeps it.\n\nLast\n" for n in range(pages)]
+    texts = [f"# Rota {versions}-{n}\n\nFirst\n\n{_TASKS}\n@Bruno keeps it.\n\nLast\n" for n in range(pages)]
     firsts = await write(anna, [Draft(_page(text), audience, path="/ops") for text in texts])
     epoch, made = await publisher.epoch(audience), list[Made]()
     for first, text in zip(firsts, texts, strict=True):
@@ -229,12 +250,12 @@ async def _old_pages(people: list[Member], pages: int, versions: int) -> list[st
 async def _join(admin: Inside, measure: Measure) -> int:
     """Measure new members who join by a link. Return the number of texts that the last one can read."""
     guests: list[Member] = []
-    link = await invite(admin)
+    link, members = await invite(admin), len(admin.daemon.social.people.view.members(_circle(admin)))
 
     async def start() -> None:
         if guests:
             await guests[-1].stop()
-        guests.append(Member(f"Guest{len(guests)}", admin.folder.parent))
+        guests.append(Member(f"Guest{members + len(guests)}", admin.folder.parent))
         await guests[-1].start()
 
     try:
@@ -256,7 +277,7 @@ def _page(text: str) -> Captured:
 
 
 def _write_files(folder: Path, texts: dict[str, str]) -> None:
-    folder.mkdir(parents=True)
+    folder.mkdir(exist_ok=True)
     for name, text in texts.items():
         (folder / f"{name}.md").write_text(text, encoding="utf-8")
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from enum import StrEnum
+from operator import attrgetter
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
@@ -88,6 +89,9 @@ def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
     return Reason.PUBLISHED
 
 
+_SEQ = attrgetter("seq")
+
+
 @value_class
 class NewsPiece:
     """An item or a remark that is news.
@@ -143,7 +147,7 @@ def lines_of(pieces: Sequence[NewsPiece], *, limit: int, bundle_above: int | Non
         lines = _bundled(pieces, 1)
     lines.sort(key=lambda line: line.first)
     shown, waiting = lines[:limit], lines[limit:]
-    last = max(piece.seq for piece in pieces)
+    last = max(map(_SEQ, pieces))
     upto = waiting[0].first - 1 if waiting else last
     shown.sort(key=_order)
     return Told(tuple(shown), len(waiting), upto)
@@ -156,22 +160,24 @@ def _order(line: Line) -> tuple[int, bool, int, int]:
 
 def _bundled(pieces: Iterable[NewsPiece], above: int | None) -> list[Line]:
     groups: dict[tuple[object, ...], list[NewsPiece]] = defaultdict(list)
+    # An enum's members are slow to look up.
+    match, feed, published = Reason.MATCH, Reason.FEED, Reason.PUBLISHED
     for piece in pieces:
+        reason = piece.reason
         # Group by the first matching question, since there may be many combinations.
-        about: object = piece.watches[:1] if piece.reason is Reason.MATCH else piece.author
+        about: object = piece.watches[:1] if reason is match else piece.author
         if piece.remark == "rating":
             about = piece.item
-        elif piece.reason is Reason.FEED:
+        elif reason is feed:
             about = piece.feed
-        elif piece.reason is Reason.PUBLISHED:
+        elif reason is published:
             about = piece.author, piece.changed
-        groups[piece.reason, piece.remark, piece.event, about].append(piece)
+        groups[reason, piece.remark, piece.event, about].append(piece)
     lines: list[Line] = []
     for group in groups.values():
         most = 1 if group[0].remark == "rating" or group[0].reason is Reason.FEED else above
         if above is not None and most is not None and len(group) > most:
-            newest = max(group, key=lambda piece: (piece.time, piece.seq))
-            lines.append(Line(newest, len(group), min(piece.seq for piece in group)))
+            lines.append(Line(max(group, key=attrgetter("time", "seq")), len(group), min(map(_SEQ, group))))
         else:
             lines += [Line(piece, 1, piece.seq) for piece in group]
     return lines

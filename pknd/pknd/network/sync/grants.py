@@ -68,11 +68,13 @@ class GrantKeeper:
             if author in named.people:
                 concerned |= named.people
             tags = membership(named).granted_tags(author, connection.peer.agent)
+            # A peer that has proven the newest key takes the others, so it gets them then, and once.
+            is_once = named.id not in view.teams
+            if is_once and tags and not has_proven(tags[0]):
+                tags, is_once = tags[:1], False
             due = [tag for tag in tags if tag not in given and not has_proven(tag)]
             if due and self._people.may_get_key(named.id, author):
-                # A peer that has the newest key takes the others. A team's rosters may be written later.
-                if has_proven(tags[0]) and named.id not in view.teams:
-                    given.update(due)
+                given.update(due if is_once else ())
                 found |= dict.fromkeys(await self._keys_of(named, due, connection.peer.device))
         if view.circles or view.offered:
             found |= dict.fromkeys(await self._env.store.read(lambda db: farewells_for(db, author)))
@@ -133,7 +135,7 @@ class GrantKeeper:
         return await self._env.store.write(work)
 
     async def _take(self, blocks: Sequence[bytes], connection: PeerConnection) -> bool:
-        # A member repeats all keys until each is proven.
+        # An earlier release repeats all keys until each is proven.
         past = await self._env.store.read(past_rosters)
         tags = set(past.values())
 
