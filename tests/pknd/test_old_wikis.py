@@ -19,8 +19,13 @@ Costs = dict[str, Counter[str]]
 
 
 async def costs(
-    scene: Callable[..., Awaitable[None]], folder: Path, *stages: int, without: str = "", **options: int
-) -> list[Costs]:
+    scene: Callable[..., Awaitable[None]],
+    folder: Path,
+    few: int,
+    many: int,
+    without: str = "",
+    **options: int,
+) -> tuple[Costs, Costs]:
     async def measure(found: Costs, name: str, act: Act, before: Act | None = None) -> None:
         # The lesser of two rounds leaves out empty caches, and the index's occasional work.
         for _ in range(0 if name == without else 1 if name == old_wiki.NEWCOMER else 2):
@@ -31,15 +36,16 @@ async def costs(
                 await act()
                 await settle()
             found[name] = found.get(name, counts) & counts
+            if found is old and all(counts[unit] <= young[name][unit] * 1.2 for unit in counts):
+                break
 
-    found: dict[int, Costs] = {size: {} for size in stages}
-    await scene(folder, {size: partial(measure, one) for size, one in found.items()}, **options)
-    return list(found.values())
+    young, old = Costs(), Costs()
+    await scene(folder, {few: partial(measure, young), many: partial(measure, old)}, **options)
+    return young, old
 
 
 def assert_level(young: Costs, old: Costs, *, steps: int = 1000, decodes: int = 20) -> None:
     """Allow a fifth more, and some steps and decodes."""
-    print(young, old)
     assert not {
         (name, unit): (few[unit], old[name][unit])
         for name, few in young.items()
@@ -48,9 +54,10 @@ def assert_level(young: Costs, old: Costs, *, steps: int = 1000, decodes: int = 
     }
 
 
-@sizes("versions", 100, 2000)
+@sizes("versions", 110, 2000)
 async def test_a_page_costs_the_same_however_many_versions_it_has(tmp_path: Path, versions: int) -> None:
-    assert_level(*await costs(old_wiki.old_page, tmp_path, 20, versions))
+    # Both fill a page of the history.
+    assert_level(*await costs(old_wiki.old_page, tmp_path, 50, versions))
 
 
 @pytest.mark.long

@@ -6,7 +6,6 @@ import asyncio
 import sqlite3
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from weakref import WeakKeyDictionary
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.records.cbor import BadEncoding
@@ -46,13 +45,18 @@ class GrantKeeper:
         self._env = env
         self._people = people
         self._taking = asyncio.Lock()
-        self._given = WeakKeyDictionary[PeerConnection, set[bytes]]()
 
     async def grants_for(
-        self, connection: PeerConnection, has_proven: Callable[[bytes], bool] = lambda tag: False
+        self,
+        connection: PeerConnection,
+        has_proven: Callable[[bytes], bool] = lambda tag: False,
+        given: set[bytes] | None = None,
     ) -> Sequence[bytes]:
         """Give the grants of all own circles that the peer's author is in, renewed for a new device; and the
-        keys of named circles that the peer has not proven, whoever owns them."""
+        keys of named circles that the peer has not proven, whoever owns them.
+
+        `given` collects the tags of the past keys that need no repeating on this connection.
+        """
         view, author = self._people.view, connection.peer.author
         found: dict[bytes, None] = {}
         if (author, connection.peer.device) in view.removed:
@@ -63,7 +67,7 @@ class GrantKeeper:
                 if author in view.readers(circle) and self._people.may_get_key(circle, author):
                     grants = await self._grants_of(circle, connection.peer.device)
                     found |= dict.fromkeys(grant.block for grant in grants)
-        concerned, given = {view.me}, self._given.setdefault(connection, set())
+        concerned, given = {view.me}, set() if given is None else given
         for named in self._people.view.circles.values():
             if author in named.people:
                 concerned |= named.people

@@ -30,6 +30,7 @@ class SyncPeer:
         self.connection = connection
         self.in_step = asyncio.Event()
         self.started = asyncio.Event()
+        self.given_keys: set[bytes] = set()
         self.proofs_heard = asyncio.Event()
         """Set by the peer's first want, which follows the proofs of its circles."""
         self.retractions_due = Wakeup()

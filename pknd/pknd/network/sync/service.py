@@ -386,7 +386,7 @@ class Sync:
     async def _grants_for(self, peer: SyncPeer) -> Sequence[bytes]:
         try:
             return await self._grants.grants_for(
-                peer.connection, lambda tag: self._node.may_see(peer.conn, tag)
+                peer.connection, lambda tag: self._node.may_see(peer.conn, tag), peer.given_keys
             )
         except DiskFull as error:
             # What could not be written is no reason to part: it is looked at again with the next change.
