@@ -463,7 +463,7 @@ PAYLOAD = Route("GET /v1/items/{item}/payload", Wait, bytes, "Read the content, 
 FETCH = Work(
     "POST /v1/items/{item}/fetch", Wait, FetchSummary, "Bring the content here", parameters=Wait, slow=True
 )
-HISTORY = Route("GET /v1/items/{item}/history", HistoryOptions, History, "List the versions", strict=False)
+HISTORY = Route("GET /v1/items/{item}/history", HistoryOptions, History, "List the versions", lenient=True)
 EDIT = Route("PUT /v1/items/{item}", EditRequest, Published, "Write the next version", large=True, slow=True)
 RETRACT = Route(
     "DELETE /v1/items/{item}",

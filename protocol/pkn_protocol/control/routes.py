@@ -28,7 +28,8 @@ class Route(Generic[Request, Result]):
     `large`: the body may carry a text or thousands of paths. `slow`: the reply may take many minutes.
     `switch`: a parameter whose value 1 chooses this route over another one with the same line.
     `strict`: it refuses unknown parameters, as routes with parameters and GETs of a fixed path usually do.
-    The others ignore them, since released programs may send some.
+    The others ignore them, since released programs may send some. So does a `lenient` one, which got its
+    parameters after a release.
     """
 
     def __init__(
@@ -43,7 +44,8 @@ class Route(Generic[Request, Result]):
         large: bool = False,
         slow: bool = False,
         switch: str | None = None,
-        strict: bool | None = None,
+        strict: bool = False,
+        lenient: bool = False,
     ) -> None:
         self.method, self.path = line.split()
         self.reply, self.about, self.status = reply, about, status
@@ -53,7 +55,7 @@ class Route(Generic[Request, Result]):
         self.body: Any = None if self.request is self.parameters else self.request
         self.names = tuple(part[1:-1] for part in self.path.split("/") if part.startswith("{"))
         is_usual = bool(self.parameters) or (self.method == "GET" and not self.names)
-        self.strict = is_usual if strict is None else strict
+        self.strict = strict or (is_usual and not lenient)
         self.references: tuple[str, ...] = ()
         self.given_parameters: object = None
 

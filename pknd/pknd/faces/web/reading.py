@@ -24,6 +24,7 @@ from pknd.faces.web.inbox import read_entries
 from pknd.faces.web.linked_texts import CommentLinks
 from pknd.faces.web.paging import Paging, asked_page
 from pknd.faces.web.trees import tree_around
+from pknd.faces.web.usual_readers import usual_readers
 from pknd.faces.web.versions import may_edit, note_read, render_about
 from pknd.faces.web.words import Speaker, measures
 from pknd.library.links.resolved import PICTURES, player_of
@@ -129,7 +130,10 @@ async def _item(request: web.Request) -> web.StreamResponse:
         is_tagging="tagging" in request.query,
         marks=await face.services.shelf.marks(detail.item),
         has_old_versions=await items.has_old_versions(detail),
-        circles=await face.circles() if detail.audience == "public" and not by.own else (),
+        circles=await face.circles()
+        if detail.from_feed or (detail.audience == "public" and not by.own)
+        else (),
+        usual=await usual_readers(request) if detail.from_feed or detail.audience == "public" else None,
         threads=threads(detail.comments, near, detail.verdicts),
         paging=Paging(page, detail.comment_count),
         suggested=await asyncio.to_thread(suggested_places, detail.comments) if suggests else {},

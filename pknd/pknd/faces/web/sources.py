@@ -145,6 +145,9 @@ async def _download(request: web.Request) -> web.Response:
 async def _folders(request: web.Request, **told: Any) -> web.Response:
     face = request.app[FACE]
     told |= await _audiences(request)
+    # Its plan is shown first, so a folder may start from the only team also where a text would not.
+    if len(circles := await _circles(face)) == 1:
+        told["preselected"] = circles[0]
     return face.render(
         request, "folders.html", folders=(await face.services.folders.listed()).folders, **told
     )

@@ -35,7 +35,7 @@ _UNPUBLISHED = OmissionKind(
     "page that the site excludes",
     "pages that the site excludes",
     "kept private",
-    "share one with `pkn edit ITEM --to CIRCLE`",
+    "you can share each by itself",
 )
 _MEDIA = (*PICTURES, ".mp4", ".webm", ".mov", ".mp3")
 _UPLOADS = re.compile(r"/\.(?:gitbook/assets|attachments|assets)/")

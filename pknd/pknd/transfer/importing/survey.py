@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import deque
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -53,6 +53,7 @@ from pknd.storage.store.sources.source_files import (
     was_retracted,
 )
 from pknd.storage.store.sources.standalone import is_standalone
+from pknd.storage.store.sources.uploads import withdrawn_from
 from pknd.transfer.importing.former_addresses import FormerAddresses
 from pknd.transfer.importing.kept_contents import KeptContents
 from pknd.transfer.importing.known_entries import KnownBookmarks
@@ -88,6 +89,8 @@ class Surveyed:
     """It may have been retracted or private, and is not shared unasked."""
     is_retracted: bool = False
     """It was taken back, and is not to come again unasked."""
+    is_withdrawn: bool = False
+    """It is an upload, and its item was moved to other readers. It counts as retracted."""
 
 
 @dataclass(slots=True)
@@ -113,6 +116,8 @@ class Survey:
     saved: SavedFiles | None = None
     retracted: Fingerprints[bool] | None = None
     """Texts of retracted files; None if the user wants those files again."""
+    withdrawn: Container[tuple[str | None, str]] = ()
+    """Names and titles of the items that an upload must not give back to their earlier readers."""
     renamed: Mapping[Path, Path] = field(default_factory=dict)
     bookmarks: KnownBookmarks | None = None
     unfolded: Unfolded = field(default_factory=Unfolded)
@@ -182,6 +187,8 @@ class Survey:
                 one.is_retracted = _was_retracted(db, file, captured) or any(
                     self.retracted.matching(captured.text)
                 )
+            if not has_past and (captured.name, captured.title) in self.withdrawn:
+                one.is_retracted = one.is_withdrawn = True
             one.has_place = keeps_place(captured)
             is_note = _is_note(captured) and not self.unfolded.conversions.is_document(path)
             one.is_shown = (captured.audience is None or is_kept_private(captured)) and not is_note
@@ -419,6 +426,9 @@ def begin_survey(
         people=people,
         typed=frozenset(paths),
         widen=request.widen,
+        withdrawn=withdrawn_from(db, request.audience)
+        if request.audience and request.audience != PRIVATE and any(is_uploaded(one / "-") for one in paths)
+        else (),
         saved=SavedFiles(db),
         retracted=None
         if request.again or not was_any_retracted(db)

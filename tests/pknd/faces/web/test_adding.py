@@ -11,6 +11,7 @@ import aiohttp
 from lxml import html
 
 from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.summaries import ListFilter
 from pknd.storage.store.sources.imports import import_roots
 from pknd.storage.store.sources.source_files import all_sources
@@ -159,6 +160,17 @@ async def test_a_zip_is_continued_and_bad_uploads_leave_nothing(
         found = await places(anna)
         assert len(found) == 3 and all(one.startswith("/shop/") for one in found)
     assert "polish" in ((await seen(anna.daemon, found[max(found)])).text or "")
+
+    # A page that was taken from the team does not come back with the next copy of its folder.
+    rules = {f"rules/{name}.md": f"# {name}\n\nOn {name}.\n" for name in ("Pay", "Keys", "Hours", "Leave")}
+    await confirm(browser, (await drop(browser, "circle=aero", rules))[0])
+    await anna.daemon.social.circles.new("board", CircleRequest())
+    for title, to in (("Pay", "board"), ("Keys", "private")):
+        moving = ReadersRequest(to, confirmed=True)
+        await anna.daemon.library.readers.change((await places(anna))[f"/rules/{title}"], moving)
+    found = await places(anna)
+    account = await confirm(browser, (await drop(browser, "circle=aero", rules))[0])
+    assert account.count("moved to other readers") == 2 and await places(anna) == found
 
     address, _ = await drop(browser, "", {"../../up.md": "# Up", "./up.md": "# Twin"})
     assert sorted(one.name for one in next(tmp_path.rglob("pkn-upload-*")).iterdir()) == ["up-2.md", "up.md"]

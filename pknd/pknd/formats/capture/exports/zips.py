@@ -39,9 +39,11 @@ _DAMAGE = (
     NotImplementedError,
     UnicodeDecodeError,
 )
-_DOCUMENT_MARKS = frozenset(
-    {"[Content_Types].xml", "_rels/.rels", "mimetype", "META-INF/container.xml", "META-INF/manifest.xml"}
+_DOCUMENT_MARKS = frozenset({"[Content_Types].xml", "mimetype"})
+_MAIN_PARTS = frozenset(
+    {"word/document.xml", "xl/workbook.xml", "ppt/presentation.xml", "content.xml", "META-INF/container.xml"}
 )
+"""Small programs leave out the marks. One of these counts too, if the suffix agrees."""
 _MARKED_SUFFIXES = (".docx", ".xlsx", ".pptx", ".odt", ".ods", ".odp", ".epub")
 _UNMARKED_SUFFIXES = (
     *(".pages", ".numbers", ".key", ".xmind", ".sketch", ".fig", ".kmz", ".cbz"),
@@ -91,7 +93,8 @@ def is_document(path: Path) -> bool:
         return not name.endswith(".zip")
     try:
         with open_zip(path, name, checked=False) as archive:
-            return not _DOCUMENT_MARKS.isdisjoint(archive.namelist())
+            marks = _DOCUMENT_MARKS | _MAIN_PARTS if name.endswith(_MARKED_SUFFIXES) else _DOCUMENT_MARKS
+            return not marks.isdisjoint(archive.namelist())
     except CaptureError:
         return name.endswith(_MARKED_SUFFIXES)
 

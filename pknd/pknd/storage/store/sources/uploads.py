@@ -1,11 +1,24 @@
-"""Removal of the paths of uploaded files, which exist only while they are imported."""
+"""Queries for uploaded files, whose paths exist only while they are imported."""
 
 from __future__ import annotations
 
 import sqlite3
 from pathlib import Path
 
+from pknd.storage.store.records.audience_changes import notice_of
 from pknd.storage.store.sources.source_files import places_below
+
+
+def withdrawn_from(db: sqlite3.Connection, audience: str) -> set[tuple[str, str]]:
+    """Collect the names and titles of items outside of an audience that were taken from earlier readers."""
+    rows = db.execute(
+        "SELECT DISTINCT old, item_state.name, item_state.title FROM moved"
+        " CROSS JOIN record ON record.rowid = moved.record CROSS JOIN item_state USING (item)"
+        " WHERE audience <> ? AND item_state.name NOT NULL",
+        (audience,),
+    ).fetchall()
+    # A notice stays behind only if no reader lost the item.
+    return {(name, title) for old, name, title in rows if notice_of(db, old) is None}
 
 
 def forget_uploaded(db: sqlite3.Connection, folder: Path) -> None:

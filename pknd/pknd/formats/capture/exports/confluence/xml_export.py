@@ -31,7 +31,7 @@ from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.capture.omissions import OmissionKind, Omissions
 from pknd.formats.capture.syntax.html_markdown import Element
 
-_SHARE = "share one with `pkn edit ITEM --to CIRCLE`"
+_SHARE = "you can share each by itself"
 _RESTRICTED = OmissionKind(
     "restricted page", "restricted pages", "kept private, with all that is attached or below", _SHARE
 )
