@@ -11,6 +11,7 @@ from collections.abc import Hashable
 from markupsafe import Markup
 
 from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.people import Trust
 from pkn_protocol.values import value_class
 from pknd.base.memo import Slot
 from pknd.faces.web.editing import may_tick
@@ -20,7 +21,7 @@ from pknd.faces.web.mentions import with_mentions
 from pknd.formats.html.compared import compared, with_wordings_compared
 from pknd.formats.html.outline import contents
 from pknd.formats.html.tasks import with_buttons
-from pknd.formats.html.wordings import FRAME, with_choices, with_remark
+from pknd.formats.html.wordings import FRAME, Version, with_choices, with_remark
 from pknd.library.links.embeds import Text, assembled
 from pknd.library.versions.unshown import unshown_in
 
@@ -51,7 +52,8 @@ async def formatted(
     text, notes = Text(item.item, item.title, markup, links_of_item(item)), list[ItemDetail]()
     text = await with_embeds(face, text, item.audience, since=since, notes=notes)
     notes.append(item)
-    key = ("formatted", written, mark, buttons, item.mentions, _key(text), *map(links_key, notes))
+    versions = await _versions(face, item) if mark and item.conflicts else ()
+    key = ("formatted", written, mark, buttons, versions, item.mentions, _key(text), *map(links_key, notes))
     slot: Slot[Formatted] = memo.slot(key, since=since)
     if slot.value is not None:
         return slot.value
@@ -59,7 +61,7 @@ async def formatted(
     def finished() -> Formatted:
         html = assembled(text, clean)
         if mark:
-            html = with_choices(with_buttons(html, written, mark), written, mark, item.item)
+            html = with_choices(with_buttons(html, written, mark), written, mark, item.item, versions)
         if item.conflicts and buttons:
             # The byline leads to the first one.
             html = with_wordings_compared(html).replace(Markup(FRAME), _FIRST_CONFLICT, 1)  # noqa: S704
@@ -77,6 +79,15 @@ async def formatted_changes(face: Face, before: ItemDetail, after: ItemDetail) -
     """
     old, new = [await formatted(face, one, has_byline=True, buttons=False) for one in (before, after)]
     return await asyncio.to_thread(compared, old.html or Markup(), new.html or Markup())
+
+
+async def _versions(face: Face, item: ItemDetail) -> tuple[Version, ...]:
+    """Read the versions that were merged into a text with conflicts."""
+    shown = [await face.services.items.show_versions([one], timeout_s=0) for one in item.shown]
+    return tuple(
+        Version("yours" if one.trust is Trust.SELF else f"{one.author_name}’s", one.text or "")
+        for one in shown
+    )
 
 
 def _key(text: Text) -> Hashable:

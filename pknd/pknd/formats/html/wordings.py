@@ -5,14 +5,21 @@ from __future__ import annotations
 import html
 import re
 from collections.abc import Callable, Sequence
+from typing import NamedTuple
 
 from markupsafe import Markup
 
-from pkn_protocol.text.conflicts import Dispute, disputes_in, named_disputes, split_lines
+from pkn_protocol.text.conflicts import BEGIN, Dispute, disputes_in, named_disputes, split_lines
 
 NOTHING = "<p><em>(nothing)</em></p>"
 FRAME, SIDE = '<div class="callout-wordings">', '<div class="callout-wording">'
 _BUTTON = Markup('<button form="tasks" formaction="/items/{}/merge" name="keep" value="{}">{}</button>')
+
+
+class Version(NamedTuple):
+    owner: str
+    """As in "Keep Bruno's" and "Keep yours"."""
+    text: str
 
 
 def frame(place: Dispute, mark: str) -> list[str]:
@@ -58,17 +65,40 @@ def with_remark(markup: str, remark: str) -> str:
     )
 
 
-def with_choices(clean: Markup, text: str, mark: str, item: str) -> Markup:
-    """Put buttons where `frame` has left room. They belong to the form "tasks"."""
+def with_choices(clean: Markup, text: str, mark: str, item: str, versions: Sequence[Version]) -> Markup:
+    """Put buttons where `frame` has left room. They belong to the form "tasks".
+
+    `versions` are those that were merged into the text.
+    """
     if f"{mark}-keep-" not in clean:
         return clean
-    places = {one.begin: (name, one) for name, one in named_disputes(split_lines(text)).items()}
+    lines = split_lines(text)
+    places = {one.begin: (name, one) for name, one in named_disputes(lines).items()}
 
     def button(room: re.Match[str]) -> str:
         if int(room[1]) not in places:
             return ""
         name, place = places[int(room[1])]
-        every = "Keep both" if len(place.wordings) == 2 else "Keep all"
-        return _BUTTON.format(item, f"{name}.{room[2]}", every if room[2] == "all" else "Keep this one")
+        wordings = ["".join(lines[at] for at in one).strip() for one in place.wordings]
+        owners = dict(enumerate(_owners(wordings, versions)))
+        if room[2] == "all":
+            kept = "both" if len(wordings) == 2 else "all"
+        else:
+            kept = owners.get(int(room[2])) or "this one"
+        return _BUTTON.format(item, f"{name}.{room[2]}", f"Keep {kept}")
 
-    return Markup(re.sub(rf'<input value="{mark}-keep-(\d+)-(\w+)"[^<>]*>', button, clean))  # noqa: S704
+    return Markup(re.sub(rf'<input value="{mark}-keep-(\d+)-(\d+|all)"[^<>]*>', button, clean))  # noqa: S704
+
+
+def _owners(wordings: Sequence[str], versions: Sequence[Version]) -> list[str | None]:
+    """Name the version that each wording comes from, where only one has its words."""
+    # A version with marks has taken over other people's wordings.
+    if len({one.owner for one in versions}) < len(versions) or any(BEGIN in one.text for one in versions):
+        return []
+    having = [[one.owner for one in versions if words and words in one.text] for words in wordings]
+    owners = [one[0] if len(one) == 1 else None for one in having]
+    others = [one.owner for one in versions if one.owner not in owners]
+    # A deletion has no words, and a shortened sentence may stand in both versions.
+    if len(versions) == len(wordings) and len(others) == 1 == owners.count(None):
+        return [one or others[0] for one in owners]
+    return owners if len(set(owners)) == len(owners) else []

@@ -139,6 +139,9 @@ async def test_a_click_settles_one_place_of_a_page_that_has_changed_meanwhile(tm
         await settle()
         _, shown = await anns.get(f"/items/{page}")
         assert "2 places have more than one wording" in shown and "=======" not in shown
+        named = dict(re.findall(r'name="keep" value="([^"]+)">Keep ([^<]+)', shown))
+        assert sorted(named.values()) == sorted(["yours", "Ben’s", "both"] * 2)
+        assert re.search("weekly((?!<button).)*<button[^>]*>Keep Ben’s", shown, re.DOTALL)
         assert "delete the marks" in (await anns.get(f"/items/{page}/edit"))[1]
         assert len(await hits(ann, "bake")) == 1
         assert {one.matching for one in (await ann.library.discovering.who(WhoRequest("bake"))).people} == {1}
