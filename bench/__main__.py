@@ -48,7 +48,7 @@ BENCHMARKS = (
     "sections",
     "retraction",
     "age",
-    "page",
+    "wiki",
 )
 
 

@@ -70,10 +70,14 @@ def wait_until_idle(node: Node) -> float:
     raise RuntimeError("the daemon does not become idle")
 
 
-def _process(node: Node) -> psutil.Process:
+def pid_of(node: Node) -> int:
     if node.process is None:
         raise RuntimeError("the daemon does not run")
-    return psutil.Process(node.process.pid)
+    return node.process.pid
+
+
+def _process(node: Node) -> psutil.Process:
+    return psutil.Process(pid_of(node))
 
 
 def client_of(node: Node) -> Client:

@@ -34,6 +34,11 @@ def _processor() -> str:
     return next(names, platform.processor())
 
 
+def free_port() -> int:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        return int(server.getsockname()[1])
+
+
 def busy_seconds() -> float:
     """Processor seconds since the machine started, of everything that runs on it."""
     # proc(5): user, nice, system, idle, iowait, irq, softirq; the rest is others' or counted twice.

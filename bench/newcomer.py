@@ -1,6 +1,7 @@
 """A newcomer's first day: from a circle's link to 10,000 notes of 2 kB, beside Syncthing with the same files.
 
-Times of pkn begin before the connection and end with all words in the index. Syncthing only copies.
+Times of pkn begin before the connection. The last ends when the newcomer's CPU time stops growing.
+Syncthing only copies.
 """
 
 from __future__ import annotations
@@ -13,8 +14,8 @@ from statistics import median
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from bench import syncthing
-from bench.daemons import ask, client_of, import_folder, wait_until_idle
+from bench import cpu, syncthing
+from bench.daemons import ask, client_of, import_folder, pid_of, wait_until_idle
 from bench.documents import notes, questions, write_folder
 from bench.report import Figure
 from pkn_protocol.control.invitations import JOIN, JoinRequest
@@ -22,8 +23,9 @@ from tests.support.harness import Node, running
 
 NOTES, NOTE_BYTES = 10_000, 2000
 ROUNDS = 3
-LIMITS = {"first answer": 0.1, "all titles and sketches": None, "all texts searchable": 1 / 3}
+LIMITS = {"first answer": 0.1, "all titles and sketches": None, "all texts searchable": None, "at rest": 0.25}
 _POLL_SECONDS, _MOST_SECONDS = 0.1, 600.0
+_REST_SECONDS = 4.0
 
 
 class FirstDay(NamedTuple):
@@ -32,6 +34,7 @@ class FirstDay(NamedTuple):
     first_answer: float
     all_records: float
     all_texts: float
+    rest: float
 
 
 def run() -> list[Figure]:
@@ -57,7 +60,7 @@ def run() -> list[Figure]:
     figures = [Figure(f"Syncthing {version}", median(copies), "s", samples=copies)] if copies else []
     for (name, limit), times in zip(LIMITS.items(), zip(*days, strict=True), strict=True):
         figures.append(Figure(name, median(times), "s", samples=times))
-        if copies and limit is not None:
+        if copies:
             figures.append(Figure(f"{name}, by Syncthing's time", median(times) / median(copies), "×", limit))
     return figures
 
@@ -78,4 +81,5 @@ def first_day(newcomer: Node, link: str, count: int, asked: Sequence[str]) -> Fi
                 raise RuntimeError("the notes did not arrive in time")
             time.sleep(_POLL_SECONDS)
         times.append(time.perf_counter() - began)
+    times.append(cpu.wait_for_rest(pid_of(newcomer), pause=_REST_SECONDS) - began)
     return FirstDay(*times)

@@ -9,7 +9,6 @@ import json
 import os
 import secrets
 import shutil
-import socket
 import subprocess
 import time
 from collections.abc import Iterator
@@ -18,6 +17,8 @@ from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
 from xml.sax.saxutils import quoteattr
+
+from bench.machine import free_port
 
 _POLL_SECONDS, _MOST_SECONDS = 0.2, 600.0
 _CONFIG = """<configuration version="36">
@@ -67,7 +68,7 @@ def seconds_to_copy(source: Path, work: Path) -> float:
 class _Daemon:
     def __init__(self, home: Path, folder: Path) -> None:
         self._home, self._folder = home, folder
-        self.port, self._api_port, self._key = _free_port(), _free_port(), secrets.token_hex()
+        self.port, self._api_port, self._key = free_port(), free_port(), secrets.token_hex()
         made = _command("generate", f"--home={home}", "--no-default-folder", "--skip-port-probing")
         self.id = made.partition("Device ID:")[2].split()[0]
 
@@ -123,8 +124,3 @@ def _plain_environment() -> dict[str, str]:
 
 def _command(*words: str) -> str:
     return subprocess.check_output(["syncthing", *words], text=True, stderr=subprocess.STDOUT)
-
-
-def _free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as server:
-        return int(server.getsockname()[1])

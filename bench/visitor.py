@@ -1,0 +1,29 @@
+"""A browser without scripts, for a server on loopback."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from urllib.parse import urlencode
+from urllib.request import HTTPCookieProcessor, ProxyHandler, Request, build_opener
+
+from lxml import html
+
+
+class Visitor:
+    def __init__(self, site: str) -> None:
+        self._site = site
+        self._opener = build_opener(ProxyHandler({}), HTTPCookieProcessor())
+
+    def load(self, path: str, fields: Mapping[str, str] | None = None, *, expecting: str = "") -> str:
+        """Get a page or send a form, and follow redirects. A page without `expecting` is an error."""
+        data = None if fields is None else urlencode(fields).encode()
+        with self._opener.open(Request(self._site + path, data)) as answer:  # noqa: S310 - on loopback
+            page: str = answer.read().decode()
+        if expecting not in page:
+            raise RuntimeError(f"{path} does not show {expecting!r}")
+        return page
+
+    def form(self, path: str, field: str) -> dict[str, str]:
+        """Return the values of the form that has a field."""
+        [form] = (one for one in html.fromstring(self.load(path)).forms if field in one.fields)
+        return dict(form.form_values())

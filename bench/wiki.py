@@ -1,0 +1,237 @@
+"""A team's wiki of real pages, beside MediaWiki with the same pages and warm caches.
+
+`PKN_BENCH_WIKI` names a folder of interlinked Markdown pages. Anna imports it, and Bruno reads and writes.
+A figure is the CPU time of his daemon and its children from the browser's first request until they rest.
+`PKN_BENCH_KEEP` names a folder that keeps both wikis for the next run. `PKN_BENCH_ROWS` is a pattern for rows.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import secrets
+import shutil
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
+from pathlib import Path
+from statistics import median
+from tempfile import TemporaryDirectory
+from typing import NamedTuple
+from urllib.parse import quote
+
+from bench import cpu, mediawiki
+from bench.daemons import pid_of
+from bench.report import Figure
+from bench.visitor import Visitor
+from bench.wiki_pages import INDEX, LINKS, Pages
+from pkn_protocol.control.invitations import JOIN, JoinRequest
+from pkn_protocol.control.work import IMPORT, ImportRequest
+from pkn_protocol.records.ids import cid_text
+from tests.support.harness import Node, running, wait_for
+
+READING, WRITING = 0.5, 1.0
+_WARMING, _ROUNDS = 2, 7
+_PAUSE_SECONDS = {READING: 0.1, WRITING: 0.5}
+_TEXTS = "SELECT count(*) FROM whole_document JOIN record ON record.rowid = doc WHERE audience <> 'private'"
+
+Request = Callable[[], object]
+
+
+class Pkn:
+    """The requests of a user of pkn. Each method prepares one, and returns it."""
+
+    def __init__(self, node: Node, items: dict[str, str]) -> None:
+        site, entrance, token = node.pkn("web", "--no-browser")["url"].partition("/enter/")
+        self._visitor, self._items = Visitor(site), items
+        self._visitor.load(entrance + token)
+
+    def front(self) -> Request:
+        return self._get("/circle?name=team", 'href="/items/')
+
+    def folder(self, path: str) -> Request:
+        return self._get(f"/folder?circle=team&path=/{quote(path)}", 'href="/items/')
+
+    def view(self, page: str) -> Request:
+        # A text that took too long to render has no anchors.
+        return self._get(f"/items/{self._items[page]}", ' id="text-')
+
+    def search(self, words: str) -> Request:
+        return self._get(f"/search?q={quote(words)}", "<mark")
+
+    def editor(self, page: str) -> Request:
+        return self._get(f"/items/{self._items[page]}/edit", 'name="text"')
+
+    def preview(self, page: str) -> Request:
+        return self._send(page, "/preview")
+
+    def save(self, page: str) -> Request:
+        return self._send(page, None)
+
+    def _get(self, path: str, expecting: str) -> Request:
+        return partial(self._visitor.load, path, expecting=expecting)
+
+    def _send(self, page: str, action: str | None) -> Request:
+        editor = f"/items/{self._items[page]}/edit"
+        fields = self._visitor.form(editor, "base")
+        fields["text"], shown = _edited(fields["text"].removeprefix("\n"))
+        return partial(self._visitor.load, action or editor, fields, expecting=shown)
+
+
+class MediaWiki:
+    """The same requests of a user of MediaWiki."""
+
+    def __init__(self, visitor: Visitor) -> None:
+        self._visitor = visitor
+
+    def front(self) -> Request:
+        return self.view("Main_Page")
+
+    def folder(self, path: str) -> Request:
+        return self._get(f"Special:PrefixIndex&prefix={quote(path)}", "mw-prefixindex-list")
+
+    def view(self, page: str) -> Request:
+        return self._get(_title(page), "Saved in parser cache")
+
+    def search(self, words: str) -> Request:
+        return self._get(f"Special:Search&fulltext=1&search={quote(words)}", "mw-search-result-heading")
+
+    def editor(self, page: str) -> Request:
+        return self._get(f"{_title(page)}&action=edit", "wpTextbox1")
+
+    def preview(self, page: str) -> Request:
+        return self._send(page, "wpPreview")
+
+    def save(self, page: str) -> Request:
+        return self._send(page, "wpSave")
+
+    def _get(self, title: str, expecting: str) -> Request:
+        return partial(self._visitor.load, f"/index.php?title={title}", expecting=expecting)
+
+    def _send(self, page: str, button: str) -> Request:
+        address = f"/index.php?title={_title(page)}&action="
+        fields = self._visitor.form(f"{address}edit", "wpTextbox1") | {button: "1"}
+        fields["wpTextbox1"], shown = _edited(fields["wpTextbox1"])
+        return partial(self._visitor.load, f"{address}submit", fields, expecting=shown)
+
+
+class Row(NamedTuple):
+    name: str
+    limit: float
+    prepare: Callable[[Pkn | MediaWiki, int], Request]
+    """Gets a wiki and the number of the round."""
+
+
+def run() -> list[Figure]:
+    named, missing = os.environ.get("PKN_BENCH_WIKI"), mediawiki.missing()
+    if not named or missing:
+        why = f"not installed: {', '.join(missing)}" if missing else "PKN_BENCH_WIKI names no folder"
+        print(f"skipped ({why}) …", end=" ", flush=True)
+        return []
+    with TemporaryDirectory(prefix="pkn-bench-") as temporary:
+        work = Path(os.environ.get("PKN_BENCH_KEEP") or temporary).resolve()
+        pages = Pages(Path(named))
+        _once(work / "pages", pages.copy_to)
+        _once(work / "mediawiki", lambda home: mediawiki.install(home, work / "pages", [*pages.texts, INDEX]))
+        _once(work / "pkn", lambda folder: _found_team(folder, work / "pages"))
+        with _team(work) as (ours, bruno, anna), mediawiki.serving(work / "mediawiki") as (visitor, php):
+            rows = [row for row in _rows(pages) if re.search(os.environ.get("PKN_BENCH_ROWS", ""), row.name)]
+            theirs = MediaWiki(visitor)
+            return [one for row in rows for one in _compare(row, ours, (bruno, anna), theirs, php)]
+
+
+def _rows(pages: Pages) -> list[Row]:
+    def of_page(name: str, limit: float, act: str, page: str) -> Row:
+        return Row(f"{name} {pages.size(page)}", limit, lambda wiki, _: getattr(wiki, act)(page))
+
+    def after_edit(name: str, page: str) -> Row:
+        def prepare(wiki: Pkn | MediaWiki, _: int) -> Request:
+            wiki.view(page)()
+            wiki.save(pages.nearest(1_000))()
+            return wiki.view(page)
+
+        return Row(f"{name} after another page was saved", READING, prepare)
+
+    edited, (linked, backlinks) = pages.nearest(18_000), pages.most_linked()
+    long = pages.nearest(157_000)
+    viewed = dict.fromkeys([pages.nearest(3_000), pages.nearest(50_000), long, pages.longest()])
+    words, phrases = pages.questions(_WARMING + _ROUNDS)
+    return [
+        Row("front page", READING, lambda wiki, _: wiki.front()),
+        Row("folder", READING, lambda wiki, _: wiki.folder(pages.largest_folder())),
+        *(of_page("text of", READING, "view", page) for page in viewed),
+        of_page(f"text with {backlinks} backlinks,", READING, "view", linked),
+        after_edit(f"text of {pages.size(long)}", long),
+        after_edit("text with backlinks", linked),
+        Row("search for two words", READING, lambda wiki, turn: wiki.search(words[turn])),
+        Row("search for a phrase", READING, lambda wiki, turn: wiki.search(phrases[turn])),
+        of_page("editor,", READING, "editor", edited),
+        of_page("preview,", WRITING, "preview", edited),
+        of_page("saving and viewing", WRITING, "save", edited),
+        of_page(f"saving and viewing {min(LINKS, len(pages.texts))} links,", WRITING, "save", INDEX),
+    ]
+
+
+def _compare(row: Row, ours: Pkn, daemons: tuple[int, int], theirs: MediaWiki, php: int) -> list[Figure]:
+    """Let both wikis take turns. The first rounds fill the caches."""
+    pause = _PAUSE_SECONDS[row.limit]
+    rounds = [
+        (*_ms(row.prepare(ours, turn), daemons, pause), *_ms(row.prepare(theirs, turn), (php,), pause))
+        for turn in range(_WARMING + _ROUNDS)
+    ]
+    own, colleague, other = zip(*rounds[_WARMING:], strict=True)
+    details = {"a colleague's daemon, ms": median(colleague), "MediaWiki, ms": other}
+    return [
+        Figure(row.name, median(own), "ms", samples=own, details=details),
+        Figure(f"… by MediaWiki's {median(other):.0f} ms", median(own) / median(other), "×", row.limit),
+    ]
+
+
+def _ms(request: Request, pids: tuple[int, ...], pause: float) -> list[float]:
+    cpu.wait_for_rest(*pids, pause=_PAUSE_SECONDS[READING])
+    before = list(map(cpu.seconds_of, pids))
+    request()
+    cpu.wait_for_rest(*pids, pause=pause)
+    return [(cpu.seconds_of(pid) - used) * 1000 for pid, used in zip(pids, before, strict=True)]
+
+
+def _edited(text: str) -> tuple[str, str]:
+    """Give a text a new last paragraph. Also returns how that looks once it is rendered."""
+    line = f"Checked in round {secrets.randbelow(10**9)}."
+    return text.partition("\n\nChecked in round ")[0].rstrip() + f"\n\n{line}\n", f"<p>{line}"
+
+
+def _title(page: str) -> str:
+    return quote((page[0].upper() + page[1:]).replace(" ", "_"))
+
+
+def _once(folder: Path, make: Callable[[Path], object]) -> None:
+    done = folder.with_suffix(".done")
+    if not done.exists():
+        shutil.rmtree(folder, ignore_errors=True)
+        make(folder)
+        done.touch()
+
+
+def _found_team(folder: Path, pages: Path) -> None:
+    anna, bruno = Node("Anna", folder), Node("Bruno", folder)
+    with running(anna, bruno):
+        anna.pkn("circle", "new", "team")
+        anna.control.call(IMPORT, ImportRequest((str(pages),), "team", pages=True))
+        bruno.control.call(JOIN, JoinRequest(anna.pkn("invite", "--circle", "team")["invitation"]))
+        wait_for("all texts", lambda: bruno.asked_of_disk(_TEXTS) >= anna.asked_of_disk(_TEXTS), seconds=900)
+        cpu.wait_for_rest(pid_of(anna), pid_of(bruno), pause=3)
+
+
+@contextmanager
+def _team(work: Path) -> Iterator[tuple[Pkn, int, int]]:
+    """Run both daemons. Yields Bruno's browser, and the ids of his process and of Anna's."""
+    anna, bruno = Node("Anna", work / "pkn"), Node("Bruno", work / "pkn")
+    with running(anna, bruno):
+        bruno.connect(anna)
+        items = {
+            Path(path.decode()).relative_to(work / "pages").with_suffix("").as_posix(): cid_text(item)
+            for item, path in anna.asked_of_disk("SELECT item, path FROM source")
+            if path.endswith(b".md")
+        }
+        yield Pkn(bruno, items), pid_of(bruno), pid_of(anna)
