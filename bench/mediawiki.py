@@ -1,4 +1,4 @@
-"""Debian's MediaWiki as a measure: SQLite, opcache and APCu under `php -S` on loopback, with a user logged in.
+"""Debian's MediaWiki as a measure: SQLite, opcache and APCu under `php -S` on loopback, logged in.
 
 It sends no requests of its own. It has no extensions, and never runs its deferred jobs.
 """

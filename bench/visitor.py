@@ -17,7 +17,7 @@ class Visitor:
     def load(self, path: str, fields: Mapping[str, str] | None = None, *, expecting: str = "") -> str:
         """Get a page or send a form, and follow redirects. A page without `expecting` is an error."""
         data = None if fields is None else urlencode(fields).encode()
-        with self._opener.open(Request(self._site + path, data)) as answer:  # noqa: S310 - on loopback
+        with self._opener.open(Request(self._site + path, data)) as answer:
             page: str = answer.read().decode()
         if expecting not in page:
             raise RuntimeError(f"{path} does not show {expecting!r}")

@@ -2,7 +2,7 @@
 
 `PKN_BENCH_WIKI` names a folder of interlinked Markdown pages. Anna imports it, and Bruno reads and writes.
 A figure is the CPU time of his daemon and its children from the browser's first request until they rest.
-`PKN_BENCH_KEEP` names a folder that keeps both wikis for the next run. `PKN_BENCH_ROWS` is a pattern for rows.
+`PKN_BENCH_KEEP` names a folder that keeps both wikis for the next run. `PKN_BENCH_ROWS` selects rows.
 """
 
 from __future__ import annotations
