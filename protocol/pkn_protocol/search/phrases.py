@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from unicodedata import normalize
 
@@ -31,6 +31,20 @@ def _has(text: str, phrases: Phrases, *, all_of_them: bool) -> bool:
     letters, enough = _latin_letters(text), all if all_of_them else any
     if not enough(_may_have(letters, phrase) for phrase in phrases):
         return False
+    # Most others have it letter for letter, and then its line is enough to read.
+    lines = (_line_with(text, phrase) for phrase in phrases)
+    if enough(_read(part, [phrase], all) for part, phrase in zip(lines, phrases, strict=True)):
+        return True
+    return _read(text, phrases, enough)
+
+
+def _line_with(text: str, phrase: Sequence[str]) -> str:
+    """Return the first line that has a phrase's words with single spaces between them, or nothing."""
+    at = text.lower().find(" ".join(phrase))
+    return "" if at < 0 else text[text.rfind("\n", 0, at) + 1 :].partition("\n")[0]
+
+
+def _read(text: str, phrases: Phrases, enough: Callable[[Iterable[bool]], bool]) -> bool:
     joined = _joined(plain_words(text))
     # Peers who do not tell C# from C ask for the phrase with a C.
     by_others = joined
@@ -43,12 +57,10 @@ def _has(text: str, phrases: Phrases, *, all_of_them: bool) -> bool:
 
 def _latin_letters(text: str) -> bytes:
     """Reduce a text to the letters a to z, without accents and spaces."""
-    if text.isascii():
-        plain = text.lower()
-    else:
-        pieces = (text[at : at + _NORMALISED_CHARS] for at in range(0, len(text), _NORMALISED_CHARS))
-        plain = "".join([normalize("NFKD", piece).casefold() for piece in pieces])
-    return plain.encode("ascii", "ignore").translate(None, _NO_LETTERS)
+    if not text.isascii():
+        pieces = [text[at : at + _NORMALISED_CHARS] for at in range(0, len(text), _NORMALISED_CHARS)]
+        text = "".join([one if one.isascii() else normalize("NFKD", one).casefold() for one in pieces])
+    return text.encode("ascii", "ignore").lower().translate(None, _NO_LETTERS)
 
 
 def _may_have(letters: bytes, phrase: Sequence[str]) -> bool:

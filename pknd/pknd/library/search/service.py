@@ -27,7 +27,7 @@ from pknd.base.services import QueryUpdate
 from pknd.library.reading.summaries import Holders
 from pknd.library.search.comments import with_commented
 from pknd.library.search.compounds import with_parted
-from pknd.library.search.full_texts import scored_by_texts
+from pknd.library.search.full_texts import MOST_READ, scored_by_texts
 from pknd.library.search.hints import hint_for, is_poor, typed_filters
 from pknd.library.search.local import local_query, statistics_of, told_statistics
 from pknd.library.search.meaning.service import Meaning
@@ -54,8 +54,8 @@ from pknd.storage.store.index.index import IndexReader, query_languages
 
 _MORE_THAN_SHOWN = 4
 """Matches are looked at for each that is shown: several may be one text."""
-_MOST_SPARE = 60
-"""… but at first only so many more than are shown …"""
+_MOST_SPARE, _MOST_SPARE_BY_MEANING = MOST_READ, 60
+"""… but at first only as many more as may fall behind when they are scored again …"""
 _MOST_MATCHES = 4000
 """… and where most of them are, so many at most."""
 _FEW_MATCHES = 100
@@ -179,7 +179,8 @@ class Queries:
         arriving = self._are_items_arriving()
         # What is read for the score is shown too, and sketches that were compared are compared again.
         text_of, variants = once_read(self._text_of), Variants()
-        limit = min(request.limit * _MORE_THAN_SHOWN, request.limit + _MOST_SPARE)
+        spare = _MOST_SPARE if question is None else _MOST_SPARE_BY_MEANING
+        limit = min(request.limit * _MORE_THAN_SHOWN, request.limit + spare)
 
         def suffices(found: Findings, groups: Sequence[VariantGroup]) -> bool:
             return len(groups) >= request.limit or len(found.held) < limit or limit >= _MOST_MATCHES
@@ -200,7 +201,7 @@ class Queries:
             if suffices(found, await found.grouped(view, request)):
                 return found, shown
             # Copies of a few texts must not keep all others out.
-            limit *= _MORE_THAN_SHOWN
+            limit = min(limit * _MORE_THAN_SHOWN, _MOST_MATCHES)
 
     def _find(
         self,
