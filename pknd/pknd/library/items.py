@@ -488,10 +488,11 @@ class Items:
     ) -> Published:
         """Build the API reply that describes a newly published record, with warnings for the user."""
         item, audience = record.body, record.audience or PUBLIC
+        connections = Connections(self.memo, self._env.store.changes, self._people.view)
 
         def work(db: sqlite3.Connection) -> tuple[str, ...]:
             found = said if isinstance(said, tuple) else said(db)
-            found += () if unchanged else self.links.warnings(db, record)
+            found += () if unchanged else self.links.warnings(db, record, connections)
             found += () if record.item is None else note_on_others(db, self._env.store.files, record)
             return found if unchanged else found + self.mentions.warnings_on(db, record)
 

@@ -60,7 +60,7 @@ def link_key(href: str) -> bytes:
     if href.startswith("[[") and href.endswith("]]"):
         plain = "[[" + href[2:-2].replace("\\|", "|").strip() + "]]"
     else:
-        plain = unquote(_ANCHOR.sub(r"\1", href))
+        plain = unquote(_ANCHOR.sub(r"\1", href) if "#" in href else href)
     return blake2b(plain.encode("utf-8", "replace"), digest_size=KEY_BYTES).digest()
 
 

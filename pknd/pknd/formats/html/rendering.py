@@ -77,6 +77,7 @@ _LAST_ATTRIBUTES = re.compile(
     r"\{:? ?(?:\.[\w-]|(?<= )#\w|(?:style|class|title|data-[\w-]+)=\")[^{}\n]{0,200}\}$"
 )
 _SCROLLING = f'<div class="{WIDE}" tabindex="0">'
+_CODE_FORMATTER = HtmlFormatter(nowrap=True, classprefix=CODE)
 
 
 def markdown_html(text: str, title: str = "", tasks: str = "") -> str:
@@ -115,7 +116,7 @@ def _coloured(code: str, language: str | None) -> str:
             lexer = get_lexer_by_name(language, stripnl=False)
         except ClassNotFound:
             return html.escape(code)
-        return str(highlight(code, lexer, HtmlFormatter(nowrap=True, classprefix=CODE)))
+        return str(highlight(code, lexer, _CODE_FORMATTER))
     return html.escape(code)
 
 
@@ -203,7 +204,9 @@ def _variables(state: StateInline, silent: bool) -> bool:
 def _emoji(state: StateCore) -> None:
     """Replace GitHub's short names such as `:tada:`, but not in addresses. Icons of MkDocs are left out."""
     for token in (one for text in state.tokens for one in text.children or ()):
-        if token.type == "text" and "://" not in token.content and _SHORT_NAMES.search(token.content):
+        if token.type != "text" or ":" not in token.content:
+            continue
+        if "://" not in token.content and _SHORT_NAMES.search(token.content):
             # Its tables take longer to load than most texts to render.
             from emoji import emojize
 
@@ -226,13 +229,15 @@ def _stated_anchors(state: StateCore) -> None:
     """Read `{#name}` behind a heading, and Obsidian's `^name` behind a paragraph."""
     for start, text in pairwise(state.tokens):
         pattern = _HEADING_ID if start.type == "heading_open" else _BLOCK_ID
-        if text.type == "inline" and (found := pattern.search(text.content)):
+        if text.type != "inline" or ("^" not in text.content and "{" not in text.content):
+            continue
+        if found := pattern.search(text.content):
             text.content = text.content[: found.start()].rstrip()
             if start.hidden:
                 text.content += f'<span id="{found[1]}"></span>'
             else:
                 start.attrs["id"] = found[1]
-        elif text.type == "inline" and (found := _LAST_ATTRIBUTES.search(text.content[-_NEAR_END:])):
+        elif found := _LAST_ATTRIBUTES.search(text.content[-_NEAR_END:]):
             # Classes of a site's theme, on a line of their own or behind a heading.
             is_dropped = not found["space"] or start.type == "heading_open"
             text.content = text.content.removesuffix(found[0] if is_dropped else "")

@@ -14,10 +14,11 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.links.resolved import described_targets
 from pknd.library.links.reused_titles import renew_links
-from pknd.library.links.tables import comment_targets, draft_targets, missing_in, next_targets, targets_in
+from pknd.library.links.tables import comment_targets, draft_targets, missing_in, next_targets
 from pknd.library.links.targets import local_hrefs
 from pknd.library.links.titles import Origin, Titles, origin_in
 from pknd.library.links.warnings import link_warnings
+from pknd.library.reading.connections import Connections
 from pknd.library.references import find_item
 from pknd.social.trust.audiences import find_audience, readers_in_words
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -119,14 +120,14 @@ class Linking:
 
         return await self._store.read(work) if comments else {}
 
-    def warnings(self, db: sqlite3.Connection, record: Record) -> tuple[str, ...]:
+    def warnings(self, db: sqlite3.Connection, record: Record, connections: Connections) -> tuple[str, ...]:
         """Return warnings about links in a just-published text that will not work for its readers."""
         if not isinstance(record.body, Item) or not (record.body.links or record.body.targets):
             return ()
         held = get(db, record.id)
-        text = (held and read_text(db, self._store.files, held, most=SHOWN_TEXT_BYTES)) or ""
-        targets = targets_in(db, record, text)
-        missing = missing_in(db, record, text, targets)
+        text = None if held is None else read_text(db, self._store.files, held, most=SHOWN_TEXT_BYTES)
+        targets = connections.targets(db, record, text)
+        missing = missing_in(db, record, text or "", targets)
         return link_warnings(db, self._people.view, origin_in(db, record), targets.values(), missing)
 
     def _origin(

@@ -36,9 +36,9 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.records.audience_changes import later_items, present_id
 from pknd.storage.store.records.distinct import distinct_rows
 from pknd.storage.store.records.item_names import NAMED
-from pknd.storage.store.records.links import linked_ids, target_item
+from pknd.storage.store.records.links import linked_ids, target_items
 from pknd.storage.store.records.lookup import VISIBLE, decoded, get
-from pknd.storage.store.records.states import OF_ITEM, state_of
+from pknd.storage.store.records.states import OF_FOUND_ITEMS, state_of
 from pknd.storage.store.records.version_list import number_of
 from pknd.storage.store.rows import select_found
 from pknd.storage.store.sources.source_files import path_of, source_at
@@ -63,15 +63,14 @@ def targets_in(db: sqlite3.Connection, record: Record, text: str) -> dict[str, C
     hrefs = local_hrefs(links_of(text))
     found = _for_any_reader(db, record, hrefs)
     table = _table(db, record) if hrefs else {}
-    if unstated := [href for href in hrefs if link_key(href) not in table and named_item(href) is None]:
+    entries = {href: table.get(link_key(href)) for href in hrefs}
+    if unstated := [href for href in hrefs if entries[href] is None and named_item(href) is None]:
         is_full = TRUNCATED in table or (not table and len(item.links) == limits.LINKS)
         if is_full:
             found = _by_namesakes(db, record, unstated) | found
         if not table:
             found |= _by_own_files(db, record, unstated)
-    if by_name := [
-        href for href in hrefs if _goes_by_name(db, href, found.get(href), table.get(link_key(href)))
-    ]:
+    if by_name := [href for href in hrefs if _goes_by_name(db, href, found.get(href), entries[href])]:
         titles = Titles(db, origin_in(db, record))
         found |= {href: meant.item for href in by_name if (meant := titles.find(href))}
     found |= _live_namesakes(db, found, lambda: Titles(db, origin_in(db, record)))
@@ -204,7 +203,8 @@ def _kept_targets(
     if guesses and TRUNCATED in table:
         resolved = _by_namesakes(db, record, [href for href in rest if href not in kept]) | resolved
     kept |= {href: resolved[href] for href in rest if href in resolved}
-    kept = {href: one for href, one in kept.items() if not _is_deleted(db, one)}
+    deleted = _deleted(db, kept.values())
+    kept = {href: one for href, one in kept.items() if one not in deleted}
     if waiting := [href for href, one in kept.items() if is_open(one) and one != NOWHERE]:
         # From the folder that the text is about to leave.
         titles = Titles(db, origin_in(db, record))
@@ -251,9 +251,10 @@ def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
 
 def current_items(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, Item]:
     """Read the current version of each of these items that is stored."""
-    newest = f"SELECT block FROM {OF_ITEM} AND live"  # noqa: S608
-    rows = ((cid, db.execute(newest, (cid,)).fetchone()) for cid in ids)
-    return {cid: body for cid, row in rows if row and isinstance(body := decoded(row[0]).body, Item)}
+    wanted = [(cid,) for cid in ids]
+    blocks = dict(select_found(db, f"SELECT column1, block FROM {OF_FOUND_ITEMS} AND live", wanted))  # noqa: S608
+    bodies = ((cid, decoded(blocks[cid]).body) for (cid,) in wanted if cid in blocks)
+    return {cid: body for cid, body in bodies if isinstance(body, Item)}
 
 
 def is_trashed(db: sqlite3.Connection, item: Cid) -> bool:
@@ -274,11 +275,13 @@ def _live_namesakes(
 def _for_any_reader(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> dict[str, Cid]:
     table = _table(db, record) if hrefs else {}
     found: dict[str, Cid | None] = {}
+    entries = {href: table[key] for href in hrefs if (key := link_key(href)) in table}
+    items = target_items(db, record, entries.values())
     for href in hrefs:
         if (item := named_item(href)) is not None:
             found[href] = present_id(db, item)
-        elif (target := table.get(link_key(href))) is not None:
-            found[href] = target_item(db, record, target)
+        elif href in entries:
+            found[href] = items.get(entries[href])
     if unstated := [href for href in hrefs if href not in found]:
         stated = {path_in(href): item for href, item in found.items()}
         guesses = guessed(hrefs, current_items(db, linked_ids(db, record)), in_order=not table)
@@ -348,12 +351,14 @@ def _goes_by_name(db: sqlite3.Connection, href: str, item: Cid | None, stated: b
     if target != NOWHERE and is_open(target):
         return True
     # A link that already names its item waits for that item to arrive.
-    return bool(_page_links([href])) and (target == NOWHERE or _is_deleted(db, target))
+    return bool(_page_links([href])) and (target == NOWHERE or bool(_deleted(db, [target])))
 
 
-def _is_deleted(db: sqlite3.Connection, target: bytes) -> bool:
-    deleted = "SELECT 1 FROM retracted WHERE item BETWEEN ? AND ? AND owner"
-    return db.execute(deleted, short_id_range(ShortId(_short(target)))).fetchone() is not None
+def _deleted(db: sqlite3.Connection, targets: Iterable[bytes]) -> set[bytes]:
+    """Pick the targets whose items their owners have deleted."""
+    query = "SELECT column1 FROM found CROSS JOIN retracted ON item BETWEEN column2 AND column3 WHERE owner"
+    rows = [(one, *short_id_range(ShortId(_short(one)))) for one in targets]
+    return {one for (one,) in select_found(db, query, rows)}
 
 
 def _is_of_other_circle(db: sqlite3.Connection, target: bytes, origin: Origin) -> bool:

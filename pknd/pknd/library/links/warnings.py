@@ -15,7 +15,8 @@ from pknd.library.links.titles import Origin, name_in_link, origin_in
 from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.states import OF_FOUND_ITEMS, state_of
+from pknd.storage.store.rows import select_found
 
 _MOST_NAMED = 5
 
@@ -26,7 +27,13 @@ def link_warnings(
     """Return warnings about links to missing pages, and to items that some readers cannot open."""
     narrower: dict[str, list[str]] = {}
     trashed = []
-    for state in (state_of(db, cid) for cid in dict.fromkeys(targets)):
+    linked = dict.fromkeys(targets)
+    if name_in(origin.audience) is not None:
+        # Most links stay within the circle, and an index page has hundreds.
+        beside = f"SELECT column1 FROM {OF_FOUND_ITEMS} AND live AND audience = ?"  # noqa: S608
+        for (cid,) in select_found(db, beside, [(cid,) for cid in linked], origin.audience):
+            del linked[cid]
+    for state in (state_of(db, cid) for cid in linked):
         if state.is_trashed:
             trashed.append(state.wording.title)
         elif state.heads and (only := _fewer(view, origin, state)):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from itertools import islice
 
 from pkn_protocol.pages.rules import MOVED, is_notice
@@ -12,7 +12,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.distinct import distinct_rows
-from pknd.storage.store.rows import insert_rows
+from pknd.storage.store.rows import insert_rows, select_found
 from pknd.storage.store.settings import get_setting, put_setting
 
 MAY_BE_NOTICE = f"instr(block, x'65{MOVED.encode().hex()}f5')"
@@ -40,6 +40,13 @@ def new_item_of(db: sqlite3.Connection, old: Cid) -> Cid | None:
 
 def present_id(db: sqlite3.Connection, item: Cid) -> Cid:
     return new_item_of(db, item) or item
+
+
+def present_ids(db: sqlite3.Connection, items: Iterable[Cid]) -> dict[Cid, Cid]:
+    """Map ids to their `present_id`. Few are named by a later item, and one query finds those."""
+    found = {item: item for item in items}
+    named = "SELECT column1 FROM found WHERE EXISTS (SELECT 1 FROM moved WHERE old = column1)"
+    return found | {old: present_id(db, old) for (old,) in select_found(db, named, [(one,) for one in found])}
 
 
 def new_item_within(db: sqlite3.Connection, low: bytes, high: bytes) -> Cid | None:

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 
 from pkn_protocol.records.ids import Cid, ShortId, short_id, short_id_range
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.targets import ITSELF, NOWHERE, unpack_targets
-from pknd.storage.store.records.audience_changes import new_item_within, present_id
+from pknd.storage.store.records.audience_changes import new_item_within, present_id, present_ids
 from pknd.storage.store.records.distinct import distinct_records, distinct_rows
-from pknd.storage.store.rows import insert_rows
+from pknd.storage.store.rows import insert_rows, select_found
 
 _NAMES = (
     "SELECT substr(?1, 5, 8) AS name, author, id = item AS is_proven"  # noqa: S608
@@ -44,33 +44,44 @@ def linked_ids(db: sqlite3.Connection, record: Record) -> tuple[Cid, ...]:
     """List the items that a record links to: its `links`, and the other `targets` that are held."""
     if not isinstance(item := record.body, Item):
         return ()
-    found = (target_item(db, record, target) for target in _further(item))
-    return tuple(dict.fromkeys((*(present_id(db, cid) for cid in item.links), *filter(None, found))))
+    further = _further(item)
+    stated, found = present_ids(db, item.links), target_items(db, record, further)
+    return tuple(dict.fromkeys((*stated.values(), *filter(None, map(found.get, further)))))
 
 
-def target_item(db: sqlite3.Connection, record: Record, target: bytes) -> Cid | None:
-    """Find the item that a short id or a handle in a record's table means."""
-    if target == NOWHERE:
-        return None
-    if target == ITSELF:
-        return record.item_id
-    low, high = short_id_range(ShortId(target))
+def target_items(db: sqlite3.Connection, record: Record, targets: Iterable[bytes]) -> dict[bytes, Cid]:
+    """Find the items that short ids or handles in a record's table mean."""
+    ranges = {one: short_id_range(ShortId(one)) for one in targets if one not in (NOWHERE, ITSELF)}
+    found: dict[bytes, Cid] = {}
     for cid in record.body.links if isinstance(record.body, Item) else ():
-        if low <= cid <= high:
-            return present_id(db, cid)
-    first = "SELECT item FROM record WHERE id BETWEEN ? AND ? AND +id = +item AND +shown"
-    row = db.execute(first, (low, high)).fetchone()
-    if row is None:
-        # Anybody can copy a handle, or sign a later version of an item whose id they made up.
-        row = db.execute(
-            "SELECT item FROM record NOT INDEXED WHERE rowid IN (SELECT record FROM handle WHERE handle = ?1"  # noqa: S608
-            " UNION SELECT record FROM version WHERE item BETWEEN ?2 AND ?3 AND is_distinct)"
-            f" AND shown AND author IN (SELECT author FROM {distinct_records('?4')}"
-            " AND shown AND kind IN (?5, 'page'))"
-            " ORDER BY author <> ?6, author IS NOT (SELECT author FROM record WHERE id = ?4), time, id"
-            " LIMIT 1",
-            (target, low, high, record.item_id, record.kind, record.author),
-        ).fetchone()
+        if (ends := ranges.get(short_id(cid))) and ends[0] <= cid <= ends[1]:
+            found.setdefault(short_id(cid), cid)
+    firsts = select_found(
+        db,
+        "SELECT item FROM found CROSS JOIN record ON id BETWEEN column1 AND column2"
+        " WHERE +id = +item AND +shown",
+        [ends for one, ends in ranges.items() if one not in found],
+    )
+    for (item,) in firsts:
+        found.setdefault(short_id(item), item)
+    present = present_ids(db, found.values())
+    others = {one: item for one in ranges.keys() - found.keys() if (item := _other_item(db, record, one))}
+    return {ITSELF: record.item_id} | {one: present[item] for one, item in found.items()} | others
+
+
+def _other_item(db: sqlite3.Connection, record: Record, target: bytes) -> Cid | None:
+    """Find the item of a handle, or of a short id whose first version is not held."""
+    low, high = short_id_range(ShortId(target))
+    # Anybody can copy a handle, or sign a later version of an item whose id they made up.
+    row = db.execute(
+        "SELECT item FROM record NOT INDEXED WHERE rowid IN (SELECT record FROM handle WHERE handle = ?1"  # noqa: S608
+        " UNION SELECT record FROM version WHERE item BETWEEN ?2 AND ?3 AND is_distinct)"
+        f" AND shown AND author IN (SELECT author FROM {distinct_records('?4')}"
+        " AND shown AND kind IN (?5, 'page'))"
+        " ORDER BY author <> ?6, author IS NOT (SELECT author FROM record WHERE id = ?4), time, id"
+        " LIMIT 1",
+        (target, low, high, record.item_id, record.kind, record.author),
+    ).fetchone()
     return new_item_within(db, low, high) if row is None else present_id(db, row[0])
 
 

@@ -13,6 +13,8 @@ from pknd.storage.store.records.lookup import COLUMNS, Held, decoded, held_of_ro
 
 OF_ITEM = "item_state CROSS JOIN record ON record.rowid = item_state.record WHERE item_state.item = ?"
 """SQL for an item's row, with the record that stands for it."""
+OF_FOUND_ITEMS = f"found CROSS JOIN {OF_ITEM.replace('?', 'column1')}"
+"""The same for many items, in `select_found`."""
 
 
 def state_of(db: sqlite3.Connection, item: Cid) -> ItemState:
