@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache
 from unicodedata import normalize
@@ -11,7 +12,7 @@ from pkn_protocol.text.asked import plain_words
 from pkn_protocol.text.forms import TOLD_APART, without_points
 
 Phrases = Sequence[Sequence[str]]
-_NO_LETTERS = bytes(code for code in range(128) if not chr(code).isalpha())
+_LETTERS = re.compile(rb"[a-z]+")
 _NORMALISED_CHARS = 256
 """Normalisation sorts consecutive combining marks in quadratic time, so it runs in pieces."""
 
@@ -28,7 +29,7 @@ def has_any_phrase(text: str, phrases: Phrases) -> bool:
 
 def _has(text: str, phrases: Phrases, *, all_of_them: bool) -> bool:
     # Most texts with a phrase's words lack the phrase. Their letters show that without tokenising.
-    letters, enough = _latin_letters(text), all if all_of_them else any
+    letters, enough = _in_ascii(text), all if all_of_them else any
     if not enough(_may_have(letters, phrase) for phrase in phrases):
         return False
     # Most others have it letter for letter, and then its line is enough to read.
@@ -55,17 +56,19 @@ def _read(text: str, phrases: Phrases, enough: Callable[[Iterable[bool]], bool])
     return enough(found)
 
 
-def _latin_letters(text: str) -> bytes:
-    """Reduce a text to the letters a to z, without accents and spaces."""
+def _in_ascii(text: str) -> bytes:
+    """Reduce a text to ASCII in small letters, without accents."""
     if not text.isascii():
         pieces = [text[at : at + _NORMALISED_CHARS] for at in range(0, len(text), _NORMALISED_CHARS)]
         text = "".join([one if one.isascii() else normalize("NFKD", one).casefold() for one in pieces])
-    return text.encode("ascii", "ignore").lower().translate(None, _NO_LETTERS)
+    return text.encode("ascii", "ignore").lower()
 
 
 def _may_have(letters: bytes, phrase: Sequence[str]) -> bool:
-    """Tell whether a text's `_latin_letters` allow a phrase. A truncated word always passes."""
-    return _latin_letters("".join(phrase)) in letters or any(len(word) >= WORD_CHARS for word in phrase)
+    """Tell whether a text `_in_ascii` allows a phrase. A truncated word always passes."""
+    if any(len(word) >= WORD_CHARS for word in phrase):
+        return True
+    return re.search(b"[^a-z]*+".join(_LETTERS.findall(_in_ascii(" ".join(phrase)))), letters) is not None
 
 
 def _joined(words: Sequence[str]) -> str:

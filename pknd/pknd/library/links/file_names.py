@@ -254,8 +254,9 @@ def _named(name: str) -> str:
 
 
 def _without_suffix(path: str) -> str:
-    stem, suffix = posixpath.splitext(path)
-    return stem if suffix in NOTE_SUFFIXES else path
+    # As `splitext` would, which takes several times as long.
+    stem, dot, suffix = path.rpartition(".")
+    return stem if dot + suffix in NOTE_SUFFIXES and stem.rpartition("/")[2].strip(".") else path
 
 
 def _spelled(path: str) -> list[str]:

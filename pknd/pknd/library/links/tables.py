@@ -33,7 +33,7 @@ from pknd.library.links.guesses import guessed, path_in
 from pknd.library.links.targets import PublishedNames, local_hrefs, named_item
 from pknd.library.links.titles import Origin, Titles, name_in_link, names_file, origin_in
 from pknd.social.trust.own_circles import PUBLIC
-from pknd.storage.store.records.audience_changes import later_items, present_id
+from pknd.storage.store.records.audience_changes import later_items, present_id, present_ids
 from pknd.storage.store.records.distinct import distinct_rows
 from pknd.storage.store.records.item_names import NAMED
 from pknd.storage.store.records.links import linked_ids, target_items
@@ -124,10 +124,12 @@ def with_titles(
     found = dict(targets)
     titles = Titles(db, origin, friends=True)
     has_uploads = any((item := named_item(href)) and get(db, item) is None for href in hrefs)
+    foreign = set() if is_import else _of_other_circles(db, targets.values(), origin)
     for href in hrefs:
-        target, name = targets.get(href), name_in_link(href, origin.folder)
-        is_foreign = not is_import and target is not None and _is_of_other_circle(db, target, origin)
-        if not name or not (target is None or is_open(target) or is_foreign):
+        target = targets.get(href)
+        if not (target is None or is_open(target) or target in foreign):
+            continue
+        if not (name := name_in_link(href, origin.folder)):
             continue
         # Half the pictures in the world are called image.png: a colleague's is not the one beside the file.
         if names_file(href) and (has_uploads or target == NOWHERE or not href.startswith("[[")):
@@ -283,11 +285,19 @@ def _for_any_reader(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]
         elif href in entries:
             found[href] = items.get(entries[href])
     if unstated := [href for href in hrefs if href not in found]:
-        stated = {path_in(href): item for href, item in found.items()}
-        guesses = guessed(hrefs, current_items(db, linked_ids(db, record)), in_order=not table)
+        paths = {href: path_in(href) for href in hrefs}
+        stated = {paths[href]: item for href, item in found.items()}
+        if TRUNCATED in table and isinstance(record.body, Item):
+            # A full table has hundreds of items, which the links without room in it do not mean.
+            names = {paths[href][-1] for href in unstated}
+            asked = [href for href in hrefs if paths[href][-1] in names]
+            linked = present_ids(db, record.body.links).values()
+            guesses = guessed(asked, current_items(db, linked), in_order=False)
+        else:
+            guesses = guessed(hrefs, current_items(db, linked_ids(db, record)), in_order=not table)
         if isinstance(record.body, Item) and record.body.name:
             stated.setdefault(path_in(record.body.name), record.item_id)
-        found |= {href: stated.get(path_in(href), guesses.get(href)) for href in unstated}
+        found |= {href: stated.get(paths[href], guesses.get(href)) for href in unstated}
     return {href: item for href, item in found.items() if item is not None}
 
 
@@ -361,10 +371,11 @@ def _deleted(db: sqlite3.Connection, targets: Iterable[bytes]) -> set[bytes]:
     return {one for (one,) in select_found(db, query, rows)}
 
 
-def _is_of_other_circle(db: sqlite3.Connection, target: bytes, origin: Origin) -> bool:
-    held = get(db, Cid(target)) if _is_id(target) and name_in(origin.audience) else None
-    audience = "" if held is None else held.record.audience or ""
-    return name_in(audience) is not None and audience != origin.audience
+def _of_other_circles(db: sqlite3.Connection, targets: Iterable[bytes], origin: Origin) -> set[bytes]:
+    """Pick the targets that belong to another circle than a circle's text does."""
+    ids = [(one,) for one in targets if _is_id(one)] if name_in(origin.audience) else []
+    others = "SELECT id, audience FROM found CROSS JOIN record ON id = column1 WHERE +audience <> ?"
+    return {one for one, audience in select_found(db, others, ids, origin.audience) if name_in(audience)}
 
 
 def _is_id(target: bytes) -> bool:
