@@ -88,7 +88,7 @@ async def _work_on(item: str, title: str, people: list[Member], browser: Browser
     await measure("editing", lambda: change(anna, item, "First", f"First {next(marks)}"))
     await measure("ticking", tick, look)
     await measure("receiving", receive)
-    await measure("receiving two edits at once", fork)
+    await measure("receiving two edits at once", fork, receive)
     await measure("merging", partial(library.editing.merge, item, MergeRequest(), timeout_s=60), fork)
     await measure("commenting", partial(library.remarks.comment, item, CommentRequest("Agreed.")))
     await measure(
