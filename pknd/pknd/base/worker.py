@@ -112,10 +112,11 @@ class Worker:
         with self._lock, suppress(OSError):
             self._started().kill_at(time.perf_counter() + self._idle_seconds)
 
-    def ask(self, request: bytes, on_message: OnMessage | None = None) -> bytes:
-        """Return the child's reply, or raise `WorkerFailed`."""
+    def ask(self, request: bytes, on_message: OnMessage | None = None, *, patience: float = 1) -> bytes:
+        """Return the child's reply, or raise `WorkerFailed`. `patience` multiplies the time that it gets."""
         with self._lock:
-            deadline = time.perf_counter() + self._seconds + (0 if self.pid else self._start_seconds)
+            seconds = patience * self._seconds + (0 if self.pid else self._start_seconds)
+            deadline = time.perf_counter() + seconds
             while True:
                 # A child that ended while it was idle costs no request.
                 may_retry = self.pid is not None

@@ -15,6 +15,8 @@ from pknd.formats.html.diagrams import Diagrams
 from pknd.formats.html.wordings import as_written, framed
 
 SECONDS = 3.0
+_USUAL_CHARS, _MOST_PATIENCE = 50_000, 3
+"""A longer text gets more time, so that a busy machine still shows a long manual."""
 _START_SECONDS = 30.0
 """A busy machine takes seconds to load the libraries. That is not the fault of the text."""
 _UNDRAWN = '<div class="diagram-source">'
@@ -67,7 +69,9 @@ class Renderer:
     def _render(self, text: str, title: str, tasks: str) -> str:
         if self._worker.pid is None:
             self._worker.ask(b'["", "", ""]')
-        return self._diagrams.drawn_in(self._worker.ask(json.dumps([text, title, tasks]).encode()).decode())
+        patience = min(max(len(text) / _USUAL_CHARS, 1), _MOST_PATIENCE)
+        reply = self._worker.ask(json.dumps([text, title, tasks]).encode(), patience=patience)
+        return self._diagrams.drawn_in(reply.decode())
 
     def forget(self) -> None:
         """Forget the diagrams that were drawn."""

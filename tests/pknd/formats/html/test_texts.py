@@ -117,7 +117,7 @@ def test_no_text_calls_anybody(text: str) -> None:
 
 
 async def test_a_text_that_takes_too_long_is_shown_as_written() -> None:
-    renderer, patient = Renderer(seconds=1), Renderer(seconds=60)
+    renderer, patient = Renderer(seconds=0.3), Renderer(seconds=60)
     slow = "- *a*\n" * 500_000 + "\n<script>"
     try:
         assert "&lt;script&gt;" in await renderer.markdown(slow)
