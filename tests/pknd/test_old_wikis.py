@@ -27,8 +27,9 @@ async def costs(
     **options: int,
 ) -> tuple[Costs, Costs]:
     async def measure(found: Costs, name: str, act: Act, before: Act | None = None) -> None:
-        # The lesser of two rounds leaves out empty caches, and the index's occasional work.
-        for _ in range(0 if name == without else 1 if name == old_wiki.NEWCOMER else 2):
+        # The least of some rounds leaves out empty caches, and occasional work.
+        rounds = 5 if found is old else 2
+        for _ in range(0 if name == without else 1 if name == old_wiki.NEWCOMER else rounds):
             if before is not None:
                 await before()
             await settle()

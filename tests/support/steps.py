@@ -23,8 +23,6 @@ def counted_work() -> Iterator[Counter[str]]:
     def counting(original: Callable[..., Any]) -> Callable[..., Any]:
         def counted(store: Store, work: Callable[[sqlite3.Connection], Any], **options: Any) -> Any:
             def run(db: sqlite3.Connection) -> Any:
-                # A new connection first reads the schema.
-                db.execute("SELECT 1 FROM setting LIMIT 0")
                 db.set_progress_handler(lambda: calls.append(None), _STEPS_AT_ONCE)
                 try:
                     return work(db)

@@ -35,8 +35,6 @@ async def cost_of_view(browser: Browser, item: str) -> Counter[str]:
 
     def counted(store: Store, work: Any) -> Any:
         def run(db: sqlite3.Connection) -> Any:
-            # A new connection first reads the schema.
-            db.execute("SELECT 1 FROM setting LIMIT 0")
             db.set_trace_callback(lambda _: counts.update(["statements"]))
             db.set_progress_handler(lambda: counts.update(["steps"]), 1)
             try:
