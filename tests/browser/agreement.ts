@@ -10,6 +10,17 @@ const SIGNS = [
   ..."%% %% %% <!-- --> % ` `` ``` ~~~ \\ > - 1. # 100 %d a b <code> </code> ]( ) :::mermaid".split(" "),
   ...[" ", " ", "    ", "\t", "\n", "\n", "\n\n", "\r\n", "{% highlight", "endhighlight"],
 ];
+/** Syntax that both `formats/html` and the editor's rules must know. A new rule in either gets a line here. */
+const DIALECT = [
+  "Go to $HOME/$USER, $a/$b and $AB_$y_z, not $a^2$.",
+  "[a](b){: .button} _c_{.red} `d`{data-x} **e**{width=3}",
+  '# A {id="b"}\n\n## C {#d}\n\n### E {style="color:red"}',
+  'A\n{: title="b"}\n\nC\n{ #d }\n\nE ^f1',
+  ":::spoiler A\nB\n:::\n\n::: mermaid\ngraph LR\n:::",
+  '{% hint style="info" %}\nA\n{% endhint %}\n\n??? tip "B"\n    C\n\n=== "D"\n    E',
+  "[[1]](https://example.org) [[a|b]] ==c== d==e== [f](g h.md) ![i](j.png =10x20)",
+  "\n+++\na = 1\n+++\n\nB",
+];
 const count = Number(process.argv[2]);
 
 const edited = Array.from({ length: count }, (_, seed) => {
@@ -25,4 +36,5 @@ const commented = Array.from({ length: 10 * count }, (_, seed) => {
   return [text, commentSpans(text).map((span) => text.slice(...span).trim())];
 });
 
-console.log(JSON.stringify({ edited: [[PAGE, outline(parse(PAGE))], ...edited], commented }));
+const written = [PAGE, ...DIALECT].map((text) => [text, outline(parse(text))]);
+console.log(JSON.stringify({ edited: [...written, ...edited], commented }));

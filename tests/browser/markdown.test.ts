@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { joinBackward, splitBlock, toggleMark } from "prosemirror-commands";
+import { joinBackward, selectAll, splitBlock, toggleMark } from "prosemirror-commands";
 import type { Node } from "prosemirror-model";
 import { sinkListItem, splitListItem } from "prosemirror-schema-list";
 import { type Command, EditorState, TextSelection } from "prosemirror-state";
@@ -83,6 +83,7 @@ const EXAMPLES: [name: string, before: string, words: string, steps: Step[], exp
   ["bold needs tags here", "_a_ b:c\n", "b:", [bold], "_a_ <strong>b:</strong>c\n"],
   ["a comment stays", "a %%s%% b\n", "b", ["c"], "a %%s%% c\n"],
   ["a comment is no code", "a %%s%%\n", "a ", [toggleMark(marks.code), "`"], "`` ` ``%%s%%\n"],
+  ["a comment parts no code", "a %%s%% b\n", "a", [selectAll, toggleMark(marks.code)], "`a  b`%%s%%\n"],
   ["a comment is no percent sign", "a%% s %% b\n", "a", ["100"], "100<!-- s --> b\n"],
   ["a comment in HTML stays", "<p>\n<!-- s -->\na</p>\n", "a", ["b"], "<p>\n<!-- s -->\nb</p>\n"],
   ["a comment leaves new code", "<p>%%s%%</p>\n", "<p>", ["<code>"], "<code>%%s%%</p>\n"],

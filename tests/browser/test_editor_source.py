@@ -54,7 +54,16 @@ WORD = (
     + _word_entry(1, "3.", "Water")
     + _word_entry(2, "o", "<i>ferns</i>")
     + _word_entry(1, "4.", "Post")
-    + "<p><img src='file:///C:/Temp/clip_image002.png' alt='Plan'></p>"
+    + "<p><img src='file:///C:/Temp/clip_image002.png' alt='Plan'>"
+    + "<span class=MsoCommentReference><a href='#_msocom_1'>[A1]</a></span></p>"
+    + "<div style='mso-element:comment-list'><hr><p class=MsoCommentText>A remark</p></div>"
+)
+LIBRE_OFFICE = (
+    '<style>h1.western { font-weight: bold } comment { display:none; }</style><h1 class="western">\nRota</h1>'
+    "<p>Ask <b>Ida</b><!-- A remark -->\nfirst</p>"
+    "<ol>\n\t<li><p>Water</p>\n\t<ul>\n\t\t<li><p>ferns</p>\n\t</ul>\n\t<li><p>Post</p>\n</ol>"
+    '<table><col width="128*"/><tr><td><p>Day</p>\n</td><td>Who</td></tr><tr><td>Mon</td>'
+    '<td><a class="comment-indicator"></a>\n\t<comment>A remark</comment>\n\tIda</td></tr></table>'
 )
 DOCS = (
     f'<b style="font-weight:normal" id="docs-internal-guid-1"><h2>{_docs("Plan")}</h2>'
@@ -80,6 +89,11 @@ PASTES = [
         {"text/html": WORD, "text/rtf": rf"{{\pict\picw9\pngblip {PNG}}}"},
         "# Rota\n\nAsk **Ida first** or [read](https://example.org/a).\n\n3. Water\n   - *ferns*\n4. Post\n\n"
         "![Plan](data:image/png;base64,iVBORw0KGgo=)\n",
+    ),
+    (
+        {"text/html": LIBRE_OFFICE},
+        "# Rota\n\nAsk **Ida** first\n\n1. Water\n   - ferns\n2. Post\n\n"
+        "| Day | Who |\n| --- | --- |\n| Mon | Ida |\n",
     ),
     (
         {"text/html": DOCS},
@@ -113,7 +127,14 @@ def test_pasting_keeps_the_structure_and_copying_keeps_comments_private(tab: Pag
     for formats, expected in PASTES:
         assert tab.evaluate("formats => pasted(formats)", formats) == expected
     assert tab.evaluate("() => pasted({'text/plain': ' and *b*'}, '- a')") == "- a and *b*"
+    assert tab.evaluate("() => pasted({'text/plain': ' + 49 30'}, 'Call')") == "Call + 49 30"
+    assert tab.evaluate("() => pasted({'text/plain': 'b\\n# c'}, '```\\na\\n```')") == "```\nab\n# c\n```"
     assert tab.evaluate("() => pasted({'text/html': '<ul><li>b</ul>'}, 'a')") == "a\n\n- b"
+
+    # Front matter may name the readers, so it stays what it is at the top of a text.
+    for note in ("---\naudience: private\n---\n\nb\n", '+++\naudience = "private"\n+++\n\nb\n'):
+        assert tab.evaluate("text => pasted({'text/plain': text})", f"\n{note}") == note
+    assert "```yaml" in tab.evaluate("() => pasted({'text/plain': '---\\nb: c\\n---\\nd'}, 'a')")
 
     text = "> [!tip]- A\n> b %%secret%% [[c|d]] ![e](f.png)\n\n- [x] $g$\n\n<hr>\n"
     copied = tab.evaluate("text => copied(text)", text)

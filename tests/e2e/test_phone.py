@@ -11,6 +11,7 @@ from tests.support.chromium import chromium_in
 from tests.support.harness import running, wait_for
 from tests.support.lan import HostNode, local_network
 from tests.support.photos import photo
+from tests.support.writing import visual
 
 pytestmark = [pytest.mark.needs("root"), pytest.mark.needs("namespaces"), pytest.mark.needs("chromium")]
 
@@ -97,6 +98,8 @@ def work(phone):
     phone.get_by_role("link", name="New page", exact=True).tap()
     phone.wait_for_url("**/write*")
     phone.locator("#title").fill("Hangar")
+    if phone.get_by_role("radiogroup", name="Editor").count():
+        visual(phone).fill("Doors shut.")
     phone.locator("#files").set_input_files(
         {"name": "image.jpg", "mimeType": "image/jpeg", "buffer": photo("JPEG")}
     )

@@ -11,6 +11,7 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, FilePayload, Page, expect
 
+from pknd.faces.web import editor
 from tests.support.chromium import PASTE, Visit, go
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import running
@@ -135,6 +136,14 @@ def test_a_colleague_writes_a_page_without_markdown(chromium: Browser, tmp_path:
             scripts = page.evaluate("performance.getEntriesByType('resource').map((one) => one.name)")
             assert not [one for one in scripts if "/built/" in one], "readers load none of the editor"
 
+            go(page, f"{page.url}/cut")
+            expect(visual(page).locator("img[alt=flock]")).to_be_visible()
+            caret_behind(page, "Plants")
+            keys.type(" too")
+            copy = published(page, anna, "Publish for aero")
+            assert (copy["title"], copy["audience"]) == ("Copy of Kitchen", "aero")
+            assert copy["text"] == made["text"].replace("Plants", "Plants too")
+
 
 def test_an_edit_changes_only_what_was_touched(chromium: Browser, tmp_path: Path) -> None:
     anna = InsideNode("Anna", tmp_path)
@@ -185,6 +194,54 @@ def test_an_edit_changes_only_what_was_touched(chromium: Browser, tmp_path: Path
             made = published(page, anna, "Done")
             assert (made["title"], made["hidden_comments"]) == ("Big oven", ["%%ask Ben%%"])
             assert made["text"] == new
+
+
+def test_no_words_are_lost_shown_or_run_unnoticed(
+    chromium: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    anna = InsideNode("Anna", tmp_path)
+    with running(anna):
+        item = anna.publish(
+            "# Oven\n\n<<<<<<<\nHot. %%ask Ben%%\n=======\nWarm.\n>>>>>>>\n\n"
+            "[Run](javascript:window.ran=1) ![Map](https://example.invalid/a.png)\n\n"
+            '<p>Raw <img name="elements" src="https://example.invalid/b.png" onerror="window.ran=1"></p>\n'
+        )
+        with writer(chromium, anna, f"items/{item}/edit") as page:
+            keys, text, address = page.keyboard, visual(page), page.url
+            expect(text.locator(".drawn p", has_text="Raw")).to_be_visible()
+            text.get_by_text("Run").click()
+            assert page.evaluate("window.ran") is None
+            expect(text.locator("[src^=http], [href^=javascript], [name], [onerror]")).to_have_count(0)
+            text.get_by_role("button", name="Keep this").last.click()
+            caret_behind(page, "Warm.")
+            keys.type("\n%%see [[Pay]]%%")
+            expect(page.locator("[data-warnings]")).to_contain_text("Readers will see")
+
+            # The heading no longer repeats the title, so readers would see it.
+            markdown(page)
+            page.get_by_label("Title").fill("Stove")
+            page.get_by_text("Visual", exact=True).click()
+            expect(text.get_by_role("heading", name="Oven")).to_be_visible()
+
+            (tmp_path / "oven.md").write_text(anna.pkn("show", item)["text"] + "\nMeanwhile.\n")
+            anna.pkn("edit", item, str(tmp_path / "oven.md"))
+            made = published(page, anna, "Done")
+            assert made["hidden_comments"] == ["%%ask Ben%%"]
+            assert "Meanwhile." in made["text"] and "Hot." not in made["text"]
+
+            go(page, address.partition("items/")[0] + "write?to=trusted")
+            paste(text, "---\naudience: private\n---\n\nMy pay.")
+            keys.press("ControlOrMeta+a")
+            keys.press("ControlOrMeta+Shift+1")
+            keys.press("ControlOrMeta+Enter")
+            page.wait_for_url("**/items/*")
+            assert anna.pkn("show", page.url.rpartition("/")[2])["audience"] == "private"
+
+            monkeypatch.setattr(editor, "VISUAL_EDITOR", tmp_path / "not built")
+            go(page, address)
+            expect(page.get_by_role("radiogroup", name="Editor")).to_have_count(0)
+            markdown(page).fill("Cold.")
+            assert published(page, anna, "Done")["text"] == "Cold."
 
 
 @pytest.mark.long

@@ -201,13 +201,14 @@ export function setAround(type: NodeType, name: string, value: unknown): Command
 
 export const isFrontMatter = (node: Node | null) => node?.attrs.kind === "front_matter";
 
-/** Front matter counts only at the top of a text. It can be changed or deleted, but not moved or wrapped. */
+/** Front matter counts only at the top of a text. It can be changed or deleted, but not moved or formatted. */
 export const frontMatterFirst = new Plugin({
   filterTransaction({ before, doc }) {
     if (!isFrontMatter(before.firstChild) || isFrontMatter(doc.firstChild)) return true;
+    const words = before.child(0).textContent || null;
     let isElsewhere = false;
     doc.descendants((node) => {
-      isElsewhere ||= node === before.firstChild;
+      isElsewhere ||= node.isTextblock && node.textContent === words;
       return !node.isTextblock;
     });
     return !isElsewhere;

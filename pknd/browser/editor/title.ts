@@ -1,6 +1,6 @@
 // A heading at the top that only repeats the title. Readers see it once, as the title, and so does the writer.
 
-const FRONT_MATTER = /^(?:---\n(?:.*\n)*?---\n)?/;
+const FRONT_MATTER = /^(?:\n*(---|\+{3})\n(?:.*\n)*?\1(?:\n|$))?/;
 const HEADING = /^(\n*# +)(.*?)([ \t]*(?:\n+|$))/;
 
 const spaced = (words: string) => words.trim().replace(/\s+/g, " ");
@@ -26,8 +26,8 @@ export function withoutTitle(text: string, title: string): Parted {
     whole(body, now) {
       const isKept = !now.trim() || spaced(now) === spaced(title);
       const words = isKept ? written : spaced(now).replace(/[\\`*_[\]<$]|#$/g, "\\$&");
-      const head = front && (FRONT_MATTER.exec(body)?.[0] ?? "");
-      const tail = body.slice(head.length);
+      const fields = FRONT_MATTER.exec(body)?.[0] ?? "";
+      const [head, tail] = [fields.replace(/.$/, "$&\n"), body.slice(fields.length)];
       return head + before + words + (rest || !tail ? after + tail : `\n\n${tail.replace(/^\n+/, "")}`);
     },
   };

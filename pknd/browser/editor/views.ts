@@ -10,7 +10,7 @@ import { commentWords } from "./dialogs.ts";
 import { element, icon, tool } from "./dom.ts";
 import { Drawings } from "./drawings.ts";
 import type { Host } from "./host.ts";
-import { markdownOf, parse, schema, sourceOf, toneOf } from "./markdown/index.ts";
+import { commentsIn, markdownOf, parse, schema, sourceOf, toneOf } from "./markdown/index.ts";
 import type { Choice, Menu } from "./menu.ts";
 import { add } from "./tables.ts";
 
@@ -50,6 +50,13 @@ function enter(view: EditorView, getPos: GetPos): void {
 
 const hasContent = (drawn: DocumentFragment) =>
   Boolean(drawn.textContent?.trim() || drawn.querySelector("img, hr, audio, video"));
+
+/** Read the chosen wording of a conflict. The others showed no hidden comments, so theirs stay too. */
+function chosen(conflict: Node, source: string): readonly Node[] {
+  const lost = commentsIn(conflict).filter(({ text }) => !source.includes(text));
+  const comments = lost.map(({ text }) => nodes.comment.create({ text }));
+  return [...parse(source).children, ...(lost.length ? [nodes.paragraph.create(null, comments)] : [])];
+}
 
 const task: NodeViewConstructor = (node, view, getPos) => {
   const content = element("div");
@@ -121,11 +128,7 @@ export function nodeViews(menu: Menu, host: Host): Record<string, NodeViewConstr
     const keep = (label: string, index: number | "all") =>
       button(label, () => {
         const pos = getPos() ?? 0;
-        const tr = view.state.tr.replaceWith(
-          pos,
-          pos + node.nodeSize,
-          parse(conflict.keeping(index)).content,
-        );
+        const tr = view.state.tr.replaceWith(pos, pos + node.nodeSize, chosen(node, conflict.keeping(index)));
         view.dispatch(tr.setSelection(Selection.near(tr.doc.resolve(pos))));
         view.focus();
       });

@@ -59,10 +59,10 @@ function continuesParagraph(state: StateBlock, line: number, end: number): boole
 }
 
 const frontMatter: Extent = (state, text, line, end) => {
-  const length = /^-{3,}/.exec(text)?.[0].length;
-  if (line || !length || state.src[0] !== "-" || state.level) return null;
-  const closing = new RegExp(`^(?:-{${length},}|\\.\\.\\.)$`);
-  for (let at = 1; at < end; at++)
+  const fence = (line ? /^(?:---|\+{3})$/ : /^-{3,}|^\+{3}$/).exec(text)?.[0];
+  if (!fence || state.level || state.sCount[line] || state.skipEmptyLines(0) < line) return null;
+  const closing = fence === "+++" ? /^\+{3}$/ : new RegExp(`^(?:${fence}+|\\.\\.\\.)$`);
+  for (let at = line + 1; at < end; at++)
     if (depthAt(state, at) < 4 && closing.test(textAt(state, at))) return at + 1;
   return null;
 };
@@ -182,7 +182,7 @@ const callout: Rule = (state, line, end, silent) => {
 export function blockRules(markdown: MarkdownIt): void {
   const { ruler } = markdown.block;
   const interrupting = { alt: ["paragraph", "reference", "blockquote", "list"] };
-  ruler.before("table", "front_matter", block("raw", "front_matter", "-", frontMatter));
+  ruler.before("table", "front_matter", block("raw", "front_matter", "-+", frontMatter));
   ruler.before("table", "conflict", block("raw", "conflict", "<>", conflict), interrupting);
   ruler.before("table", "comments", comments);
   ruler.before("fence", "callout", callout, interrupting);

@@ -121,7 +121,7 @@ function entriesOf(...blocks: Node[]): Entry[] {
 /** Reduce a comment to what all its spellings share. */
 const gistOf = (comment: string) => wordsOf(comment).replace(/[\s<!>%-]/g, "");
 
-function commentsIn(parent: Node): { text: string; pos: number }[] {
+export function commentsIn(parent: Node): { text: string; pos: number }[] {
   const found: { text: string; pos: number }[] = [];
   parent.descendants(({ type, attrs }, pos) => {
     if (type.name === "comment") found.push({ text: attrs.text, pos });

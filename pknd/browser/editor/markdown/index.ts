@@ -11,7 +11,7 @@ import { schema } from "./schema.ts";
 import { Writer } from "./write.ts";
 import type { Writing } from "./write-leaves.ts";
 
-export type { Difference } from "./check.ts";
+export { commentsIn, type Difference } from "./check.ts";
 export { isSafeAddress, schema, toneOf } from "./schema.ts";
 export { sourceOf } from "./write-leaves.ts";
 

@@ -7,7 +7,7 @@ import { matches } from "./diff.ts";
 import { ALPHANUMERIC, needsEscape, signsOf, spellAtom } from "./escapes.ts";
 import { trimmedAddress } from "./inline-rules.ts";
 import { type Piece, readPieces, type Span } from "./read-inline.ts";
-import { writtenMarks } from "./schema.ts";
+import { schema, writtenMarks } from "./schema.ts";
 
 /** A character, a piece of code, or a node that is no text. */
 interface Unit {
@@ -56,6 +56,22 @@ function unitsOf({ node, spelling, spans }: Partial<Piece> & { node: Node }): Un
   const spelled = (key: string) =>
     characters.length === 1 ? spelling : spelling && key !== OPEN ? key : undefined;
   return characters.map((key) => ({ key, node, isCharacter: true, marks, spelling: spelled(key), spans }));
+}
+
+/** Put a comment within code behind it. Readers get the text without it, where the backticks would join. */
+function withWholeCode(content: readonly Node[]): Node[] {
+  const nodes: Node[] = [];
+  let at = -1;
+  for (const node of content) {
+    const last: Node | undefined = nodes[at];
+    if (node.text && last?.text && schema.marks.code.isInSet(node.marks) && node.sameMarkup(last))
+      nodes[at] = schema.text(last.text + node.text, node.marks);
+    else {
+      if (node.type.name !== "comment") at = nodes.length;
+      nodes.push(node);
+    }
+  }
+  return nodes;
 }
 
 function wordsIn(units: Unit[]): Unit[][] {
@@ -243,7 +259,7 @@ export interface Earlier {
 
 /** Offer spellings of inline content, the best first. The caller takes the first that reads back right. */
 export function* spellings(content: readonly Node[], earlier: Earlier, context: Context, isOneLine: boolean) {
-  const all = content.flatMap((node) => unitsOf({ node }));
+  const all = withWholeCode(content).flatMap((node) => unitsOf({ node }));
   const old = earlier.sources.flatMap((source) => readPieces(source, context).flatMap(unitsOf));
   if (old.length) inherit(all, old, earlier.isSameBlock);
   const units = trimmed(all);

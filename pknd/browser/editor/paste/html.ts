@@ -8,6 +8,8 @@ import { tableOf } from "./tables.ts";
 
 const names = (list: string) => new Set(list.split(" "));
 const SKIPPED = names("script style title template noscript svg canvas select button input xml rp");
+/** Comments of Calc and Word. They were not written for the readers of the text. */
+const REMARKS = "comment, .MsoCommentReference, [data-style*='mso-element:comment']";
 const BLOCKS = names(
   "p div section article header footer main aside nav address figure figcaption details summary dl dt dd form " +
     "fieldset center caption li h1 h2 h3 h4 h5 h6",
@@ -157,7 +159,7 @@ class Collector {
   private element(element: Element, outer: Format): void {
     const name = element.localName;
     const style = this.pasted.styleOf(element);
-    const isHidden = style.display === "none" || element.matches("[hidden], [aria-hidden=true]");
+    const isHidden = style.display === "none" || element.matches(`[hidden], [aria-hidden=true], ${REMARKS}`);
     if (SKIPPED.has(name) || isHidden || (outer.isEntry && style["mso-list"] === "ignore")) return;
     const format = this.formatOf(element, style, outer);
     const level = count(/\blevel(\d+)/.exec(style["mso-list"] ?? "")?.[1]);

@@ -1,6 +1,6 @@
 // Pasting into the editor, and copying from it.
 
-import { DOMSerializer, Fragment, type Node, Slice } from "prosemirror-model";
+import { DOMSerializer, Fragment, type Node, type ResolvedPos, Slice } from "prosemirror-model";
 import { Plugin } from "prosemirror-state";
 import { markdownOf, schema } from "../markdown/index.ts";
 import { blocksOfHtml } from "./html.ts";
@@ -22,10 +22,10 @@ class Copier extends DOMSerializer {
 const editedLanguage = (data: DataTransfer | null) =>
   /"mode":"([\w+#-]+)"/.exec(data?.getData("vscode-editor-data") ?? "")?.[1];
 
-function blocksOf(html: string, data: DataTransfer | null): readonly Node[] {
+function blocksOf(html: string, data: DataTransfer | null, $place: ResolvedPos): readonly Node[] {
   const [language, text] = [editedLanguage(data), data?.getData("text/plain") ?? ""];
   if (!language || !text) return blocksOfHtml(html, data?.getData("text/rtf"));
-  if (language === "markdown" || language === "plaintext") return blocksOfText(text);
+  if (language === "markdown" || language === "plaintext") return blocksOfText(text, $place);
   const code = schema.text(text.replace(/\r\n?/g, "\n"));
   return [
     text.includes("\n")
@@ -61,6 +61,7 @@ function copiedText(slice: Slice): string {
 export function pastePlugin(): Plugin {
   // ProseMirror hands over only the HTML, and Word's pictures are elsewhere on the clipboard.
   let data: DataTransfer | null = null;
+  let isParsed = false;
   const plain = DOMSerializer.fromSchema(schema);
   return new Plugin({
     props: {
@@ -72,16 +73,25 @@ export function pastePlugin(): Plugin {
           data = event.dataTransfer;
         },
       },
-      transformPastedHTML(html) {
+      transformPastedHTML(html, { state }) {
         if (isOwn(html)) return html;
-        const { content, openStart, openEnd } = sliceOf(blocksOf(html, data));
+        const { content, openStart, openEnd } = sliceOf(blocksOf(html, data, state.selection.$from));
         const holder = document.createElement("div");
         holder.append(plain.serializeFragment(content));
         holder.firstElementChild?.setAttribute("data-pm-slice", `${openStart} ${openEnd} []`);
         return holder.innerHTML;
       },
       // With Shift held, ProseMirror pastes the text as it is.
-      clipboardTextParser: (text, _, asItIs) => (asItIs ? null : sliceOf(blocksOfText(text))) as Slice,
+      clipboardTextParser(text, $place, asItIs) {
+        isParsed = !asItIs;
+        return (asItIs ? null : sliceOf(blocksOfText(text, $place))) as Slice;
+      },
+      // ProseMirror would pour a text's first and last block into the line at the cursor.
+      transformPasted(slice) {
+        const whole = isParsed ? sliceOf(slice.content.content) : slice;
+        isParsed = false;
+        return whole;
+      },
       clipboardSerializer: new Copier(plain.nodes, plain.marks),
       clipboardTextSerializer: copiedText,
     },

@@ -1,6 +1,6 @@
 // Pasted text as blocks: cells of a spreadsheet, Markdown, or plain lines.
 
-import type { Node } from "prosemirror-model";
+import type { Node, ResolvedPos } from "prosemirror-model";
 import { parse, schema } from "../markdown/index.ts";
 import { type Cell, tableOf } from "./tables.ts";
 
@@ -40,13 +40,16 @@ export const isPlain = (blocks: readonly Node[]) =>
       ),
   );
 
-export function blocksOfText(pasted: string): readonly Node[] {
+export function blocksOfText(pasted: string, $place: ResolvedPos): readonly Node[] {
   const text = pasted.replace(/\r\n?/g, "\n");
   const blocks = tableOfText(text) ?? parse(text).children;
   const [first] = blocks;
   const isPhrase = !text.trim().includes("\n");
+  // Within a line, "+ 49" and "3. May" begin no list.
+  const isWords =
+    isPhrase && ($place.parentOffset ? first.type.name !== "paragraph" : first.type.name === "code_block");
   // A text without Markdown keeps its lines, as an address needs. Words keep the spaces around them.
-  if (isPlain(blocks) || (isPhrase && first.type.name === "code_block"))
+  if (isPlain(blocks) || isWords)
     return text
       .replace(/^\n+|\n+$/g, "")
       .split(/\n\s*\n/)
@@ -55,7 +58,8 @@ export function blocksOfText(pasted: string): readonly Node[] {
     const space = (pattern: RegExp) => (pattern.test(text) ? [schema.text(" ")] : []);
     return [schema.node("paragraph", null, [...space(/^ /), ...first.children, ...space(/ $/)])];
   }
-  // Front matter is none below the first line of a page.
-  const isFront = first.attrs.kind === "front_matter" && first.type === schema.nodes.raw_block;
-  return isFront ? blocks.with(0, schema.node("code_block", { language: "yaml" }, first.content)) : blocks;
+  // Front matter may name the readers. It counts only at the top of a page.
+  if ($place.pos <= 1 || first.attrs.kind !== "front_matter" || !first.isTextblock) return blocks;
+  const language = first.textContent.startsWith("+") ? "toml" : "yaml";
+  return blocks.with(0, schema.node("code_block", { language }, first.content));
 }

@@ -3,6 +3,9 @@ import { element } from "./tools.js";
 
 const PENDING = "/pending/"; // a file that is no item yet
 const PAUSE_MS = 200;
+// The marks of a hidden comment that the visual editor has taken for text.
+const PLAIN_MARKS = /\\%\\%|\\<!--/;
+const UNHIDDEN = "Readers will see the words between %% or <!-- -->. To hide words, type / and choose “Hidden comment”.";
 const LINKS = /\[\[[^[\]\n]*|\]\([^()\n]*|@\S*/g;
 
 function fragmentOf(innerHTML, attachments) {
@@ -36,15 +39,19 @@ export async function rendered(form, attachments, parts) {
 
 // The visual editor needs no preview, but its warnings. They change only with links, mentions and readers.
 export function warnings(form, attachments) {
+  const { text } = form.elements;
   const shown = form.querySelector("[data-warnings]");
-  const subject = () => JSON.stringify([form.elements.text.value.match(LINKS), form.elements.to?.value, form.elements.folder?.value]);
+  const subject = () => JSON.stringify([text.value.match(LINKS), form.elements.to?.value, form.elements.folder?.value]);
+  const unhidden = element("p", { className: "warning" }, UNHIDDEN);
   let last = subject();
   form.addEventListener("input", async () => {
+    if (!PLAIN_MARKS.test(text.value) || PLAIN_MARKS.test(text.defaultValue)) unhidden.remove();
+    else if (!unhidden.isConnected) shown?.append(unhidden);
     if (form.dataset.mode !== "visual" || last === subject()) return;
     const asked = (last = subject());
     const body = requestOf(form, attachments);
     const innerHTML = await fetch("/preview", { method: "POST", body }).then((answer) => (answer.ok ? answer.text() : "")).catch(() => "");
-    if (asked === last) shown.replaceChildren(...element("template", { innerHTML }).content.querySelectorAll(".warning"));
+    if (asked === last) shown.replaceChildren(...element("template", { innerHTML }).content.querySelectorAll(".warning"), ...(unhidden.isConnected ? [unhidden] : []));
   });
 }
 

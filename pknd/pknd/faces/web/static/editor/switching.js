@@ -27,7 +27,8 @@ class Visual {
     const { text, title } = form.elements;
     const item = form.elements.namedItem("item");
     this.field = text;
-    this.known = text.value;
+    this.present = () => JSON.stringify([title?.value, text.value]);
+    this.known = this.present();
     this.alert = form.querySelector("[data-read-back]");
     const place = form.querySelector("[data-visual]");
     // The form would keep its whole draft at each key.
@@ -63,20 +64,29 @@ class Visual {
   flush() {
     clearTimeout(this.timer);
     if (!this.changedAt) return;
-    this.field.value = this.editor.text();
-    this.known = this.field.value;
+    try {
+      this.field.value = this.editor.text();
+    } catch (error) {
+      showState("Not saved", "Your last change cannot be written as Markdown. Undo it, or copy your text.");
+      return reportError(error);
+    }
+    this.known = this.present();
     this.changedAt = 0;
     this.field.dispatchEvent(new Event("input", { bubbles: true }));
   }
 
-  // Take over what was written into the textarea. An unchanged text keeps its steps for undo.
+  // Take over what was written into the textarea, or a title that shows or hides the first heading.
+  // An unchanged text keeps its steps for undo.
   follow() {
-    if (this.field.value !== this.known) this.editor.load(this.unnamed((this.known = this.field.value)));
+    if (this.present() === this.known) return;
+    this.editor.load(this.unnamed(this.field.value));
+    this.known = this.present();
   }
 
   // Tell whether the Markdown reads as the writer sees it. If not, say where it differs.
   readsBack() {
     this.alert.replaceChildren();
+    if (this.changedAt) return false; // `flush` has failed, and has said so
     const words = this.editor.difference();
     if (words === null) return true;
     const place = words ? `The part that begins with “${words.slice(0, EXCERPT_CHARS)}”` : "A part of the text";
@@ -153,6 +163,7 @@ export async function switching(form, attachments) {
   const flush = () => attachments.visual?.flush();
   // These come before the listeners that keep the draft.
   for (const type of ["beforeunload", "pagehide", "visibilitychange", "focusout"]) addEventListener(type, flush, true);
+  addEventListener("beforeunload", (event) => attachments.visual?.changedAt && event.preventDefault());
   form.addEventListener("submit", (event) => {
     flush();
     if (attachments.visual?.readsBack() !== false) return;
