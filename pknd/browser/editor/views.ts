@@ -78,7 +78,8 @@ const table: NodeViewConstructor = (_, view, getPos) => {
     };
     return tool(`add of-${axis}`, `Add a ${axis}`, act, icon("plus"));
   });
-  const frame = element("div", { class: "table" }, element("table", {}, body));
+  // The caret scrolls a wide table. Checkers of accessibility do not see that the attribute is inherited.
+  const frame = element("div", { class: "table", contenteditable: "true" }, element("table", {}, body));
   return framed(element("div", { class: "grid" }, frame, ...buttons), body);
 };
 

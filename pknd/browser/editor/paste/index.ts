@@ -87,10 +87,14 @@ export function pastePlugin(): Plugin {
         return (asItIs ? null : sliceOf(blocksOfText(text, $place))) as Slice;
       },
       // ProseMirror would pour a text's first and last block into the line at the cursor.
-      transformPasted(slice) {
-        const whole = isParsed ? sliceOf(slice.content.content) : slice;
+      transformPasted(slice, { state: { selection } }) {
+        const { content, openStart } = slice;
+        const whole = isParsed ? sliceOf(content.content) : slice;
+        const isList = (isParsed || !openStart) && content.firstChild?.type.name.endsWith("_list");
         isParsed = false;
-        return whole;
+        // Entries that are pasted into a list join it.
+        const joins = isList && selection.$from.node(-1)?.type === schema.nodes.list_item;
+        return joins ? new Slice(content, Slice.maxOpen(content, false).openStart, whole.openEnd) : whole;
       },
       clipboardSerializer: new Copier(plain.nodes, plain.marks),
       clipboardTextSerializer: copiedText,
