@@ -55,6 +55,7 @@ from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.editing.placing import place_draft
 from pknd.library.editing.plan import EditPlan, plan_edit
 from pknd.library.editing.suggesting import suggest
+from pknd.library.links.connections import Connections
 from pknd.library.links.mentions import Mentions, has_mentions
 from pknd.library.links.service import Linking
 from pknd.library.publishing.attachments import MARKUP
@@ -63,7 +64,6 @@ from pknd.library.publishing.publisher import Draft, Publisher, RecordDraft
 from pknd.library.publishing.typed_folders import checked_folder, given_folder
 from pknd.library.publishing.web_pages import WebPage, WebPageFetcher
 from pknd.library.reading.bookmarks import BookmarkList
-from pknd.library.reading.connections import Connections
 from pknd.library.reading.detail import detail_of
 from pknd.library.reading.read_marks import ReadMarks
 from pknd.library.reading.summaries import Holders, summary_of

@@ -12,13 +12,13 @@ from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.paths import TOP, typed_path
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.links import links_of
+from pknd.library.links.connections import Connections
 from pknd.library.links.resolved import described_targets
 from pknd.library.links.reused_titles import renew_links
 from pknd.library.links.tables import comment_targets, draft_targets, missing_in, next_targets
 from pknd.library.links.targets import local_hrefs
 from pknd.library.links.titles import Origin, Titles, origin_in
 from pknd.library.links.warnings import link_warnings
-from pknd.library.reading.connections import Connections
 from pknd.library.references import find_item
 from pknd.social.trust.audiences import find_audience, readers_in_words
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
@@ -127,7 +127,7 @@ class Linking:
         held = get(db, record.id)
         text = None if held is None else read_text(db, self._store.files, held, most=SHOWN_TEXT_BYTES)
         targets = connections.targets(db, record, text)
-        missing = missing_in(db, record, text or "", targets)
+        missing = missing_in(db, record, text or "", targets, connections.scan)
         return link_warnings(db, self._people.view, origin_in(db, record), targets.values(), missing)
 
     def _origin(

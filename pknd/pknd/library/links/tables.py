@@ -45,6 +45,8 @@ from pknd.storage.store.sources.source_files import path_of, source_at
 
 Targets = Mapping[str, bytes]
 """Map from each link as written to its target: an item id, or an entry of a link table."""
+Scan = Callable[[str], Sequence[str]]
+"""`links_of`, or a function that remembers its results."""
 
 _ENVELOPE_BYTES = 1280
 """Size of a record without its body: keys, signature, audience, times, and 16 replaced versions."""
@@ -54,13 +56,13 @@ _MOST_NAMESAKES = 5000
 """Limit on the items tried by name when a text has more links than fit in its record."""
 
 
-def targets_in(db: sqlite3.Connection, record: Record, text: str) -> dict[str, Cid]:
+def targets_in(db: sqlite3.Connection, record: Record, text: str, scan: Scan = links_of) -> dict[str, Cid]:
     """Map each link in a record's text to the item that it leads to."""
     if not isinstance(item := record.body, Item) or not (
         item.links or item.targets or record.replaces or "[[" in text
     ):
         return {}
-    hrefs = local_hrefs(links_of(text))
+    hrefs = local_hrefs(scan(text))
     found = _for_any_reader(db, record, hrefs)
     table = _table(db, record) if hrefs else {}
     entries = {href: table.get(link_key(href)) for href in hrefs}
@@ -77,9 +79,11 @@ def targets_in(db: sqlite3.Connection, record: Record, text: str) -> dict[str, C
     return {href: found[href] for href in hrefs if href in found}
 
 
-def missing_in(db: sqlite3.Connection, record: Record, text: str, found: Collection[str]) -> tuple[str, ...]:
+def missing_in(
+    db: sqlite3.Connection, record: Record, text: str, found: Collection[str], scan: Scan = links_of
+) -> tuple[str, ...]:
     """List a text's wiki links to pages that do not exist, as opposed to pages not received yet."""
-    hrefs = [href for href in _page_links(links_of(text)) if href not in found] if "[[" in text else []
+    hrefs = [href for href in _page_links(scan(text)) if href not in found] if "[[" in text else []
     table = _table(db, record) if hrefs else {}
     return tuple(href for href in hrefs if _goes_by_name(db, href, None, table.get(link_key(href))))
 

@@ -11,8 +11,8 @@ from pkn_protocol.records.ids import cid_text
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
 from pknd.library.editing.erasing_plans import is_joint
+from pknd.library.links.connections import Connections, origin_of
 from pknd.library.publishing.bookmarks import is_feed_entry
-from pknd.library.reading.connections import Connections, origin_of
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.reading.trash import trasher
 from pknd.library.reading.whereabouts import folder_of, parent_note

@@ -11,6 +11,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.values import value_class
 from pknd.base.memo import Memo, Slot
+from pknd.formats.capture.syntax.links import links_of
 from pknd.library.links.resolved import described_targets
 from pknd.library.links.tables import missing_in, targets_in
 from pknd.library.links.titles import linking_by_name
@@ -54,12 +55,17 @@ class Connections:
         self._memo, self._since, self._view = memo, memo.clears, view
         self._stamp = changes.count(*_TOPICS)
 
+    def scan(self, text: str) -> tuple[str, ...]:
+        """List a text's links. No change of other items affects that."""
+        slot: Slot[tuple[str, ...]] = self._memo.slot(("links", text), since=self._since)
+        return slot.keep(links_of(text), 2 * len(text)) if slot.value is None else slot.value
+
     def targets(self, db: sqlite3.Connection, record: Record, text: str | None) -> dict[str, Cid]:
         """Resolve a text's links, once for the warnings after a save and for the view that follows."""
         slot: Slot[dict[str, Cid]] = self._slot("targets", record.id, text is None)
         if slot.value is not None:
             return slot.value
-        found = targets_in(db, record, text or "")
+        found = targets_in(db, record, text or "", self.scan)
         return slot.keep(found, _LINK_CHARS * len(found))
 
     def outgoing(self, db: sqlite3.Connection, record: Record, text: str | None) -> Outgoing:
@@ -69,7 +75,7 @@ class Connections:
         items, own = linked_ids(db, record), cid_text(record.item_id)
         described, targets = described_targets(db, self.targets(db, record, text), items)
         ids, linked = tuple(map(cid_text, items)), tuple(one for one in described if one.id != own)
-        found = Outgoing(ids, linked, targets, missing_in(db, record, text or "", targets))
+        found = Outgoing(ids, linked, targets, missing_in(db, record, text or "", targets, self.scan))
         return slot.keep(found, _LINK_CHARS * (len(ids) + len(targets) + len(found.missing)))
 
     def incoming(self, db: sqlite3.Connection, item: Cid, page: int) -> Incoming:
