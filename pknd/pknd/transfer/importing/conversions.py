@@ -154,6 +154,10 @@ class Conversions:
         # A changed original has another name in its page, and is the same item.
         return _PLACES / key_of(str(file.parent)) / stored.name
 
+    def on_disk(self, path: Path) -> Path:
+        """Return where a file's bytes are. Pictures and originals do not lie at their names."""
+        return self._attached[path][1] if path in self._attached else path
+
     def is_page(self, path: Path) -> bool:
         return path in self._pages
 
@@ -172,7 +176,7 @@ class Conversions:
         if isinstance(captured := self._pages.get(path), DomainError):
             raise captured
         if path in self._attached:
-            captured = capture_file(self._attached[path][1])
+            captured = capture_file(self.on_disk(path))
             captured = replace(captured, title=self.name_of(path), is_copied=captured.path is not None)
         captured = captured or capture_file(path)
         if path in self._warnings:

@@ -158,7 +158,7 @@ class Unfolded:
             parts = self._parts.setdefault(export, {})
             parts[path] = None
             captured = part_of_export(captured, export.layout, is_told=next(iter(parts)) != path)
-        captured = with_archive_private(captured, path)
+        captured = with_archive_private(captured, self.conversions.on_disk(path))
         if found is None:
             return captured
         if reason := found[0].out.private.get(found[1]):
