@@ -17,7 +17,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, Near, field, go_to, number
 from pknd.faces.web.formatted import formatted
 from pknd.faces.web.recent_changes import recent_lines
-from pknd.faces.web.trees import TreeView
+from pknd.faces.web.trees import TreeView, folder_meant
 from pknd.faces.web.versions import may_edit, note_read
 from pknd.faces.web.words import sentence
 from pknd.library.editing.moves import no_folder
@@ -117,8 +117,13 @@ async def _move(request: web.Request) -> web.StreamResponse:
     near = await face.speakers()
     wanted, collections = _wanted(request.query, near), face.services.collections
     side, _, neighbour = field(form, "position").partition(":")
+    folder = field(form, "folder") if "folder" in form else None
+    # A drag sends the exact path, and a folder's own path may be meant as a new spelling.
+    if item and folder and "viewed" not in form:
+        moved = await face.services.items.show(item, fetch=False, timeout_s=0, related=False)
+        folder = await folder_meant(face, moved.audience, folder)
     move = MoveRequest(
-        field(form, "folder") if "folder" in form else None,
+        folder,
         item,
         request.query.get("path"),
         wanted.circle,

@@ -17,7 +17,7 @@ from pkn_protocol.control.work import ImportRequest
 from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face, field, go_to
-from pknd.faces.web.trees import TreeView, tree_around
+from pknd.faces.web.trees import TreeView, folder_meant, tree_around
 from pknd.faces.web.uploads import MOST_BYTES, MOST_FILES, UPLOADS, Upload, receive
 from pknd.library.publishing.typed_folders import given_folder
 from pknd.social.trust.own_circles import PRIVATE
@@ -126,7 +126,8 @@ async def _decide(request: web.Request) -> web.StreamResponse:
     try:
         if act == "version" and upload.item is not None:
             return await _new_version(request, key, upload.item)
-        into = given_folder(field(fields, "into").strip() or None) if "into" in fields else before.folder
+        typed = await folder_meant(face, upload.circle, field(fields, "into").strip())
+        into = given_folder(typed or None) if "into" in fields else before.folder
     except DomainError as error:
         return await _show(request, 422, error)
     if not upload.is_busy:

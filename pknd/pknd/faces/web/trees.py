@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
+import posixpath
 from functools import lru_cache
 from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
+from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.ids import cid_text, did_key
-from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.paths import TOP, names_in, path_problem, typed_path
 from pknd.faces.web.face import Face, Near
 from pknd.library.reading.collections import Branch
 from pknd.storage.store.records.trees import Child, Entry, Folder
 
 SIDEBAR_ROWS = 50
 """Items and subfolders of one level beside a text. The folder's own view has all."""
+_MOST_SIBLINGS = 1000
 
 
 class Root(NamedTuple):
@@ -76,6 +79,26 @@ class TreeView:
 
     def owner_of(self, entry: Entry) -> str:
         return self._near.by_id(did_key(entry.owner), "somebody", claimed=False).name
+
+
+async def folder_meant(face: Face, circle: str | None, typed: str) -> str:
+    """Find the team's folder that a user typed as the tree shows it: by titles, and in any letter case."""
+    collections, path = face.services.collections, typed_path(typed)
+    if circle is None or circle not in collections.circle_names() or path == TOP or path_problem(path):
+        return typed
+    found = TOP
+    for name in names_in(path):
+        [level] = await collections.levels([TreeRequest(circle, folder=found, limit=_MOST_SIBLINGS)])
+        below = [one for one in level.children if isinstance(one, Folder)] if level else []
+        found = posixpath.join(found, name)
+        if all(one.path != found for one in below):
+            alike = [
+                one.path
+                for one in below
+                if name.casefold() in (one.label.casefold(), posixpath.basename(one.path).casefold())
+            ]
+            found = alike[0] if len(alike) == 1 else found
+    return found
 
 
 async def tree_around(face: Face, item: ItemDetail, near: Near) -> TreeView | None:

@@ -14,6 +14,7 @@ from pkn_protocol.control.kinds import Kind
 from pknd.base.errors import DomainError
 from pknd.faces.web.editor import BLANK, Sheet, has_visual_editor, submitted
 from pknd.faces.web.face import FACE, Face
+from pknd.faces.web.trees import folder_meant
 from pknd.faces.web.usual_readers import usual_readers
 from pknd.faces.web.words import few
 from pknd.formats.capture.captured import first_line
@@ -57,7 +58,7 @@ async def _write(request: web.Request) -> web.StreamResponse:
             text=text if text.strip() else sheet.title,
             title=sheet.title or await asyncio.to_thread(_title_from_words, sheet),
             tags=sheet.tags,
-            folder=sheet.values["folder"] or None,
+            folder=await folder_meant(face, audience, sheet.values["folder"]) or None,
             kind=_KINDS.get(sheet.values["kind"], Kind.PAGE if is_for_circle else None),
             audience=audience,
             secret=sheet.values.get("secret") == "yes",

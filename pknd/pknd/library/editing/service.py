@@ -16,6 +16,7 @@ from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
+from pkn_protocol.records.paths import TOP
 from pkn_protocol.text.ancestry import MergedVersions, run_merge
 from pkn_protocol.text.cuttings import has_lines, with_left_out
 from pkn_protocol.text.differences import unified_diff
@@ -186,7 +187,7 @@ class Editing:
             diff,
             tuple(tag for tag in tags[1] if tag not in tags[0]),
             tuple(tag for tag in tags[0] if tag not in tags[1]),
-            moved_to=paths[1] if paths[0] != paths[1] else None,
+            moved_to=paths[1] if (paths[0] or TOP) != paths[1] else None,
         )
 
     async def _planned(

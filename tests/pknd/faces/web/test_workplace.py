@@ -6,6 +6,7 @@ import re
 from pathlib import Path
 
 from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.readers import ReadersRequest
 from tests.support.folders import imported, write
@@ -94,8 +95,8 @@ async def test_a_home_names_what_colleagues_did_since_the_last_visit(tmp_path: P
         for line in (
             "Since your last visit",
             "Rota Ann edited it, and it moved to plans",
-            "Keys Ann moved it to plans. The text is the same.",
-            "and 4 more Ann moved them to Time off.",
+            "Keys Ann moved it to plans",
+            "and 4 more Ann moved them to Time off",
             "Resin Ann moved it to the trash",
             "Oven Ann restored it",
             "Weekly New Ann wrote: “We met.”",
@@ -104,6 +105,21 @@ async def test_a_home_names_what_colleagues_did_since_the_last_visit(tmp_path: P
         assert "Still" not in said and "Mine" not in said
         assert "Still New Ann wrote" in await words(bens, "/recent?circle=aero", "main")
         assert not re.search("Remove|Invit|Delete the", await words(anns, HOME, "main"))
+
+
+async def test_a_folder_is_typed_as_the_tree_shows_it(tmp_path: Path) -> None:
+    files = {"hr/index.md": "# People", "hr/us/tax.md": "# Tax"}
+    async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as anns:
+        await imported(ann, write(tmp_path / "book", files), audience="aero")
+        rota = await page(ann, "# Rota\n\nMonday.\n")
+        await anns.send(f"/move?item={rota}", position="first")
+        await change(ann, rota, "Monday", "Friday")
+        assert "Moved" not in await words(anns, f"/items/{rota}/changes", "main")
+
+        await anns.send(f"/move?item={rota}", folder="people/US/New")
+        await anns.send("/write", to="aero", title="Pay", text="Monthly.", folder="People")
+        tree = await ann.daemon.library.collections.tree(TreeRequest("aero"))
+        assert {one.path: one.items for one in tree.folders} == {"/hr": 4, "/hr/us": 2, "/hr/us/New": 1}
 
 
 async def test_the_sidebar_has_the_open_folders_and_results_are_filtered(anna, browser, tmp_path) -> None:
