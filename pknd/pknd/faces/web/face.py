@@ -249,7 +249,8 @@ class Face:
             for circle in await self.circles():
                 if circle.name == item.audience:
                     others = near.others_in(circle) or "nobody else yet"
-                    return f"The team {circle.name} can read this: you, with {others}."
+                    noun = "section" if circle.team else "team"
+                    return f"The {noun} {circle.name} can read this: you, with {others}."
         return readers(item.audience, near.trusted, own=item.trust is Trust.SELF, author=item.author_name)
 
     def render(
