@@ -48,7 +48,7 @@ def test_a_page_is_read_and_printed(chromium: Browser, tmp_path: Path) -> None:
             page.get_by_text("Wax the mould with care.").first.click(click_count=3)
             page.get_by_role("button", name="Comment on this").click()
             page.keyboard.type("Which wax?")
-            expect(page.locator("#comment")).to_have_value("> Wax the mould with care.\n\nWhich wax?")
+            expect(page.locator("#comment")).to_have_value("“Wax the mould with care.”\n\nWhich wax?")
 
             page.evaluate("() => { window.print = () => document.title = 'printed'; }")
             page.get_by_label("More", exact=True).click()

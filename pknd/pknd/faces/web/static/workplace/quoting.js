@@ -18,8 +18,8 @@ function selected() {
 function quotation(words) {
   const letters = [...words];
   const short = letters.length > MOST_CHARS ? `${letters.slice(0, MOST_CHARS).join("")}…` : words;
-  // The words must not become formats, links or mentions.
-  return `> ${short.replace(/[\\`*_[\]<>@$~=&]|^[#+-]/g, "\\$&").replace(/^(\d+)([.)])/, "$1\\$2")}\n\n`;
+  // A quoted mention must not tell that person again.
+  return `“${short.replace(/(^| )@/g, "$1")}”\n\n`;
 }
 
 if (button instanceof HTMLElement && field instanceof HTMLTextAreaElement) {
