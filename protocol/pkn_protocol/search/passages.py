@@ -53,7 +53,11 @@ def best_passage(
     `weights` belong to the query's terms. Ties go to the window with more adjacent terms, then to the first.
     `matching` has all tokens of the text with a query stem, if they are known.
     """
-    text = text[:READ_CHARS]
+    if len(text) > READ_CHARS:
+        text = text[:READ_CHARS]
+        if matching is not None:
+            # The last token may be cut.
+            matching = {*matching, *tokens_with(text.rsplit(maxsplit=1)[-1:], lang, query.stems)}
     if matching is None:
         matching = tokens_with(set(text.split()), lang, query.stems)
     hits = _hits(text, lang, query, matching)

@@ -6,7 +6,7 @@ import sqlite3
 
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.search.passages import READ_CHARS, Passage
+from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.sketch import item_text
@@ -36,7 +36,7 @@ def _matching_tokens(
     db: sqlite3.Connection, held: Held, item: Item, text: str, query: Query
 ) -> set[str] | None:
     """Find the tokens of a text that have a stem of the query; None if its vector cannot tell."""
-    vector = None if has_page(held.record) or len(text) > READ_CHARS else vector_of(db, held)
+    vector = None if has_page(held.record) else vector_of(db, held)
     if vector is None:
         return None
     tokens = item_text(item.title, text, item.url).split()

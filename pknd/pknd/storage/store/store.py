@@ -52,8 +52,8 @@ AT_ONCE_BYTES = 64 * 1024 * 1024
 _KEEP_SECONDS = 3.0
 ERASE_SECONDS = 20.0
 """Longest wait for erasure."""
-_MANY_CHANGES = 2000
-"""The rows that about 200 items change."""
+_MANY_CHANGES = 10_000
+"""The rows that about 1,000 items change. One save of a page with hundreds of links stays far below."""
 
 
 class Store:
