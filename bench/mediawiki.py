@@ -60,7 +60,7 @@ def install(home: Path, folder: Path, pages: Sequence[str]) -> None:
     with (home / "LocalSettings.php").open("a", encoding="utf-8") as settings:
         settings.write(_SETTINGS)
     converting = ["pandoc", "lua", str(Path(__file__).with_name("wikitext.lua")), folder, home / "texts"]
-    subprocess.run(converting, input="\n".join(pages).encode(), check=True)
+    subprocess.run(list(map(str, converting)), input="\n".join(pages).encode(), check=True)
     dump = "".join(
         _PAGE.format(title=escape(page), text=escape((home / "texts" / str(number)).read_text("utf-8")))
         for number, page in enumerate(pages)

@@ -117,6 +117,9 @@ PASTES = [
 def tab(chromium: Browser) -> Iterator[Page]:
     """An empty page with the paste plugin. It must neither load nor run anything."""
     tab, requests = chromium.new_context(offline=True).new_page(), list[str]()
+    # A blank page has no storage. This one is answered here, and never sent.
+    tab.route("http://127.0.0.1/", lambda route: route.fulfill(body="", content_type="text/html"))
+    tab.goto("http://127.0.0.1/")
     tab.on("request", lambda request: requests.append(request.url))
     tab.evaluate(bundled(HERE / "paste-page.ts", "browser"))
     yield tab
@@ -140,7 +143,7 @@ def test_pasting_keeps_the_structure_and_copying_keeps_comments_private(tab: Pag
 
     text = "> [!tip]- A\n> b %%secret%% [[c|d]] ![e](f.png)\n\n- [x] $g$\n\n<hr>\n"
     copied = tab.evaluate("text => copied(text)", text)
-    assert "secret" not in copied["text/plain"]
+    assert "secret" not in str(copied)
     assert tab.evaluate("formats => pasted(formats)", copied) == text
 
     in_form = "formats => pastedInForm(formats)"

@@ -10,7 +10,7 @@ from urllib.parse import urljoin, urlsplit
 import pytest
 from axe_playwright_python.sync_playwright import Axe
 from PIL import Image
-from playwright.sync_api import Browser, Page, expect
+from playwright.sync_api import Browser, FilePayload, Page, expect
 
 from tests.support.chromium import PASTE, Visit, chromium, go
 from tests.support.documents import docx
@@ -58,7 +58,7 @@ def start_team(anna: Page, *colleagues: Page) -> None:
     press(anna, "Import for aero")
     follow(anna, "Open aero")
     more(anna, "Import")
-    contract = {"name": "Contract.docx", "mimeType": "application/zip", "buffer": docx("Pay the cleaner.")}
+    contract = FilePayload(name="Contract.docx", mimeType="application/zip", buffer=docx("Pay the cleaner."))
     anna.get_by_label("Choose files").set_input_files(contract)
     press(anna, "Import for aero")
     follow(anna, "People")

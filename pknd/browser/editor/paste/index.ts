@@ -3,6 +3,7 @@
 import { DOMSerializer, Fragment, type Node, type ResolvedPos, Slice } from "prosemirror-model";
 import { Plugin } from "prosemirror-state";
 import { markdownOf, schema } from "../markdown/index.ts";
+import { holdBackComments, withComments } from "./hidden.ts";
 import { blocksOfHtml } from "./html.ts";
 import { blocksOfText, isPlain, tableOfText } from "./text.ts";
 
@@ -13,7 +14,10 @@ const isOwn = (html: string) => html.includes(` ${OWN}=""`);
 class Copier extends DOMSerializer {
   serializeFragment(...[content, options, target]: Parameters<DOMSerializer["serializeFragment"]>) {
     const made = super.serializeFragment(content, options, target);
-    if (!target) made.firstElementChild?.setAttribute(OWN, "");
+    if (!target) {
+      made.firstElementChild?.setAttribute(OWN, "");
+      holdBackComments(made);
+    }
     return made;
   }
 }
@@ -74,7 +78,7 @@ export function pastePlugin(): Plugin {
         },
       },
       transformPastedHTML(html, { state }) {
-        if (isOwn(html)) return html;
+        if (isOwn(html)) return withComments(html);
         const { content, openStart, openEnd } = sliceOf(blocksOf(html, data, state.selection.$from));
         const holder = document.createElement("div");
         holder.append(plain.serializeFragment(content));
