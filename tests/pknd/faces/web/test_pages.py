@@ -365,3 +365,10 @@ async def test_corrections_and_dropped_quotes_are_told_with_a_way_on(browser: Br
         ('"business travel"', "search without the quotes"),
     ):
         assert told in (await browser.get(f"/search?q={words}"))[1].lower(), words
+
+
+async def test_a_path_without_a_target_says_so_and_is_no_link(anna: Inside, browser: Browser) -> None:
+    item = await published(anna, "# Wing\n\nSee the [plans](../../plans.pdf).\n")
+    _, page = await browser.get(f"/items/{item}")
+    [link] = re.findall(r"<a\b[^>]*>plans</a>", page)
+    assert "This path leads to no page or file" in link and "href" not in link
