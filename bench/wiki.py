@@ -182,8 +182,8 @@ def _compare(row: Row, ours: Pkn, daemons: tuple[int, int], theirs: MediaWiki, p
     own, colleague, other = zip(*rounds[_WARMING:], strict=True)
     details = {"a colleague's daemon, ms": median(colleague), "MediaWiki, ms": other}
     return [
-        Figure(row.name, median(own), "ms", samples=own, details=details),
-        Figure(f"… by MediaWiki's {median(other):.0f} ms", median(own) / median(other), "×", row.limit),
+        Figure(row.name, median(own) / median(other), "× MediaWiki", row.limit),
+        Figure(f"… beside its {median(other):.0f} ms", median(own), "ms", samples=own, details=details),
     ]
 
 

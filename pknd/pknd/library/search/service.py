@@ -201,7 +201,10 @@ class Queries:
             if suffices(found, await found.grouped(view, request)):
                 return found, shown
             # Copies of a few texts must not keep all others out.
-            limit = min(limit * _MORE_THAN_SHOWN, _MOST_MATCHES)
+            limit *= _MORE_THAN_SHOWN
+            if limit * _MORE_THAN_SHOWN > _MOST_MATCHES:
+                # The last try would repeat all the work of this one.
+                limit = _MOST_MATCHES
 
     def _find(
         self,
