@@ -51,10 +51,13 @@ async def test_a_first_visit_ends_on_the_front_page_of_the_team(tmp_path, monkey
         assert await preselected() == ["trusted"], "the user's own choice"
         await new.config.unset("default_audience")
         await browser.send("/circles/new", name="choir")
-        assert await preselected() == ["trusted"], "one of two circles would be a guess"
+        assert await preselected() == ["choir"], "the team that the user is in"
         await browser.send("/circles/delete", name="choir", sure="yes")
-        assert await preselected() == ["aero"]
+        assert await preselected() == ["private"], "a text for that team must not go to another"
         await new.daemon.social.people.trust(did_key(anna.env.keys.author), petname="Anna")
+        await browser.get("/circle?name=aero")
+        assert await preselected() == ["aero"]
+        await browser.get(f"/items/{unnamed}")
         assert await preselected() == ["trusted"]
 
 
