@@ -80,7 +80,7 @@ async def test_a_view_costs_the_same_at_any_age_and_history_comes_in_pages(tmp_p
         assert f"Version {many - 50} " in (await browser.get(f"/items/{item}/history?page=2"))[1]
 
 
-@sizes("many", 105, 1000)
+@sizes("many", 105, 1005)
 async def test_comments_come_in_pages_with_whole_threads(tmp_path: Path, many: int) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ann.daemon) as browser:
         item, library = await page(ann, "# Meeting\n\nWhat went well?\n"), ann.daemon.library
