@@ -33,11 +33,13 @@ from pkn_protocol.records.model import (
     Item,
     Payload,
     Profile,
+    Quote,
     Rating,
     Record,
     Retraction,
     Share,
     Tagging,
+    Twins,
     Unknown,
     Vector,
     Vouch,
@@ -150,6 +152,20 @@ def valid_records() -> list[tuple[str, Record]]:
                 ),
                 item=first.id,
             ),
+        ),
+        (
+            "a comment on a passage",
+            signed(
+                "comment",
+                Comment(
+                    first.id, "“wing”\n\nWhich?", quote=Quote("wing", "The ", " stalls.", Twins(1, 2, 3))
+                ),
+                item=first.id,
+            ),
+        ),
+        (
+            "the mark that resolves a thread",
+            signed("comment", Comment(first.id, "Resolved.", mark="resolved"), item=first.id),
         ),
         ("a rating", signed("rating", Rating(first.id, 5), item=first.id)),
         ("a tagging", signed("tagging", Tagging(first.id, ("aero",)), item=first.id)),

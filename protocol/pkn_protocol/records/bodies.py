@@ -18,12 +18,14 @@ from pkn_protocol.records.model import (
     Item,
     Payload,
     Profile,
+    Quote,
     Rating,
     Retraction,
     Sealed,
     Setting,
     Share,
     Tagging,
+    Twins,
     Unknown,
     Vector,
     Vouch,
@@ -198,7 +200,25 @@ def _read_comment(fields: Fields) -> Comment:
         base=fields.added("base", Fields.records, limits.REPLACES) or (),
         patch=_read_added(fields, "patch", lambda size: size > 0),
         mark=fields.added("mark", Fields.text, limits.NAME_BYTES),
+        quote=fields.added("quote", _read_quote, limits.QUOTE_BYTES),
     )
+
+
+def _read_quote(comment: Fields, name: str, most: int) -> Quote:
+    fields = Fields(comment.take(name) or {})
+    exact, twins = fields.text("exact", most), None
+    before, after = (fields.optional_text(one, limits.QUOTE_CONTEXT_BYTES) for one in ("before", "after"))
+    if (count := fields.optional_integer("count", 2, limits.TIME_MOST)) is not None:
+        likeness = fields.integer("likeness", 0, 2 * limits.QUOTE_CONTEXT_BYTES)
+        twins = Twins(fields.integer("index", 0, count - 1), count, likeness)
+    return Quote(exact, before or "", after or "", twins)
+
+
+def _write_quote(quote: Quote) -> dict[str, Value]:
+    value = _some(exact=quote.exact, before=quote.before, after=quote.after)
+    if (twins := quote.twins) is not None:
+        value |= {"index": twins.index, "count": twins.count, "likeness": twins.likeness}
+    return value
 
 
 def _write_comment(body: Comment) -> dict[str, Value]:
@@ -208,6 +228,7 @@ def _write_comment(body: Comment) -> dict[str, Value]:
         base=[CidLink(cid) for cid in body.base] or None,
         patch=body.patch,
         mark=body.mark,
+        quote=body.quote and _write_quote(body.quote),
     )
 
 

@@ -36,6 +36,9 @@ VECTOR_BYTES = 1024
 MODEL_BYTES = 64
 TEXT_BYTES = 8 * 1024
 """A comment, or the note of a share; longer thoughts are items."""
+QUOTE_BYTES = 1024
+QUOTE_CONTEXT_BYTES = 64
+"""On each side of a quoted passage: some ten words."""
 DESCRIPTION_BYTES = 2048
 KIND_BYTES = 32
 AUDIENCE_BYTES = 64

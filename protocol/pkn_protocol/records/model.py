@@ -84,6 +84,25 @@ class Item:
 
 
 @value_class
+class Twins:
+    """The places at which a quote's words stood. `likeness` is the most context that another one shared."""
+
+    index: int
+    count: int
+    likeness: int
+
+
+@value_class
+class Quote:
+    """A passage of an item's text, with the words around it."""
+
+    exact: str
+    before: str = ""
+    after: str = ""
+    twins: Twins | None = None
+
+
+@value_class
 class Comment:
     about: Cid
     text: str
@@ -93,7 +112,8 @@ class Comment:
     patch: bytes | None = None
     """A suggested change."""
     mark: str | None = None
-    """A reader's verdict."""
+    """A reader's verdict, or the state of a thread."""
+    quote: Quote | None = None
 
 
 @value_class

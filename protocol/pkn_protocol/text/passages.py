@@ -1,0 +1,200 @@
+"""Quotes of a text's passages, and their places after edits (SPEC, Records, Quotes).
+
+A quote that lands on another sentence is worse than one that is lost. So each rule gives up in doubt.
+"""
+
+from __future__ import annotations
+
+import re
+import unicodedata
+from bisect import bisect_right
+from collections.abc import Iterator
+from difflib import SequenceMatcher
+from functools import cached_property
+from itertools import accumulate, islice
+from os.path import commonprefix
+from typing import NamedTuple
+
+from pkn_protocol.records import limits
+from pkn_protocol.records.model import Quote, Twins
+
+_DISTINCT_BYTES = 32
+"""Less text than this may well stand in an unrelated sentence."""
+_MARGIN_BYTES = 8
+"""A place must be this much more like the quote than its twins were. Less may be chance."""
+_MOST_PLACES = 1000
+_PIECE_CHARS = 10
+"""Of the context that shows where a reworded passage may be."""
+_MOST_WINDOWS = 3
+_MOST_REPEATS = 20_000
+"""Pairs of equal words in one comparison. Quotes and texts come from peers."""
+_KEPT_SHARE = 0.6
+"""Of a reworded passage, and of the context on each side."""
+_UNSPACED = "\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff"
+_TOKEN = re.compile(rf"[^\W{_UNSPACED}]+|\S")
+_LETTERS = re.compile(rf"[^\W{_UNSPACED}]{{2}}")
+
+
+class Span(NamedTuple):
+    """Offsets in `Passages.text`."""
+
+    begin: int
+    end: int
+
+
+def squeezed(text: str) -> str:
+    return "".join(text.split())
+
+
+class Passages:
+    """The words of a text as its reader sees them. White space plays no part in any comparison."""
+
+    def __init__(self, text: str) -> None:
+        words = text.split()
+        self.text, self._tight = " ".join(words), "".join(words)
+        self._starts = [0, *accumulate(map(len, words))]
+
+    def occurrences(self, typed: str, before: str = "", after: str = "") -> list[Span]:
+        """Find words that a user typed or selected. Of several places, those that fit the context remain."""
+        words = squeezed(typed)
+        found = [self._span(at, at + len(words)) for at in _places(self._tight, words)]
+        if before or after:
+            before, after = squeezed(before), squeezed(after)
+            fits = [self._fit(one, before, after) for one in found]
+            best = max(fits, default=0)
+            return [one for one, fit in zip(found, fits, strict=True) if fit == best]
+        found = found or self._loosely(words)
+        return [one for one in found if not any(map(self._is_within_word, one))] or found
+
+    def quote(self, span: Span) -> Quote:
+        """Describe a passage. One that is too long is cut."""
+        exact = _cut(self.text[span.begin : span.end], limits.QUOTE_BYTES).rstrip()
+        span, most = Span(span.begin, span.begin + len(exact)), limits.QUOTE_CONTEXT_BYTES
+        before = _cut(self.text[max(span.begin - most, 0) : span.begin][::-1], most)[::-1]
+        after = _cut(self.text[span.end : span.end + most], most)
+        places = self._equal(exact)
+        if places == [span]:
+            return Quote(exact, before, after)
+        likeness = max(self._fit(one, squeezed(before), squeezed(after)) for one in places if one != span)
+        index = places.index(span) if span in places else len(places)
+        return Quote(exact, before, after, Twins(index, max(len(places), index + 1), likeness))
+
+    def find(self, quote: Quote) -> Span | None:
+        """Find the passage that a quote means, also if it was moved or reworded. None: it is gone."""
+        return self._unchanged(quote) or self._reworded(quote)
+
+    def _unchanged(self, quote: Quote) -> Span | None:
+        places, before, after = self._equal(quote.exact), squeezed(quote.before), squeezed(quote.after)
+        if not places:
+            return None
+        fits = [self._fit(one, before, after) for one in places]
+        best, whole, twins = max(fits), _size(before + after), quote.twins
+        if twins is not None and twins.count == len(places) and fits[twins.index] == best:
+            # One twin may have gone and another come, so the order alone proves nothing.
+            is_alike = best >= min(twins.likeness, whole) and best >= min(_MARGIN_BYTES, whole)
+            if is_alike:
+                return places[twins.index]
+        if fits.count(best) > 1:
+            return None
+        needed = _DISTINCT_BYTES - _size(squeezed(quote.exact))
+        if twins is not None:
+            needed = max(needed, twins.likeness + _MARGIN_BYTES)
+            is_clear = best >= needed or best == whole > twins.likeness
+        else:
+            is_clear = best >= min(needed, whole) or len(self._tight) <= _DISTINCT_BYTES
+        return places[fits.index(best)] if is_clear else None
+
+    def _reworded(self, quote: Quote) -> Span | None:
+        """Find a passage with most of the quote's words, between most of its context on both sides."""
+        if quote.twins is not None and quote.twins.likeness > _DISTINCT_BYTES:
+            return None
+        found = {self._aligned(quote, window) for window in islice(self._windows(quote), _MOST_WINDOWS)}
+        found.discard(None)
+        return found.pop() if len(found) == 1 else None
+
+    def _windows(self, quote: Quote) -> Iterator[Span]:
+        """Yield the parts of the text around pieces of the context that occur once."""
+        reach, seen = 2 * len(quote.before + quote.exact + quote.after), list[Span]()
+        for side in (squeezed(quote.before), squeezed(quote.after)):
+            for start in range(0, len(side) - _PIECE_CHARS + 1, _PIECE_CHARS):
+                places = _places(self._tight, side[start : start + _PIECE_CHARS], 2)
+                at = self._span(places[0], places[0] + 1).begin if len(places) == 1 else None
+                if at is not None and not any(abs(at - sum(one) // 2) < reach // 2 for one in seen):
+                    seen.append(Span(at - reach, at + reach))
+                    yield Span(max(at - reach, 0), at + reach)
+
+    def _aligned(self, quote: Quote, window: Span) -> Span | None:
+        whole, here = quote.before + quote.exact + quote.after, list(_TOKEN.finditer(self.text, *window))
+        there = list(_TOKEN.finditer(whole))
+        matcher = SequenceMatcher(None, [one[0] for one in there], [one[0] for one in here], autojunk=False)
+        positions: dict[str, list[int]] = matcher.b2j  # type: ignore[attr-defined]
+        if sum(len(positions.get(one[0], ())) for one in there) > _MOST_REPEATS:
+            return None
+        kept: tuple[list[re.Match[str]], ...] = ([], [], [])
+        for block in matcher.get_matching_blocks():
+            for step in range(block.size):
+                old = there[block.a + step]
+                part = (old.end() > len(quote.before)) + (old.start() >= len(whole) - len(quote.after))
+                kept[part].append(here[block.b + step])
+        sizes = [sum(len(one[0]) for one in part) for part in kept]
+        parts = (quote.before, quote.exact, quote.after)
+        if not kept[1] or any(
+            n < _KEPT_SHARE * len(squeezed(one)) for n, one in zip(sizes, parts, strict=True)
+        ):
+            return None
+        span = Span(kept[1][0].start(), kept[1][-1].end())
+        # All between the two contexts must be mostly the old passage.
+        around = self.text[
+            kept[0][-1].end() if kept[0] else span.begin : kept[2][0].start() if kept[2] else span.end
+        ]
+        return span if sizes[1] >= _KEPT_SHARE * _KEPT_SHARE * len(squeezed(around)) else None
+
+    def _equal(self, words: str) -> list[Span]:
+        words = squeezed(words)
+        return [self._span(at, at + len(words)) for at in _places(self._tight, words)]
+
+    def _loosely(self, words: str) -> list[Span]:
+        """Find words by their letters and digits alone, in any case."""
+        letters, offsets = self._letters
+        wanted = "".join(map(_plain, words))
+        return [Span(offsets[at], offsets[at + len(wanted) - 1] + 1) for at in _places(letters, wanted)]
+
+    @cached_property
+    def _letters(self) -> tuple[str, list[int]]:
+        plain = {char: _plain(char) for char in set(self.text)}
+        offsets = [at for at, char in enumerate(self.text) for _ in plain[char]]
+        return "".join(map(plain.__getitem__, self.text)), offsets
+
+    def _is_within_word(self, at: int) -> bool:
+        return at > 0 and _LETTERS.match(self.text, at - 1) is not None
+
+    def _fit(self, span: Span, before: str, after: str) -> int:
+        """Count the bytes of a squeezed context that stand next to a place."""
+        above = squeezed(self.text[max(span.begin - 2 * len(before), 0) : span.begin])
+        below = squeezed(self.text[span.end : span.end + 2 * len(after)])
+        return _size(commonprefix([above[::-1], before[::-1]]) + commonprefix([below, after]))
+
+    def _span(self, begin: int, end: int) -> Span:
+        """Convert offsets of the text without spaces."""
+        return Span(
+            begin + bisect_right(self._starts, begin) - 1, end + bisect_right(self._starts, end - 1) - 1
+        )
+
+
+def _places(text: str, words: str, most: int = _MOST_PLACES) -> list[int]:
+    found, at = list[int](), -1
+    while words and len(found) < most and (at := text.find(words, at + 1)) >= 0:
+        found.append(at)
+    return found
+
+
+def _plain(char: str) -> str:
+    return "".join(one for one in unicodedata.normalize("NFKD", char).casefold() if one.isalnum())
+
+
+def _size(text: str) -> int:
+    return len(text.encode(errors="replace"))
+
+
+def _cut(text: str, most: int) -> str:
+    return text.encode(errors="replace")[:most].decode(errors="ignore")
