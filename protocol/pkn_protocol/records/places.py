@@ -11,6 +11,7 @@ from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.fields import Fields
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
+from pkn_protocol.records.paths import MOST_LEVELS
 from pkn_protocol.values import value_class
 
 KIND = "place"
@@ -28,18 +29,22 @@ class Placement:
     folder: str | None = None
     title: str | None = None
     """The title of `folder`; empty for none."""
+    below: int | None = None
+    """The item moved with a whole folder. So many last names of `path` lie below that folder."""
 
 
 def read_placement(record: Record) -> Placement:
     """Read a record of this kind. A malformed field counts as absent."""
     fields = Fields(dict(record.extra))
     restores, untitles = record.extra.get("trash") is False, record.extra.get("title") == ""
+    below = record.extra.get("below")
     return Placement(
         () if restores else fields.added("trash", Fields.records, limits.TRASHED_HEADS),
         fields.added("path", read_path, limits.PATH_BYTES),
         fields.added("rank", read_rank, limits.RANK_BYTES),
         fields.added("folder", read_path, limits.PATH_BYTES),
         "" if untitles else fields.added("title", Fields.text, limits.TITLE_BYTES),
+        below if type(below) is int and 0 <= below <= MOST_LEVELS else None,
     )
 
 
@@ -52,5 +57,6 @@ def placement_fields(placement: Placement) -> dict[str, Value]:
         "rank": placement.rank,
         "folder": placement.folder,
         "title": placement.title,
+        "below": placement.below,
     }
     return {name: value for name, value in fields.items() if value is not None}
