@@ -12,7 +12,6 @@ from collections.abc import Iterator
 from difflib import SequenceMatcher
 from functools import cached_property
 from itertools import accumulate, islice
-from os.path import commonprefix
 from typing import NamedTuple
 
 from pkn_protocol.records import limits
@@ -172,7 +171,7 @@ class Passages:
         """Count the bytes of a squeezed context that stand next to a place."""
         above = squeezed(self.text[max(span.begin - 2 * len(before), 0) : span.begin])
         below = squeezed(self.text[span.end : span.end + 2 * len(after)])
-        return _size(commonprefix([above[::-1], before[::-1]]) + commonprefix([below, after]))
+        return _shared(above[::-1], before[::-1]) + _shared(below, after)
 
     def _span(self, begin: int, end: int) -> Span:
         """Convert offsets of the text without spaces."""
@@ -186,6 +185,12 @@ def _places(text: str, words: str, most: int = _MOST_PLACES) -> list[int]:
     while words and len(found) < most and (at := text.find(words, at + 1)) >= 0:
         found.append(at)
     return found
+
+
+def _shared(one: str, other: str) -> int:
+    """Count the bytes with which both texts begin."""
+    same = next((at for at, (a, b) in enumerate(zip(one, other, strict=False)) if a != b), len(other))
+    return _size(one[:same])
 
 
 def _plain(char: str) -> str:
