@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import StrEnum
 from operator import attrgetter
+from typing import TypeAlias
 
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
@@ -90,6 +91,8 @@ def reason_for(arrival: Arrival, may_know: Callable[[], bool]) -> Reason | None:
 
 
 _SEQ = attrgetter("seq")
+Group: TypeAlias = tuple[Reason, str, str, object]
+"""The key of the pieces that may share a line: reason, remark, event, and a person or the like."""
 
 
 @value_class
@@ -158,8 +161,13 @@ def _order(line: Line) -> tuple[int, bool, int, int]:
     return _PLACE[newest.reason], newest.remark == "rating", -newest.time, -newest.seq
 
 
-def _bundled(pieces: Iterable[NewsPiece], above: int | None) -> list[Line]:
-    groups: dict[tuple[object, ...], list[NewsPiece]] = defaultdict(list)
+def count_lines(sizes: Mapping[Group, int]) -> int:
+    """Count the lines that `lines_of` makes without a limit, from the number of pieces in each group."""
+    return sum(1 if size > _most_apart(group, BUNDLE_ABOVE) else size for group, size in sizes.items())
+
+
+def grouped(pieces: Iterable[NewsPiece]) -> dict[Group, list[NewsPiece]]:
+    groups: dict[Group, list[NewsPiece]] = defaultdict(list)
     # An enum's members are slow to look up.
     match, feed, published = Reason.MATCH, Reason.FEED, Reason.PUBLISHED
     for piece in pieces:
@@ -173,10 +181,17 @@ def _bundled(pieces: Iterable[NewsPiece], above: int | None) -> list[Line]:
         elif reason is published:
             about = piece.author, piece.changed
         groups[reason, piece.remark, piece.event, about].append(piece)
+    return groups
+
+
+def _most_apart(group: Group, above: int) -> int:
+    return 1 if group[1] == "rating" or group[0] is Reason.FEED else above
+
+
+def _bundled(pieces: Iterable[NewsPiece], above: int | None) -> list[Line]:
     lines: list[Line] = []
-    for group in groups.values():
-        most = 1 if group[0].remark == "rating" or group[0].reason is Reason.FEED else above
-        if above is not None and most is not None and len(group) > most:
+    for key, group in grouped(pieces).items():
+        if above is not None and len(group) > _most_apart(key, above):
             lines.append(Line(max(group, key=attrgetter("time", "seq")), len(group), min(map(_SEQ, group))))
         else:
             lines += [Line(piece, 1, piece.seq) for piece in group]
