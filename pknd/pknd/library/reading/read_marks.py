@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import json
 import sqlite3
 from collections.abc import Sequence
 
+from pkn_protocol.records.ids import cid_text, parse_cid
 from pknd.base import log
 from pknd.storage.store.errors import DiskFull, StoreDamaged
-from pknd.storage.store.settings import get_setting, put_setting
 from pknd.storage.store.store import Store
 
 
 class ReadMarks:
-    """A text is named by its versions, as in `ItemDetail.shown`.
+    """A text is named by its versions, as in `ItemDetail.shown`. A deleted version takes its marks along.
 
     Two texts are noted, since a reader opens a page before they ask what changed.
     """
@@ -26,9 +25,8 @@ class ReadMarks:
         texts = await self._store.read(lambda db: _texts(db, item))
         if texts[:1] == [list(shown)]:
             return False
-        value = json.dumps([list(shown), *texts[:1]]).encode()
         try:
-            await self._store.write(lambda db: put_setting(db, _key(item), value))
+            await self._store.write(lambda db: _put(db, item, [shown, *texts[:1]]))
         except (DiskFull, StoreDamaged) as error:
             # Neither must keep the user from reading.
             log.failure("reading.not_noted", error)
@@ -41,8 +39,20 @@ class ReadMarks:
 
 
 def _texts(db: sqlite3.Connection, item: str) -> list[list[str]]:
-    return list(json.loads(get_setting(db, _key(item)) or b"[]"))
+    texts: dict[int, list[str]] = {}
+    for age, version in db.execute(
+        "SELECT age, id FROM read_mark CROSS JOIN record ON record.rowid = read_mark.record"
+        " WHERE read_mark.item = ? ORDER BY age, position",
+        (parse_cid(item),),
+    ):
+        texts.setdefault(age, []).append(cid_text(version))
+    return list(texts.values())
 
 
-def _key(item: str) -> str:
-    return f"read:{item}"
+def _put(db: sqlite3.Connection, item: str, texts: Sequence[Sequence[str]]) -> None:
+    cid = parse_cid(item)
+    db.execute("DELETE FROM read_mark WHERE item = ?", (cid,))
+    db.executemany(
+        "INSERT INTO read_mark SELECT ?, ?, ?, rowid FROM record WHERE id = ?",
+        [(cid, age, at, parse_cid(one)) for age, text in enumerate(texts) for at, one in enumerate(text)],
+    )

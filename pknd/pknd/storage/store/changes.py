@@ -86,7 +86,8 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
         "INSERT ON epoch",
         "INSERT ON device_retraction",
         "INSERT ON setting WHEN new.key GLOB 'circle:*' OR new.key GLOB 'device-name:*'"
-        " OR new.key GLOB 'forgotten:*'",
+        " OR new.key GLOB 'forgotten:*' OR new.key GLOB 'watched:*'",
+        "DELETE ON setting WHEN old.key GLOB 'watched:*'",
         f"INSERT ON peer WHEN {_IS_NEAR}",
         f"UPDATE ON peer WHEN new.addresses <> old.addresses AND {_IS_NEAR}",
     ),

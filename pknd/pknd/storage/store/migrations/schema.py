@@ -21,6 +21,7 @@ from pknd.storage.store.migrations.m35_folder_settings import folder_settings
 from pknd.storage.store.migrations.m36_kept_words import kept_words
 from pknd.storage.store.migrations.m37_old_pages import old_pages
 from pknd.storage.store.migrations.m39_change_marks import change_marks
+from pknd.storage.store.migrations.m41_watching import watching
 from pknd.storage.store.migrations.records import (
     audience_changes,
     handles,
@@ -340,3 +341,4 @@ MIGRATIONS(name="0037_old_pages")(old_pages)
 MIGRATIONS(name="0038_office_texts")(office_texts)
 MIGRATIONS(name="0039_change_marks")(change_marks)
 _add_sql("0040_threads", sql_only.THREADS)
+MIGRATIONS(name="0041_watching")(watching)
