@@ -140,6 +140,8 @@ def _failed(errors: IO[bytes], status: int, log: str) -> Failure:
     errors.seek(0, os.SEEK_END)
     errors.seek(max(errors.tell() - _ERROR_BYTES, 0))
     lines = errors.read().decode("utf-8", "replace").strip().splitlines()
+    if not lines and status == 0:
+        return Failure("start-failed", "another command stopped pknd while it started", "start it again")
     if not lines:
         return Failure("start-failed", f"pknd ended with status {status} and no message", f"see {log}")
     said = lines[-1].removeprefix(_PREFIX)

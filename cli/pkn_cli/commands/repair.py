@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import json
+import os
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import click
@@ -23,6 +25,7 @@ from pkn_cli.output.terminal import can_ask
 from pkn_cli.reviewing import tell_of_pause
 from pkn_cli.starting import start_daemon, stop_daemon
 from pkn_protocol.control.status import STATUS
+from pkn_system import system
 
 _PATIENCE_SECONDS = 10.0
 _PAUSE_SECONDS = 0.1
@@ -52,18 +55,40 @@ def repair(app: App, yes: bool) -> None:
         return
     if not yes:
         _ask(app, found["problem"])
-    found = _repair(app)
-    failure: Failure | None = None
-    try:
-        with StatusLine("pknd is starting", enabled=not app.json):
-            start_daemon(app, _last_options(app))
-    except Failure as error:
-        failure = error
-    _tell(app, {**found, "started": failure is None})
-    if found["repaired"]:
-        tell_of_pause(app)
+    with _turn(app):
+        found = _repair(app)
+        failure: Failure | None = None
+        try:
+            with StatusLine("pknd is starting", enabled=not app.json):
+                start_daemon(app, _last_options(app))
+        except Failure as error:
+            failure = error
+        _tell(app, {**found, "started": failure is None})
+        if found["repaired"]:
+            tell_of_pause(app)
     if failure is not None:
         raise failure
+
+
+@contextmanager
+def _turn(app: App) -> Iterator[None]:
+    """Wait for another repair of this home. Otherwise one stops the daemon that the other is starting."""
+    with ExitStack() as held:
+        # If the home takes no file, the repair says why.
+        with suppress(OSError), StatusLine("waiting for another repair", enabled=not app.json):
+            descriptor = system.open_descriptor(app.home / "repair.lock", os.O_RDWR | os.O_CREAT)
+            held.callback(os.close, descriptor)
+            while not _lock(descriptor):
+                time.sleep(_PAUSE_SECONDS)
+        yield
+
+
+def _lock(descriptor: int) -> bool:
+    try:
+        system.lock_file(descriptor)
+    except BlockingIOError:
+        return False
+    return True
 
 
 def _repair(app: App) -> JsonObject:
