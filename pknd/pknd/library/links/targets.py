@@ -11,6 +11,7 @@ from pathlib import Path
 from pkn_protocol.control.references import ITEM_LINK
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.records.ids import BadId, Cid, is_record_cid, parse_cid
+from pkn_protocol.records.limits import TITLE_BYTES
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files.reading import stem_of_name
 from pknd.formats.capture.syntax.comments import without_comments
@@ -23,7 +24,6 @@ _SCHEME = "pkn:"
 _WEB = ("http://", "https://", "mailto:", "tel:", "data:", "//", "#", "[[#")
 _MOST_NAMES = 50
 """Limit on the aliases of one file."""
-_NAME_CHARS = 200
 _ORG_ID = re.compile(r"^[ \t]*:ID:[ \t]+(\S{1,100})[ \t]*$", re.MULTILINE)
 _VAULT_MARKS = (
     ".obsidian", "logseq", ".foam", ".zk", "dendron.yml", "_config.yml", "hugo.toml", "hugo.yaml",
@@ -53,7 +53,7 @@ def names_of(captured: Captured) -> tuple[str, ...]:
     if ":ID:" in captured.text:
         names += [f"id:{found}" for found in _ORG_ID.findall(captured.text)]
     stem = stem_of_name(captured.name or "")
-    plain = dict.fromkeys(" ".join(name.split())[:_NAME_CHARS] for name in names)
+    plain = dict.fromkeys(" ".join(name.split())[:TITLE_BYTES] for name in names)
     return tuple(name for name in plain if name and name not in (stem, captured.name))[:_MOST_NAMES]
 
 

@@ -188,8 +188,9 @@ async def through_a_friend(files: Mapping[str, bytes], folder: Path) -> None:
         assert await everything(empty) == before
 
 
-@settings(examples(3, 6), phases=[Phase.generate])
+@settings(examples(3, 6), phases=[Phase.explicit, Phase.generate])
 @given(gardens())
+@example({f"{'n' * 252}.md": b"A name that an export cuts.", "x.md": f"see [[{'n' * 252}]]".encode()})
 @pytest.mark.needs("posix")
 def test_items_are_the_same_after_the_network_and_a_friends_export(files: dict[str, bytes]) -> None:
     public = {path: re.sub(rb"(?m)^(?:audience|draft):.*\n", b"", data) for path, data in files.items()}
