@@ -14,6 +14,7 @@ from pathlib import Path
 import psutil
 import pytest
 from playwright.sync_api import Page, sync_playwright
+from playwright.sync_api import TimeoutError as NotInTime
 
 from tests.support.chromium import Visit
 from tests.support.harness import Node, running, trust_each_other, wait_for
@@ -25,6 +26,12 @@ CLIP_SECONDS = 4
 MOST_GROWTH = 64 * MB
 WAIT_MS = 60_000
 SHOWN = "() => document.querySelector('video').readyState >= 3"
+STATE = """() => {
+    const film = document.querySelector('video')
+    const { readyState, networkState, seeking, currentTime, error, buffered } = film
+    const parts = Array.from({ length: buffered.length }, (_, n) => [buffered.start(n), buffered.end(n)])
+    return { readyState, networkState, seeking, currentTime, error: error?.message, parts }
+}"""
 GO = "at => { const film = document.querySelector('video'); film.currentTime = at * film.duration }"
 PLAY = "() => { const film = document.querySelector('video'); film.muted = true; return film.play() }"
 PLAYED = (
@@ -73,7 +80,10 @@ def went_to(page: Page, at: float) -> float:
     """Go to a place in the film, and wait until it is shown; the seconds that it took."""
     began = time.monotonic()
     page.evaluate(GO, at)
-    page.wait_for_function(SHOWN, timeout=WAIT_MS)
+    try:
+        page.wait_for_function(SHOWN, timeout=WAIT_MS)
+    except NotInTime:
+        pytest.fail(f"the film is not shown at {at:.0%}: {page.evaluate(STATE)}")
     return time.monotonic() - began
 
 
