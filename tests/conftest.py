@@ -21,7 +21,7 @@ from hypothesis import HealthCheck, settings
 from pkn_protocol.control.references import PAGE_PORT
 from pkn_system import system
 from tests.support import compiled_templates, one_core, settling
-from tests.support.forking import Forks
+from tests.support.forking import ForkingPopen, Forks
 from tests.windows import wine
 
 REPOSITORY = Path(__file__).resolve().parent.parent
@@ -128,7 +128,6 @@ def pytest_configure(config: pytest.Config) -> None:
     # As in the daemon.
     gc.set_threshold(10_000, 20, 20)
     settling.install()
-    compiled_templates.install()
     if os.environ.get("PKN_JITTER") == "1":
         import_module("tests.support.jitter").install()
     elif hasattr(config, "workerinput"):
@@ -146,13 +145,23 @@ def pytest_collection_finish() -> None:
 
 
 @pytest.fixture(scope="session", autouse=True)
-def _forked_processes() -> Iterator[None]:
+def _quick_starts(pytestconfig: pytest.Config, tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    own = tmp_path_factory.getbasetemp()
+    templates = (own.parent if hasattr(pytestconfig, "workerinput") else own) / "compiled-templates"
+    templates.mkdir(exist_ok=True)
+    compiled_templates.install(templates)
     # On macOS a fork without exec is not safe with the system's libraries.
     if sys.platform != "linux" or os.environ.get("PKN_NO_FORKS") == "1":
         yield
         return
-    with closing(Forks()) as Forks.current:
+    with closing(Forks(templates)):
         yield
+
+
+@pytest.fixture
+def no_forks(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Start new interpreters, for a test about a process's parent, its command line or what it loads."""
+    monkeypatch.setattr(ForkingPopen, "requests", None)
 
 
 def pytest_runtest_logfinish() -> None:

@@ -19,7 +19,6 @@ from click.testing import CliRunner, Result
 
 from pkn_cli.root import pkn
 from tests.cli.daemon import FakeDaemon
-from tests.support.forking import ForkedProcess, Forks
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 Run = Callable[..., Result]
@@ -68,9 +67,7 @@ def ask(run: Run) -> Callable[..., Any]:
 
 def _start_on(
     terminal: IO[bytes], words: Sequence[str], environment: Mapping[str, str]
-) -> ForkedProcess | subprocess.Popen[bytes]:
-    if Forks.current is not None:
-        return Forks.current.on_terminal(words, environment, terminal)
+) -> subprocess.Popen[bytes]:
     return subprocess.Popen(
         [sys.executable, "-m", "pkn_cli", *words],
         stdin=terminal,

@@ -75,15 +75,8 @@ def run_daemon(ada: Node, *options: str) -> tuple[int, str]:
     """Run `pknd` to its end. Return its status and all that it printed."""
     arguments = ["--home", str(ada.home), *options]
     with TemporaryFile() as printed:
-        if ada.forks is None:
-            command = [sys.executable, "-m", "pknd", *arguments]
-            status = subprocess.call(command, env=ada.environment, stderr=printed, timeout=60)
-        else:
-            process = ada.forks.daemon(arguments, ada.environment, printed, None)
-            try:
-                status = process.wait(60)
-            finally:
-                process.kill()
+        command = [sys.executable, "-P", "-m", "pknd", *arguments]
+        status = subprocess.call(command, env=ada.environment, stdout=printed, stderr=printed, timeout=60)
         printed.seek(0)
         return status, printed.read().decode()
 
@@ -249,7 +242,7 @@ def test_a_home_that_another_daemon_serves_is_left_to_it(ada: Node) -> None:
     with running(ada):
         assert ada.process is not None
         second = subprocess.run(
-            [sys.executable, "-m", "pknd", "--home", str(ada.home), "--listen", "127.0.0.1:0"],
+            [sys.executable, "-P", "-m", "pknd", "--home", str(ada.home), "--listen", "127.0.0.1:0"],
             capture_output=True,
             text=True,
             timeout=60,

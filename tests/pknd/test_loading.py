@@ -11,6 +11,8 @@ from functools import partial
 from http.server import HTTPServer, SimpleHTTPRequestHandler
 from pathlib import Path
 
+import pytest
+
 from tests.support.harness import Node, running
 from tests.support.site import certificate
 
@@ -37,11 +39,11 @@ def test_the_daemon_starts_without_the_libraries_of_single_features() -> None:
     assert not ON_DEMAND & set(loaded.stdout.split())
 
 
+@pytest.mark.usefixtures("no_forks")
 def test_web_servers_are_verified_by_the_systems_authorities(tmp_path: Path) -> None:
     known, unknown = certificate(tmp_path / "known.pem"), certificate(tmp_path / "unknown.pem")
     (tmp_path / "feed.xml").write_text('<rss version="2.0"><channel><title>Wings</title></channel></rss>')
     node = Node("Anna", tmp_path)
-    node.forks = None
     node.environment["SSL_CERT_FILE"] = os.fspath(known)
     with running(node):
         assert "certificate" in _add_feed(node, unknown).stderr

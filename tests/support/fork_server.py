@@ -1,100 +1,178 @@
-"""`python fork_server.py PACKAGE DESCRIPTOR`: load a program once, and fork a run of it for each request.
+"""`python fork_server.py REQUESTS ASKING TEMPLATES MODULE`: load a program, and fork it for each request.
 
-A request on the socket DESCRIPTOR carries a channel and three standard streams. The channel brings one line
-of JSON about the run. It takes back two lines: the process id, and later the exit status.
+A request on the socket REQUESTS carries a channel, a file of JSON about the run, a network namespace and
+three standard streams. The channel takes back the process id, and later the exit status. Forks ask for forks
+of their own on the socket ASKING. A release's interpreter runs this file too.
 """
 
 from __future__ import annotations
 
-import ctypes
+import atexit
 import gc
+import io
 import json
 import os
 import runpy
+import select
 import signal
 import socket
 import sys
+import threading
+from contextlib import suppress
 from importlib import import_module
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
 _CLONE_NEWNET = 0x40000000
+_LOADED_LATE = ("pknd.storage.store.migrations.schema", "pknd.faces.web.server", "tomlkit")
 
 
-def _load(package: str) -> None:
-    if package == "pknd":
-        from pknd.main import load_daemon
+def _beside(name: str) -> dict[str, Any]:
+    return runpy.run_path(str(Path(__file__).with_name(f"{name}.py")))
 
-        load_daemon()
-        # Most homes of tests are new.
-        import_module("pknd.storage.store.migrations.schema")
-        if os.environ.get("PKN_JITTER") == "1":
-            runpy.run_path(str(Path(__file__).with_name("jitter.py")))["install"]()
-    else:
-        from pkn_cli.catalogue import COMMANDS
 
+def _load(module: str, templates: Path) -> None:
+    if module == "pknd":
+        import_module("pknd.main").load_daemon()
+        for name in _LOADED_LATE:
+            import_module(name)
+        _beside("compiled_templates")["install"](templates)
+        if os.environ.get("PKN_JITTER") == "1" and "releases" not in Path(sys.prefix).parts:
+            _beside("jitter")["install"]()
+    elif module == "pkn_cli":
         import_module("pkn_cli.root")
-        for command in COMMANDS.values():
+        for command in import_module("pkn_cli.catalogue").COMMANDS.values():
             import_module(f"pkn_cli.commands.{command.module}")
-    gc.freeze()
+    else:
+        is_package = getattr(find_spec(module), "submodule_search_locations", None) is not None
+        # Each fork runs it again, as its main module.
+        del sys.modules[import_module(f"{module}.__main__" if is_package else module).__name__]
 
 
 def _serve(requests: socket.socket) -> list[int]:
     """Return the descriptors of each request in a new process. The server ends with its socket."""
-    signal.signal(signal.SIGCHLD, signal.SIG_IGN)
-    while descriptors := socket.recv_fds(requests, 1, 4)[1]:
-        if os.fork() == 0:
-            signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-            return descriptors
-        for descriptor in descriptors:
-            os.close(descriptor)
-    os._exit(0)
-
-
-def _supervise(channel: socket.socket) -> Any:
-    """Return the description of the run in a new process. This one stays to report its end."""
-    with channel.makefile() as lines:
-        run = json.loads(lines.readline())
-    if pid := os.fork():
-        try:
-            channel.sendall(b"%d\n" % pid)
-            channel.sendall(b"%d\n" % os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
-        finally:
+    channels: dict[int, int] = {}
+    ended, waking = os.pipe2(os.O_NONBLOCK)
+    signal.signal(signal.SIGCHLD, lambda *_: None)
+    signal.set_wakeup_fd(waking)
+    while True:
+        if ended in select.select([requests, ended], [], [])[0]:
+            os.read(ended, 4096)
+            _report_ends(channels)
+            continue
+        if not (descriptors := socket.recv_fds(requests, 1, 6)[1]):
             os._exit(0)
-    return run
+        channel, *given = descriptors
+        if (pid := os.fork()) == 0:
+            signal.set_wakeup_fd(-1)
+            signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+            for descriptor in (ended, waking, requests.detach(), channel, *channels.values()):
+                os.close(descriptor)
+            return given
+        for descriptor in given:
+            os.close(descriptor)
+        channels[pid] = channel
+        with suppress(OSError):  # the one who asked was killed
+            os.write(channel, b"%d" % pid)
 
 
-def _enter(namespace: str) -> None:
-    with Path("/var/run/netns", namespace).open("rb") as file:
-        if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), _CLONE_NEWNET):
-            raise OSError(ctypes.get_errno(), f"cannot enter the network namespace {namespace}")
+def _report_ends(channels: dict[int, int]) -> None:
+    while channels and (child := os.waitpid(-1, os.WNOHANG))[0]:
+        channel = channels.pop(child[0])
+        with suppress(OSError):  # a daemon outlives `pkn up`
+            os.write(channel, b"%d" % os.waitstatus_to_exitcode(child[1]))
+        os.close(channel)
 
 
-def main(package: str, descriptor: str) -> None:
-    # The thread that started this server may have been pinned to one core.
-    os.sched_setaffinity(0, range(os.cpu_count() or 1))
-    _load(package)
-    with socket.socket(fileno=int(descriptor)) as requests:
-        first, *streams = _serve(requests)
-    with socket.socket(fileno=first) as channel:
-        run = _supervise(channel)
+def _fork(requests: socket.socket) -> None:
+    """Return in each fork, with the streams, variables and folder that were asked for."""
+    gc.freeze()
+    gc.enable()
+    described, network, *streams = _serve(requests)
+    with os.fdopen(described, "rb") as file:
+        run = json.load(file)
+    if run["session"]:
+        os.setsid()
     for number, stream in enumerate(streams):
         os.dup2(stream, number)
         os.close(stream)
-    if os.isatty(0):
-        # Away from the terminal that runs the tests. The old streams remember that they were files.
-        os.setsid()
-        sys.stdin, sys.stdout, sys.stderr = (
-            os.fdopen(old.fileno(), old.mode, 1, old.encoding, old.errors, closefd=False)
-            for old in (sys.stdin, sys.stdout, sys.stderr)
-        )
-    if run["namespace"] is not None:
-        _enter(run["namespace"])
+    for name in ("stdin", "stdout", "stderr"):
+        setattr(sys, name, _reopened(getattr(sys, name)))
+    _enter(network)
+    os.umask(run["umask"])
     os.chdir(run["folder"])
-    os.environ.clear()
+    for name in os.environ.keys() - run["environment"].keys():
+        del os.environ[name]
     os.environ.update(run["environment"])
     sys.argv[1:] = run["arguments"]
-    runpy.run_module(package, run_name="__main__")
+
+
+def _reopened(old: Any) -> io.TextIOWrapper:
+    """The old streams remember what kind of file they were."""
+    number = old.fileno()
+    binary: Any = os.fdopen(number, f"{old.mode}b", 0 if number and old.write_through else -1, closefd=False)
+    by_lines = number == 2 or os.isatty(number)
+    return io.TextIOWrapper(binary, old.encoding, old.errors, "\n", by_lines, old.write_through)
+
+
+def _enter(network: int) -> None:
+    if os.fstat(network).st_ino != Path("/proc/self/ns/net").stat().st_ino:
+        import ctypes
+
+        if ctypes.CDLL(None, use_errno=True).setns(network, _CLONE_NEWNET):
+            raise OSError(ctypes.get_errno(), "cannot enter the network namespace")
+    os.close(network)
+
+
+def _run_reader(requests: socket.socket, formats: str) -> None:
+    """Fork the reader of foreign files as it confines itself, since it has loaded everything by then."""
+    from pkn_system import system
+    from pknd.base.worker import Pipes
+    from pknd.formats.media.process import serve
+
+    pipes, confine = Pipes(io.BytesIO(), io.BytesIO()), system.confine
+
+    def fork_and_confine(memory_bytes: int) -> None:
+        _fork(requests)
+        vars(pipes).update(vars(Pipes.to_daemon()))
+        confine(memory_bytes)
+
+    setattr(system, "confine", fork_and_confine)  # noqa: B010
+    serve(pipes, formats)
+
+
+def _leave(status: int) -> None:
+    """End without freeing each object, which would copy all the pages that the server has filled."""
+    threading._shutdown()  # type: ignore[attr-defined]
+    atexit._run_exitfuncs()
+    # Python's own ending deals with a stream that fails.
+    with suppress(OSError, ValueError):
+        sys.stdout.flush()
+        sys.stderr.flush()
+        os._exit(status)
+    sys.exit(status)
+
+
+def main(served: str, asking: str, templates: str, module: str, *formats: str) -> None:
+    gc.disable()
+    # The thread that started this server may have been pinned to one core.
+    os.sched_setaffinity(0, range(os.cpu_count() or 1))
+    requests = socket.socket(fileno=int(served))
+    try:
+        if formats:
+            os.close(int(asking))
+            _run_reader(requests, *formats)
+        else:
+            _beside("forking")["install"](socket.socket(fileno=int(asking)))
+            _load(module, Path(templates))
+            _fork(requests)
+            runpy.run_module(module, run_name="__main__", alter_sys=True)
+    except SystemExit as ended:
+        if isinstance(ended.code, int | None):
+            _leave(ended.code or 0)
+        raise
+    _leave(0)
 
 
 if __name__ == "__main__":

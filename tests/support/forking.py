@@ -1,147 +1,193 @@
-"""Daemons and commands as forks of a process that has loaded their modules, which is most of a start."""
+"""pkn's programs as forks of a process that has loaded their modules, which is most of a start.
+
+`subprocess.Popen` is replaced, in the tests and in each fork. So a daemon's workers and the programs that a
+command starts are forks too. A fork has its own process id, streams and signals, but another parent.
+The servers load this file, so it imports only the standard library.
+"""
 
 from __future__ import annotations
 
 import json
 import os
-import signal
+import select
 import socket
 import subprocess
 import sys
+import tempfile
 import threading
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
-from itertools import cycle
+import weakref
+from collections import Counter
+from collections.abc import Mapping
 from pathlib import Path
-from tempfile import TemporaryFile
-from typing import IO, Any, ClassVar
+from typing import Any, ClassVar
 
 _SERVER = Path(__file__).with_name("fork_server.py")
+_RELEASES = f"{Path(__file__).parents[2]}/build/releases/"
+_PYTHON = sys.executable
+_PKN = str(Path(_PYTHON).with_name("pkn"))
+_PYTHONPATH = os.environ.get("PYTHONPATH")
+_READ_AT_START = ("PYTHON", "LC_", "LANG", "TZ", "SSL_")
+"""Prefixes of the variables that a fork would get too late. Each set of values has its own server."""
+_READER = "pknd.formats.media.process"
+_RealPopen = subprocess.Popen
 
 
-class ForkedProcess:
-    """The part of `subprocess.Popen` that tests use."""
-
-    def __init__(self, reports: IO[str], arguments: Sequence[str]) -> None:
-        self.pid = int(reports.readline())
-        self._arguments = arguments
-        self._status: int | None = None
-        self._waiter = threading.Thread(target=self._read_status, args=(reports,), daemon=True)
-        self._waiter.start()
-
-    def _read_status(self, reports: IO[str]) -> None:
-        with reports:
-            self._status = int(reports.readline())
-
-    def poll(self) -> int | None:
-        return self._status
-
-    def wait(self, timeout: float) -> int:
-        self._waiter.join(timeout)
-        if self._status is None:
-            raise subprocess.TimeoutExpired(self._arguments, timeout)
-        return self._status
-
-    def send_signal(self, number: int) -> None:
-        if self._status is None:
-            with suppress(ProcessLookupError):
-                os.kill(self.pid, number)
-
-    def kill(self) -> None:
-        self.send_signal(signal.SIGKILL)
+def _run_of(words: list[str]) -> dict[str, Any] | None:
+    """Describe a command line that a fork can run."""
+    match words:
+        case ["ip", "netns", "exec", name, python, "-P", "-m", "pknd", *rest]:
+            run = _run_of([python, "-P", "-m", "pknd", *rest])
+            return run and {**run, "network": f"/var/run/netns/{name}"}
+        case [command, *rest] if command == _PKN:
+            python, module = _PYTHON, "pkn_cli"
+        case [python, "-m", "pkn_cli" as module, *rest] | [python, "-P", "-m", module, *rest]:
+            pass
+        case _:
+            return None
+    is_ours = module.partition(".")[0] in ("pknd", "pkn_cli")
+    # The model's libraries start threads as they load.
+    if not is_ours or ".embedding." in module or not (python == _PYTHON or python.startswith(_RELEASES)):
+        return None
+    return {"python": python, "module": module, "arguments": rest, "network": "/proc/thread-self/ns/net"}
 
 
-class _ForkServer:
-    """Server for one package. It starts at the first request."""
+def _umask() -> int:
+    # `os.umask` would change it under the other threads.
+    return int(Path("/proc/self/status").read_bytes().partition(b"Umask:")[2].split()[0], 8)
 
-    def __init__(self, package: str) -> None:
-        self._package = package
-        self._environment = dict(os.environ)
-        self._requests, self._served = socket.socketpair()
-        self._lock = threading.Lock()
-        self._process: subprocess.Popen[bytes] | None = None
 
-    def fork(
-        self,
-        arguments: Sequence[str],
-        environment: Mapping[str, str],
-        streams: Sequence[IO[Any]],
-        namespace: str | None = None,
-    ) -> ForkedProcess:
-        run = {
-            "arguments": arguments,
-            "environment": environment,
-            "folder": Path.cwd(),
-            "namespace": namespace,
+class ForkingPopen(subprocess.Popen[Any]):
+    """A `Popen` that asks for a fork where one can do the same."""
+
+    requests: ClassVar[socket.socket | None] = None
+    """Where to ask. Without it each program is a new interpreter."""
+    _reports: socket.socket | None = None
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        special = ("executable", "preexec_fn", "pass_fds", "shell", "user", "group", "umask", "process_group")
+        # asyncio collects its children itself.
+        by_asyncio = sys._getframe(1).f_globals["__name__"].startswith("asyncio.")
+        self._is_plain = not by_asyncio and options.keys().isdisjoint(special)
+        self._options = options
+        super().__init__(*arguments, **options)
+
+    def _execute_child(self, words: Any, *given: Any) -> None:
+        real: Any = super()
+        options, self._options = self._options, {}
+        environment = dict(os.environ if options.get("env") is None else options["env"])
+        may_fork = self._is_plain and environment.get("PYTHONPATH") in (None, _PYTHONPATH)
+        run = _run_of(list(map(os.fsdecode, words))) if may_fork and isinstance(words, list | tuple) else None
+        if run is None or self.requests is None:
+            real._execute_child(words, *given)
+            return
+        run |= {
+            "environment": {name: os.fsdecode(value) for name, value in environment.items()},
+            "folder": str(Path(options.get("cwd") or ".").absolute()),
+            "session": options.get("start_new_session", False),
+            "umask": _umask(),
         }
-        channel, theirs = socket.socketpair()
-        with channel:
-            with self._lock, theirs:
-                self._process = self._process or self._start()
-                socket.send_fds(self._requests, [b"."], [theirs.fileno(), *(one.fileno() for one in streams)])
-            channel.sendall(json.dumps(run, default=os.fspath).encode() + b"\n")
-            return ForkedProcess(channel.makefile(), arguments)
+        pipes = given[9:15]
+        ends = (pipes[0], pipes[3], pipes[5])
+        self._fork(self.requests, run, [number if end == -1 else end for number, end in enumerate(ends)])
+        real._close_pipe_fds(*pipes)
 
-    def _start(self) -> subprocess.Popen[bytes]:
-        with self._served:
-            return subprocess.Popen(
-                [sys.executable, "-P", _SERVER, self._package, str(self._served.fileno())],
-                stdin=subprocess.DEVNULL,
-                stdout=subprocess.DEVNULL,
-                env=self._environment,
-                pass_fds=[self._served.fileno()],
+    def _fork(self, requests: socket.socket, run: Mapping[str, Any], streams: list[int]) -> None:
+        early = sorted(one for one in run["environment"].items() if one[0].startswith(_READ_AT_START))
+        loaded = [run["module"], *(run["arguments"] if run["module"] == _READER else ())]
+        server = json.dumps([run["python"], loaded, early]).encode()
+        reports, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        weakref.finalize(self, reports.close)
+        with theirs, Path(run["network"]).open("rb") as network, tempfile.TemporaryFile() as described:
+            described.write(json.dumps(run).encode())
+            described.seek(0)
+            socket.send_fds(
+                requests, [server], [theirs.fileno(), described.fileno(), network.fileno(), *streams]
             )
+        reports.setblocking(True)
+        if not (pid := reports.recv(32)):
+            raise OSError(f"the fork server of {run['module']} has ended")
+        self.pid, self._reports, self._child_created = int(pid), reports, True
 
-    def close(self) -> None:
-        self._requests.close()
-        self._served.close()
-        if self._process is not None:
-            self._process.wait()
+    def _internal_poll(self, *arguments: Any, **named: Any) -> Any:
+        real: Any = super()
+        return real._internal_poll(*arguments, **named) if self._reports is None else self._status(0)
+
+    def _wait(self, timeout: float | None) -> Any:
+        real: Any = super()
+        if self._reports is None:
+            return real._wait(timeout)
+        if self._status(timeout) is None:
+            raise subprocess.TimeoutExpired(self.args, timeout or 0)
+        return self.returncode
+
+    def _status(self, seconds: float | None) -> int | None:
+        assert self._reports is not None
+        if self.returncode is None and self._reports.fileno() != -1:
+            waiting = select.poll()
+            waiting.register(self._reports, select.POLLIN)
+            if waiting.poll(None if seconds is None else max(seconds, 0) * 1000):
+                # The status stays there for other threads that wait.
+                self.returncode = int(self._reports.recv(32, socket.MSG_PEEK) or -1)
+        return self.returncode
+
+
+def install(requests: socket.socket) -> None:
+    ForkingPopen.requests = requests
+    setattr(subprocess, "Popen", ForkingPopen)  # noqa: B010
 
 
 class Forks:
-    """Source of daemons and commands; `close` it in the end."""
+    """The servers of one test process. Each starts at its first request; `close` ends them."""
 
-    current: ClassVar[Forks | None] = None
-    """Set while tests run. Without it each daemon and command is a new interpreter, as benchmarks need."""
+    def __init__(self, templates: Path) -> None:
+        self._templates = templates
+        self._environment = {
+            name: value for name, value in os.environ.items() if not name.startswith(_READ_AT_START)
+        }
+        self._asking, self._asked = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        self._servers: dict[tuple[bytes, int], tuple[socket.socket, subprocess.Popen[bytes]]] = {}
+        self._thread = threading.Thread(target=self._hand_on, name="forks", daemon=True)
+        self._thread.start()
+        install(self._asking)
 
-    def __init__(self) -> None:
-        self._commands = _ForkServer("pkn_cli")
-        # Forks share the order of their sets. Two servers take turns, so that peers differ in it.
-        self._daemons = (_ForkServer("pknd"), _ForkServer("pknd"))
-        self._turns = cycle(self._daemons)
-
-    def daemon(
-        self, arguments: Sequence[str], environment: Mapping[str, str], log: IO[bytes], namespace: str | None
-    ) -> ForkedProcess:
-        with Path(os.devnull).open("rb") as nothing:
-            return next(self._turns).fork(arguments, environment, (nothing, log, log), namespace)
-
-    def on_terminal(
-        self, words: Sequence[str], environment: Mapping[str, str], terminal: IO[bytes]
-    ) -> ForkedProcess:
-        return self._commands.fork(words, environment, (terminal,) * 3)
-
-    def command(
-        self, words: Sequence[str], environment: Mapping[str, str], text: str | None, seconds: float
-    ) -> subprocess.CompletedProcess[str]:
-        """Run `pkn` to its end, with `text` as its standard input."""
-        with (
-            Path(os.devnull).open("r+") if text is None else TemporaryFile("w+") as given,
-            TemporaryFile("w+") as out,
-            TemporaryFile("w+") as errors,
-        ):
-            given.write(text or "")
-            given.seek(0)
-            process = self._commands.fork(words, environment, (given, out, errors))
+    def _hand_on(self) -> None:
+        counts: Counter[bytes] = Counter()
+        while (request := socket.recv_fds(self._asked, 65536, 6))[0]:
+            wanted, descriptors = request[:2]
+            python, loaded, early = json.loads(wanted)
+            # Forks share the order of their sets. Two servers take turns, so that peers differ in it.
+            counts[wanted] += loaded == ["pknd"] and python == _PYTHON
+            key = (wanted, counts[wanted] % 2)
             try:
-                status = process.wait(seconds)
-            finally:
-                process.kill()
-            out.seek(0)
-            errors.seek(0)
-            return subprocess.CompletedProcess(["pkn", *words], status, out.read(), errors.read())
+                if key not in self._servers:
+                    self._servers[key] = self._start(python, loaded, dict(early))
+                socket.send_fds(self._servers[key][0], [b"."], descriptors)
+            except OSError:
+                pass  # closing tells the one who asked
+            for descriptor in descriptors:
+                os.close(descriptor)
+
+    def _start(
+        self, python: str, loaded: list[str], early: Mapping[str, str]
+    ) -> tuple[socket.socket, subprocess.Popen[bytes]]:
+        ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        with theirs:
+            shared = [theirs.fileno(), self._asking.fileno()]
+            return ours, _RealPopen(
+                [python, "-P", _SERVER, *map(str, shared), self._templates, *loaded],
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.DEVNULL,
+                cwd="/",
+                env={**self._environment, **early, "OPENBLAS_NUM_THREADS": "1"},
+                pass_fds=shared,
+            )
 
     def close(self) -> None:
-        for server in (self._commands, *self._daemons):
-            server.close()
+        ForkingPopen.requests = None
+        self._asking.shutdown(socket.SHUT_WR)
+        self._thread.join()
+        self._asking.close()
+        self._asked.close()
+        for requests, process in self._servers.values():
+            requests.close()
+            process.wait()

@@ -24,7 +24,6 @@ from pkn_protocol.records.ids import parse_did_key
 from pkn_system import system
 from pknd.social.people.recovery_writer import is_written
 from tests.support.disk import files_with
-from tests.support.forking import ForkedProcess, Forks
 
 PKN = Path(sys.executable).with_name("pkn")
 START_SECONDS = 60.0
@@ -154,9 +153,8 @@ class Node(AnyNode):
     def __init__(self, name: str, folder: Path, *, mdns: bool = False, listen: str = "127.0.0.1:0") -> None:
         super().__init__(name, folder, listen=listen)
         self.mdns = mdns
-        self.process: subprocess.Popen[bytes] | ForkedProcess | None = None
+        self.process: subprocess.Popen[bytes] | None = None
         self.network_namespace: str | None = None
-        self.forks = Forks.current
         self.command: tuple[str, ...] = (str(PKN),)
 
     @property
@@ -171,11 +169,8 @@ class Node(AnyNode):
             *("--log-level", "debug"),
         ]
         with self.log_path.open("ab") as log:
-            if self.forks is not None:
-                self.process = self.forks.daemon(arguments, self.environment, log, self.network_namespace)
-                return
             prefix = () if self.network_namespace is None else ("ip", "netns", "exec", self.network_namespace)
-            command = [*prefix, sys.executable, "-m", "pknd", *arguments]
+            command = [*prefix, sys.executable, "-P", "-m", "pknd", *arguments]
             if sys.platform == "win32":
                 self.process = system.start_apart(
                     command, stderr=log, stdout=log, environment=self.environment
@@ -213,8 +208,6 @@ class Node(AnyNode):
         self.kill()
 
     def run(self, *words: str, text: str | None = None) -> subprocess.CompletedProcess[str]:
-        if self.forks is not None:
-            return self.forks.command(words, self.environment, text, COMMAND_SECONDS)
         return subprocess.run(
             [*self.command, *words],
             env=self.environment,

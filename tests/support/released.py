@@ -29,7 +29,6 @@ class ReleasedNode(Node):
     ) -> None:
         super().__init__(name, folder, listen=listen)
         self.python = str(_path(_installed(version), "scripts") / "python")
-        self.forks = None
         self.command = (self.python, "-P", "-m", "pkn_cli")
 
     def launch(self) -> None:

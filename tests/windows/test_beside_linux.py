@@ -29,7 +29,6 @@ class WindowsNode(Node):
 
     def __init__(self, name: str, folder: Path, host: Host) -> None:
         super().__init__(name, folder)
-        self.forks = None
         # Wine hands its standard error on to the daemon, so a pipe there would never end.
         errors_to_log = ("bash", "-c", 'exec "$@" 2> >(exec cat >"$0" 2>&1)', str(self.log_path))
         self.command = (

@@ -17,6 +17,9 @@ from pknd.formats.media.reader import MediaReader
 from tests.support.media_files import film, pdf
 from tests.support.photos import SIDEWAYS, photo
 
+# These tests are about the process as a daemon starts it.
+pytestmark = pytest.mark.usefixtures("no_forks")
+
 
 @pytest.fixture(scope="module")
 def reader() -> Iterator[MediaReader]:

@@ -25,6 +25,9 @@ ITEMS = [
     for kind in ("text/markdown", "text/html")
 ]
 
+# These tests look for the children of a process.
+pytestmark = pytest.mark.usefixtures("no_forks")
+
 
 def processes(parent: int | None = None) -> list[psutil.Process]:
     found = []
