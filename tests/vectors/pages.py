@@ -152,6 +152,8 @@ FIELDS: list[tuple[str, str, list[Value], list[Value]]] = [
     ("page", "placed", [0, 2**48], [-1, 2**48 + 1, True]),
     ("page", "source", [bytes(8)], [bytes(7)]),
     ("page", "joined", [True], [False, 1]),
+    ("page", "writers", [[bytes(32)]], [[], [bytes(31)], [bytes(32)] * 2]),
+    ("page", "draft", [bytes(8), bytes(20)], [bytes(7), bytes(21), bytes(788)]),
     ("drop", "owner", [bytes(32)], [bytes(33)]),
     ("drop", "over", [_LINKS[:16]], [[], _LINKS[:17], _LINKS[:1] * 2, [CidLink(raw_cid(b""))]]),
     ("place", "trash", [False, _LINKS[:64]], [True, [], _LINKS]),

@@ -108,6 +108,8 @@ def _read_item(fields: Fields) -> Item:
         placed=_read_placed(fields),
         source=_read_added(fields, "source", lambda size: size == HANDLE_BYTES),
         joined=fields.rest.get("joined") is True and fields.flag("joined"),
+        writers=fields.added("writers", Fields.authors, limits.WRITERS) or (),
+        draft=_read_added(fields, "draft", lambda size: size in limits.DRAFT_SIZES),
     )
     if item.sketch is not None and item.lang is None:
         raise BadField("lang: obligatory beside a sketch")
@@ -185,6 +187,8 @@ def _write_item(body: Body) -> dict[str, Value]:
         "placed": body.placed,
         "source": body.source,
         "joined": body.joined or None,
+        "writers": list(body.writers) or None,
+        "draft": body.draft,
         "url": body.url,
         "name": body.name,
         "vectors": {vector.model: vector.data for vector in body.vectors} or None,

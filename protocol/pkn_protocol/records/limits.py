@@ -52,3 +52,7 @@ EARLIER_KEYS = 64
 """Earlier epoch keys in one grant; older ones are found through the grants of those epochs."""
 TIME_MOST = 2**48
 """Milliseconds: some 8,900 years."""
+WRITERS = 32
+"""Co-writers that one version names."""
+DRAFT_SIZES = range(8, 8 + 12 * 64 + 1, 12)
+"""Bytes of the field `draft`: a key, and the last batches of up to 64 tabs."""

@@ -81,6 +81,10 @@ class Item:
     """A hash of the folder and name of the file that this version was made from."""
     joined: bool = False
     """This version only writes down the merge of those that it replaces."""
+    writers: tuple[AuthorId, ...] = ()
+    """The people who typed in the shared draft that this version publishes, beside its author."""
+    draft: bytes | None = None
+    """The key of that draft and the batches that it had; see `pkn_protocol.live.batches`."""
 
 
 @value_class

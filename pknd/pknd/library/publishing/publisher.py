@@ -18,7 +18,7 @@ from pkn_protocol.records.codec import sign_record
 from pkn_protocol.records.fields import RecordError
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, hidden_fields
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Body, Item, Record, Unknown
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
@@ -112,6 +112,9 @@ class Draft:
     """Whether it only writes down the merge of the versions that it replaces."""
     source_hash: bytes | None = None
     """The field `source`, by which a colleague's import of the same file finds the item."""
+    writers: tuple[AuthorId, ...] = ()
+    shared_draft: bytes | None = None
+    """The field `draft`. It and `writers` are set for a text that was typed in a shared draft."""
 
     def parted(self) -> tuple[Captured, Sequence[Insertion]]:
         """Split the content into the part for readers and the private comments in it, such as `<!-- -->`."""
@@ -431,6 +434,8 @@ class Publisher:
             handle=draft.handle if item is None else None,
             source=draft.source_hash,
             joined=draft.is_join,
+            writers=draft.writers,
+            draft=draft.shared_draft,
         )
         is_resolved = bool(draft.targets) and NOWHERE not in (draft.targets or {}).values()
 

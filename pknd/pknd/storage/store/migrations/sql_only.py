@@ -220,3 +220,15 @@ THREADS = (
     """CREATE INDEX record_quote ON record(item, time)
         WHERE kind = 'comment' AND shown AND instr(block, CAST('equote' AS BLOB))""",
 )
+
+LIVE_DRAFTS = (
+    """CREATE TABLE live_draft (
+        number INTEGER PRIMARY KEY AUTOINCREMENT, item BLOB NOT NULL, versions BLOB NOT NULL,
+        standing INTEGER NOT NULL, time INTEGER NOT NULL, clock BLOB NOT NULL
+    )""",
+    """CREATE TABLE live_entry (
+        draft INTEGER NOT NULL REFERENCES live_draft ON DELETE CASCADE, position INTEGER NOT NULL,
+        entry BLOB NOT NULL, PRIMARY KEY (draft, position)
+    ) WITHOUT ROWID""",
+)
+"""Shared drafts of pages."""
