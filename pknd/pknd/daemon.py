@@ -106,6 +106,7 @@ class Daemon:
             query=library.queries,
             discovering=library.discovering,
             news=library.news,
+            watching=library.watching,
             feeds=transfer.feeds,
             own_feeds=transfer.own_feeds,
             people=social.people,

@@ -15,18 +15,23 @@ from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import ago, count, moment
 from pkn_cli.output.foreign import harmless
+from pkn_cli.output.items import title_of
 from pkn_cli.output.news import print_match
-from pkn_cli.output.references import person_ref
+from pkn_cli.output.references import item_ref, person_ref
 from pkn_cli.output.tables import print_table
 from pkn_cli.query_words import check_words
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import (
+    BEGIN_WATCHING,
+    END_WATCHING,
     MOST_WATCHES,
     REMOVE_WATCH,
     SAVE_WATCH,
     WATCH,
     WATCHES,
     Watch,
+    Watched,
+    WatchedRequest,
     WatchMatch,
     WatchRequest,
 )
@@ -43,17 +48,25 @@ class _WatchGroup(DefaultGroup):
 
 @click.group("watch", cls=_WatchGroup, default="for")
 def watch() -> None:
-    """Watch for new items that match a query.
+    """Watch a page, a folder, or for new items that match a query.
 
-    pkn watch WORDS is short for pkn watch for WORDS.
+    pkn watch WORDS is short for pkn watch for WORDS, and pkn watch --page ITEM for pkn watch for --page ITEM.
     """
+
+
+# Subcommands would take "page" and "folder" from the words that can be watched for.
+_page = click.option("--page", "item", metavar="ITEM", help="This page, or any other item.")
+_folder = click.option("--folder", metavar="PATH", help="This folder with all below it; / is the top.")
+_circle = click.option("--circle", metavar="CIRCLE", help="The circle that has the folder.")
 
 
 @command(
     "for",
     prints="a line for each match: reference, author, title, kind and age. With --save, the name of the "
-    "saved question.",
+    "saved question. With --page or --folder, its title.",
     examples=[
+        "pkn watch for --page h2kq7xmv3a",
+        "pkn watch for --folder policies --circle aero",
         "pkn watch for boundary layer",
         "pkn watch for '\"boundary layer\"' kind:question --save layers",
         "pkn watch for tag:physics --author ada",
@@ -66,6 +79,9 @@ def watch() -> None:
 @click.option(
     "--save", "name", metavar="NAME", help="Save the question under this name; pkn news shows its matches."
 )
+@_page
+@_folder
+@_circle
 @options.ready()
 def watch_for(
     app: App,
@@ -75,9 +91,12 @@ def watch_for(
     kind: str | None,
     since: int | None,
     name: str | None,
+    item: str | None,
+    folder: str | None,
+    circle: str | None,
     ready: bool,
 ) -> None:
-    """Show new items that match, until Ctrl-C.
+    """Show new items that match, until Ctrl-C, or begin to watch a page or folder.
 
     Words, phrases, exclusions and filters work as in pkn query. An item matches if it has any of the words,
     or a whole phrase. Filters can stand alone.
@@ -86,8 +105,17 @@ def watch_for(
     item is not here, it looks for phrases in the summary.
 
     With --save the question stays, also after a restart, and the command ends at once.
+
+    With --page or --folder it ends at once too. Others' edits, new pages, comments, moves and deletions
+    there then come to pkn news and the inbox. --author names the person whose tree has the folder.
     """
     check_words(app, words)
+    if (item, folder, circle) != (None, None, None):
+        if words or tags or ready or (kind, since, name) != (None, None, None):
+            raise click.UsageError("--page, --folder and --circle take no words, filters, --save or --ready")
+        begun = app.answer(BEGIN_WATCHING, _wanted(item, folder, circle, author))
+        app.say(f"watching {_called(begun)}; pkn news shows its changes")
+        return
     request = WatchRequest(
         query=" ".join(words),
         tags=tags,
@@ -104,6 +132,21 @@ def watch_for(
         app.say(f"{harmless(saved.name)} is saved; pkn news shows its matches")
         return
     _print_matches(app, request, ready=ready)
+
+
+def _wanted(item: str | None, folder: str | None, circle: str | None, author: str | None) -> WatchedRequest:
+    if item is not None and (folder, circle, author) != (None, None, None):
+        raise click.UsageError("--page cannot be used with --folder, --circle or --author")
+    if circle is not None and author is not None:
+        raise click.UsageError("--circle and --author cannot be used together")
+    return WatchedRequest(item, folder, circle, author)
+
+
+def _called(one: Watched) -> str:
+    if one.item is not None:
+        return f'"{title_of(one.title)}"'
+    tree = one.circle or one.author_name or "its tree"
+    return harmless(f"all of {tree}" if one.folder == "/" else f'the folder "{one.folder[1:]}" of {tree}')
 
 
 def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
@@ -127,12 +170,14 @@ def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
 
 @command(
     "list",
-    prints="a table of saved questions: name, words, filters, new matches and age.",
+    prints="a table of saved questions: name, words, filters, new matches and age. Then one of the watched "
+    "pages and folders.",
     examples=["pkn watch list"],
 )
 def list_watches(app: App) -> None:
-    """List the saved questions."""
-    found = app.answer(WATCHES).watches
+    """List the saved questions, and the watched pages and folders."""
+    every = app.answer(WATCHES)
+    found = every.watches
     if found:
         print_table(
             ["name", "question", "filters", "new", "saved"],
@@ -141,7 +186,25 @@ def list_watches(app: App) -> None:
             soft=(2, 0),
             spare=(4,),
         )
-    else:
+    if found and every.watched:
+        click.echo()
+    if every.watched:
+        print_table(
+            ["page", "title", "folder", "in", "since"],
+            [
+                [
+                    "(folder)" if one.item is None else item_ref(one.item),
+                    one.title + " (in the trash)" * one.trashed,
+                    one.folder,
+                    one.circle or one.author_name or "",
+                    ago(one.made),
+                ]
+                for one in every.watched
+            ],
+            flexible=1,
+            spare=(4,),
+        )
+    elif not found:
         app.note(
             f"no question is saved; to save one (at most {MOST_WATCHES}): "
             f"{app.typed('watch WORDS --save NAME')}"
@@ -174,12 +237,24 @@ def _day(time_ms: int) -> str:
 
 @command(
     "remove",
-    prints="the name and the words of the removed question.",
-    examples=["pkn watch remove layers"],
+    prints="the name and the words of the removed question, or the page or folder.",
+    examples=["pkn watch remove layers", "pkn watch remove --folder policies --circle aero"],
 )
-@click.argument("name")
-def remove(app: App, name: str) -> None:
-    """Remove a saved question, and its matches from the news."""
+@click.argument("name", required=False)
+@_page
+@_folder
+@_circle
+@click.option("--author", metavar="PERSON", help="The person whose tree has the folder.")
+def remove(
+    app: App, name: str | None, item: str | None, folder: str | None, circle: str | None, author: str | None
+) -> None:
+    """Remove a saved question and its matches, or stop watching a page or folder."""
+    wanted = _wanted(item, folder, circle, author)
+    if (name is None) == (wanted == WatchedRequest()):
+        raise click.UsageError("give either the NAME of a saved question, or --page or --folder")
+    if name is None:
+        app.say(f"no longer watching {_called(app.answer(END_WATCHING, wanted))}")
+        return
     gone = app.answer(REMOVE_WATCH.of(name))
     question = " ".join(part for part in (harmless(gone.query), _options(gone)) if part)
     app.say(f"{harmless(gone.name)} is removed; it was: {question}")

@@ -75,6 +75,8 @@ def _told(line: NewsLine) -> str:
         return f"{for_what}: {who} {'changed' if line.changed else 'published'}"
     if line.mention:
         return f"{who} mentioned you " + ("in" if count == 1 else f"{count:,} times,")
+    if line.watched and count > 1 and not line.remark:
+        return f"{who} wrote or changed {count:,} items,"
     if line.reason is NewsReason.PUBLISHED and line.changed:
         return f"{who} changed" + ("" if count == 1 else f" {count:,} items,")
     if count > 1:
@@ -102,6 +104,10 @@ def _about(line: NewsLine) -> list[str]:
         facts.insert(0, f"and {line.count - 1:,} more")
     if line.shared is not None or (line.reason is NewsReason.MATCH and line.count > 1):
         facts.append(f"by {writers_of(line.item)}")
+    if line.since is not None and line.count == 1:
+        facts.append(f"pkn diff {ref_of(line.item)} {line.since}")
+    elif line.watched:
+        facts.append("watched")
     if line.watches and line.reason is not NewsReason.MATCH:
         facts.append(f"matches {', '.join(line.watches)}")
     if line.reason is NewsReason.VERSION and line.heads > 1:

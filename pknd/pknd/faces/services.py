@@ -47,6 +47,7 @@ from pknd.library.audience_changes.service import ItemReaders
 from pknd.library.editing.service import Editing
 from pknd.library.items import Items
 from pknd.library.news.service import NewsFeed
+from pknd.library.news.watching import Watching
 from pknd.library.reading.collections import Collections
 from pknd.library.reading.shelf import Shelf
 from pknd.library.remarks.service import Remarks
@@ -207,6 +208,7 @@ class Services:
     query: Queries
     discovering: Discovering
     news: NewsFeed
+    watching: Watching
     feeds: FeedsService
     own_feeds: OwnFeedsService
     people: People

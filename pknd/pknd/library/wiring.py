@@ -18,6 +18,7 @@ from pknd.library.editing.service import Editing
 from pknd.library.items import Items
 from pknd.library.news.gatherer import Gatherer
 from pknd.library.news.service import NewsFeed
+from pknd.library.news.watching import Watching
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.web_pages import WebPageFetcher
 from pknd.library.reading.collections import Collections
@@ -82,6 +83,7 @@ class LibraryWing:
         self.discovering = discovering = Discovering(env, config, people, holders, meaning)
         self.gatherer = gatherer = Gatherer(env, config, people, holders, discovering.may_know)
         self.news = NewsFeed(env, config, people, gatherer, holders)
+        self.watching = Watching(env, people)
         self.identity = Identity(env, storage.home.keys, publisher, people)
         self.remarks = remarks = Remarks(env, people, publisher, network.clocks.warning)
         self.items = items = Items(
@@ -112,6 +114,7 @@ class LibraryWing:
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
             "meaning": meaning.run,
             "news": gatherer.run,
+            "watching": self.watching.run,
             "shelf": self.shelf.run,
             "memo": partial(items.memo.clear_after, env.store.changes.wakeup(Topic.REMOVALS)),
         }

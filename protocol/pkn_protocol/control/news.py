@@ -1,4 +1,4 @@
-"""Shapes of `/v1/news`, `/v1/watch` and `/v1/watches`."""
+"""Shapes of `/v1/news`, `/v1/watch`, `/v1/watches` and `/v1/watched`."""
 
 from __future__ import annotations
 
@@ -16,6 +16,8 @@ DEFAULT_LINES = 100
 MOST_LINES = 1_000
 MOST_WATCHES = 100
 """Saved questions: each is looked at for whatever comes."""
+MOST_WATCHED = 500
+"""Watched pages and folders: all are read whenever records come."""
 WATCH_NAME_CHARS = 64
 REMARK_ACTS = {
     "answer": "answered",
@@ -33,7 +35,11 @@ REMARK_ACTS = {
 """The words between a name and a title, by `NewsLine.remark`."""
 TRASHED, RESTORED, REVIVED, OWN_REVIVED = "trashed", "restored", "revived", "revived-by-you"
 ERASED, PARTLY_ERASED, LATE, KEPT, MOVED = "erased", "partly-erased", "late", "kept", "moved"
+MOVED_IN, MOVED_OUT, REFILED = "moved-in", "moved-out", "refiled"
 EVENT_WORDS = {
+    MOVED_IN: ("moved", "It is now in a folder that you watch."),
+    MOVED_OUT: ("moved", "It has left a folder that you watch."),
+    REFILED: ("moved", "It is now in another folder."),
     TRASHED: ("trashed", ""),
     RESTORED: ("restored", ""),
     REVIVED: ("edited", "That brought it back from the trash."),
@@ -84,6 +90,9 @@ class NewsLine:
     brought back what the user had trashed), revived-by-you (the reverse), erased, partly-erased, late (their
     version may have words that the user erased), moved (into another circle) or kept (they erased the user's
     words, and `item` is the private copy). Later releases may add others. `event_time` is when, in ms.
+
+    `watched`: the user watches the item or its folder. Then moved-in, moved-out and refiled are events too.
+    One line stands for all its unread edits, and `since` is the number of the version before them.
     """
 
     reason: NewsReason
@@ -104,6 +113,8 @@ class NewsLine:
     event: str = ""
     by: Contributor | None = None
     event_time: int | None = None
+    watched: bool = False
+    since: int | None = None
 
     @property
     def event_words(self) -> tuple[str, str]:
@@ -268,11 +279,39 @@ class Watch:
 
 
 @dataclass(frozen=True, slots=True)
+class WatchedRequest:
+    """An `item`, or a `folder` in the tree of a `circle` or an `author`. Without a folder it is the top.
+
+    A folder alone means that of the one circle that has it, or else the user's own.
+    """
+
+    item: str | None = None
+    folder: str | None = None
+    circle: str | None = None
+    author: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Watched:
+    """A watched `item` with its `folder`, or without an item a watched folder. `made` is in ms."""
+
+    title: str
+    made: int
+    item: str | None = None
+    folder: str = "/"
+    circle: str | None = None
+    author: str | None = None
+    author_name: str | None = None
+    trashed: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class Watches:
-    """In the order in which they were saved; at most `most`."""
+    """In the order in which they were saved; at most `most`. `watched` are the pages and folders."""
 
     watches: tuple[Watch, ...]
     most: int = MOST_WATCHES
+    watched: tuple[Watched, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -305,6 +344,8 @@ WATCH = Stream[WatchRequest, WatchMatch, WatchMatch | int | None](
     "Wait for items that match",
     {StreamEvent.WATCHING: NOTHING, StreamEvent.MATCH: WatchMatch, StreamEvent.MISSED: int},
 )
-WATCHES = Route("GET /v1/watches", NOTHING, Watches, "List saved questions")
+WATCHES = Route("GET /v1/watches", NOTHING, Watches, "List saved questions, and watched pages and folders")
 SAVE_WATCH = Route("PUT /v1/watches/{name}", WatchRequest, Watch, "Save a question", status=201)
 REMOVE_WATCH = Route("DELETE /v1/watches/{name}", NOTHING, Watch, "Remove a saved question")
+BEGIN_WATCHING = Route("POST /v1/watched", WatchedRequest, Watched, "Watch a page or folder")
+END_WATCHING = Route("POST /v1/watched/remove", WatchedRequest, Watched, "Stop watching a page or folder")

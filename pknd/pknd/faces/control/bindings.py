@@ -199,6 +199,8 @@ def _finding(router: Router, to: Services) -> None:
     bind(news.WATCHES, to.news.watches)
     bind(news.SAVE_WATCH, to.news.save)
     bind(news.REMOVE_WATCH, to.news.remove)
+    bind(news.BEGIN_WATCHING, to.watching.begin)
+    bind(news.END_WATCHING, to.watching.end)
 
 
 def _transfer(router: Router, to: Services) -> None:

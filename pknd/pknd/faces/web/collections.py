@@ -19,6 +19,7 @@ from pknd.faces.web.formatted import formatted
 from pknd.faces.web.recent_changes import recent_lines
 from pknd.faces.web.trees import TreeView, folder_meant
 from pknd.faces.web.versions import may_edit, note_read
+from pknd.faces.web.watching import folder_bell
 from pknd.faces.web.words import sentence
 from pknd.library.editing.moves import no_folder
 
@@ -44,6 +45,7 @@ async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: i
     entries = tree.folder.entries
     titles = Counter(one.title for one in entries)
     context: dict[str, Any] = {"tree": tree, "skip": skip, "titles": titles, "front": None, "text": None}
+    context["bell"] = await folder_bell(face, tree.circle, wanted.author, tree.folder.path)
     context["may_share"] = bool(tree.circle) and any(
         one.admin and one.name == tree.circle for one in await face.circles()
     )

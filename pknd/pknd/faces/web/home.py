@@ -42,7 +42,7 @@ async def _home(request: web.Request) -> web.StreamResponse:
         services.news.news(limit=_NEWS_LINES, bundled=True),
         services.items.listed(ListFilter(mine=True, limit=_LATELY, attachments=False)),
         _questions(face),
-        services.news.watches(),
+        services.news.watches(with_pages=False),
     )
     # After the news: the view is renewed only for notes that its digest lacks.
     near = await face.near()

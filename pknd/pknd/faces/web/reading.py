@@ -26,6 +26,7 @@ from pknd.faces.web.paging import Paging, asked_page
 from pknd.faces.web.trees import tree_around
 from pknd.faces.web.usual_readers import usual_readers
 from pknd.faces.web.versions import may_edit, note_read, render_about
+from pknd.faces.web.watching import page_bell
 from pknd.faces.web.words import Speaker, measures
 from pknd.library.links.resolved import PICTURES, player_of
 from pknd.library.links.targets import named_item
@@ -129,6 +130,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         readers=await face.readers(detail, near),
         is_tagging="tagging" in request.query,
         marks=await face.services.shelf.marks(detail.item),
+        bell=await page_bell(face, detail.item),
         has_old_versions=await items.has_old_versions(detail),
         circles=await face.circles()
         if detail.from_feed or (detail.audience == "public" and not by.own)

@@ -46,6 +46,7 @@ from pknd.faces.web import (
     suggestions,
     trash,
     versions,
+    watching,
     welcome,
     writing,
 )
@@ -129,6 +130,7 @@ def all_routes() -> list[web.RouteDef]:
         feeds,
         sharing,
         shelf,
+        watching,
         sidebar,
         sources,
         trash,

@@ -17,9 +17,9 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.differences import choices, chosen, places
 from pknd.faces.web.editing import context_of, write_choice
 from pknd.faces.web.editor import BLANK, Sheet, submitted
-from pknd.faces.web.face import FACE, field, go_to
+from pknd.faces.web.face import FACE, field, go_to, number
 from pknd.faces.web.formatted import formatted_changes
-from pknd.faces.web.inbox import is_read
+from pknd.faces.web.inbox import is_read, read_entries
 from pknd.faces.web.paging import Paging, asked_page
 from pknd.faces.web.trees import tree_around
 
@@ -66,25 +66,30 @@ async def _history(request: web.Request) -> web.StreamResponse:
 
 
 async def _changes(request: web.Request) -> web.StreamResponse:
-    """Compare two versions. Without any, compare the text with the one that the user read before it."""
+    """Compare two versions. Without any, compare the text with the one that the user read before it.
+
+    An entry of the inbox gives `since`, the number of the version for a user who has read none here.
+    """
     face, ref = request.app[FACE], request.match_info["item"]
     items, editing = face.services.items, face.services.editing
     first, last = request.query.get("from") or None, request.query.get("to") or None
     if first and last and first.isdecimal() and last.isdecimal():
-        first, last = sorted((first, last), key=lambda number: (len(number), number))
+        first, last = sorted((first, last), key=lambda one: (len(one), one))
     item = await items.show(ref, fetch=True, timeout_s=_WAIT_SECONDS)
     read = None
     if not (first or last) and item.id in item.heads:
         # The version that was read may have been erased. Then the last step is shown.
         with contextlib.suppress(DomainError):
-            read = await items.show_versions(
-                await items.read_marks.before(item.item, item.shown), timeout_s=_WAIT_SECONDS
-            )
+            last_read = await items.read_marks.before(item.item, item.shown)
+            if not last_read and (since := number(request.query, "since")):
+                read = await items.show(f"{item.item}@{since}", fetch=True, timeout_s=_WAIT_SECONDS)
+            read = read or await items.show_versions(last_read, timeout_s=_WAIT_SECONDS)
             first = read.id + FIRST_VERSION * (read.id == item.item)
     changes = await editing.changes(ref, first, last, timeout_s=_WAIT_SECONDS)
     before = read or await items.show_versions([changes.before.id], timeout_s=_WAIT_SECONDS)
     after = item if read else await items.show_versions([changes.after.id], timeout_s=_WAIT_SECONDS)
-    if read:
+    if read or "since" in request.query:
+        await read_entries(request, item.item)
         await note_read(request, item)
     history = await items.history(ref, max(item.versions - changes.after.number, 0) // PAGE_LENGTH + 1)
     between = [one for one in history.versions if changes.before.number < one.number <= changes.after.number]
@@ -189,5 +194,5 @@ async def _join_written(request: web.Request, others: tuple[str, ...]) -> web.St
 
 
 def _place(named: tuple[str, Any]) -> int:
-    number = named[0].removeprefix("place-")
-    return int(number) if number.isascii() and number.isdigit() and len(number) < _NUMBER_CHARS else -1
+    digits = named[0].removeprefix("place-")
+    return int(digits) if digits.isascii() and digits.isdigit() and len(digits) < _NUMBER_CHARS else -1

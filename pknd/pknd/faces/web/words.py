@@ -65,6 +65,8 @@ class Entry:
 
 def entry(line: NewsLine) -> Entry:
     address, said = f"/items/{line.item.item}", line.comment
+    if line.since is not None:
+        address += f"/changes?since={line.since}"
     quote = "" if line.remark == "rating" else line.plain_quote
     is_in_thread = said is not None and not line.shared and (quote or said.suggestion)
     return Entry(

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import TypeAlias
 
 from pkn_protocol.control.errors import ErrorCode
@@ -31,8 +31,9 @@ from pknd.library.news.addressed import (
     is_new_mention,
     other_wordings,
 )
-from pknd.library.news.events import event_of
+from pknd.library.news.events import Event, event_of
 from pknd.library.news.questions import Question, Questions
+from pknd.library.news.watched_changes import Concern, WatchedChanges
 from pknd.library.reading.summaries import Holders, fields_of, summary_of
 from pknd.library.search.texts import Texts
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -86,6 +87,7 @@ class _Looked:
     count: int
     news: tuple[FoundNews, ...]
     told: tuple[tuple[Watcher, WatchMatch], ...]
+    watched: WatchedChanges
 
 
 class Gatherer:
@@ -163,8 +165,13 @@ class Gatherer:
         looked = await self._env.store.read(lambda db: self._looked(db, watchers))
         if looked.count == 0:
             return False
-        if looked.news:
-            await self._env.store.write(lambda db: put_news(db, looked.news, upto=looked.upto))
+
+        def keep(db: sqlite3.Connection) -> None:
+            looked.watched.save(db)
+            put_news(db, looked.news, upto=looked.upto)
+
+        if looked.news or looked.watched.has_followed:
+            await self._env.store.write(keep)
             self._forgotten = looked.upto
         elif looked.upto - self._forgotten >= _LOOKED_AT_KEPT:
             await self._env.store.write(lambda db: forget_arrivals(db, looked.upto))
@@ -179,6 +186,7 @@ class Gatherer:
         view, holders = self._people.view, self._holders()
         trusted, blocked = view.trusted, view.blocked
         questions = self._questions(db, watchers)
+        watched = WatchedChanges(db, view.me)
         news: list[FoundNews] = []
         told: list[tuple[Watcher, WatchMatch]] = []
         for came in arrivals:
@@ -186,15 +194,15 @@ class Gatherer:
             if not (came.shown or is_act) or came.author in blocked:
                 continue
             try:
-                event = event_of(db, came, view.me)
+                event, concern = event_of(db, came, view.me), watched.concern(db, came)
+                if concern.move is not None and came.author != view.me:
+                    event = event or Event(concern.move, came.author)
                 if event is not None and event.actor not in blocked:
-                    is_personal = event.name not in (TRASHED, RESTORED) or _took_part(db, came.item, view.me)
-                    why = Reason.VERSION if is_personal else Reason.PUBLISHED
-                    news.append(FoundNews(came.seq, came.rowid, why, event=event.name, actor=event.actor))
+                    news.append(_event_news(db, came, event, concern, view.me))
                 if is_act or came.is_join:
                     continue
                 # A version that was replaced is not shown, but tells whether the newer one is a change.
-                reason = self._reason(db, came, view, trusted)
+                reason = self._reason(db, came, view, trusted, is_watched=concern.is_watched)
                 answer = get_row(db, came.rowid) if reason is Reason.ANSWER else None
                 covered = () if answer is None else tuple(accepted_versions(db, answer, view.me))
                 matching = self._matching(db, came, view, questions) if questions and came.head else {}
@@ -206,12 +214,15 @@ class Gatherer:
                 continue
             saved = tuple(key for key in matching if isinstance(key, int))
             if event is None and (reason is not None or saved):
-                news.append(FoundNews(came.seq, came.rowid, reason, saved, covered))
+                found = FoundNews(came.seq, came.rowid, reason, saved, covered)
+                if concern.is_watched and reason in (Reason.VERSION, Reason.COMMENT):
+                    found = replace(found, is_watched=True, since=concern.since)
+                news.append(found)
             for key, confirmed in matching.items():
                 if isinstance(key, Watcher) and (held := get_row(db, came.rowid)) is not None:
                     told.append((key, _match(db, held, view, holders, confirmed=confirmed)))
         upto = arrivals[-1].seq if arrivals else self._upto
-        return _Looked(upto, len(arrivals), tuple(news), tuple(told))
+        return _Looked(upto, len(arrivals), tuple(news), tuple(told), watched)
 
     def _questions(self, db: sqlite3.Connection, watchers: tuple[Watcher, ...]) -> Questions[int | Watcher]:
         """Collect the questions that are asked now; read again only if they or the stored languages have
@@ -248,7 +259,13 @@ class Gatherer:
             return None
 
     def _reason(
-        self, db: sqlite3.Connection, came: Came, view: PeopleView, trusted: frozenset[AuthorId]
+        self,
+        db: sqlite3.Connection,
+        came: Came,
+        view: PeopleView,
+        trusted: frozenset[AuthorId],
+        *,
+        is_watched: bool,
     ) -> Reason | None:
         in_circle = _is_in_circle(db, came, view)
         near = in_circle or came.author in view.distances
@@ -257,6 +274,7 @@ class Gatherer:
             # Readers of a sealed item may be strangers to each other, but not to its author.
             near = not passed_on_by(db, came.rowid).isdisjoint(view.distances)
         held = get_row(db, came.rowid) if remark or came.mentions else None
+        is_praise = remark in ("rating", "share")
         is_known = near or came.author in view.companions
         arrival = Arrival(
             own=came.author == view.me,
@@ -270,7 +288,8 @@ class Gatherer:
             question=came.kind == "question",
             later=came.later,
             feed=came.author == view.me and is_feed_news(db, came.item, later=came.later),
-            took_part=came.later and _took_part(db, came.item, view.me, wrote=remark in ("rating", "share")),
+            took_part=(is_watched and not is_praise)
+            or (came.later and _took_part(db, came.item, view.me, wrote=is_praise)),
         )
 
         def may_know() -> bool:
@@ -278,10 +297,21 @@ class Gatherer:
             return held is not None and self._may_know(db, held)
 
         reason = reason_for(arrival, may_know)
+        if is_watched and not (remark or arrival.own) and reason in (None, Reason.PUBLISHED):
+            return Reason.VERSION
         # The reply that accepts a change tells of its version too. The two arrive in any order.
         if reason is Reason.VERSION and near and (version := get_row(db, came.rowid)) is not None:
             return None if is_accepted_change(db, version, view.me) else reason
         return reason
+
+
+def _event_news(
+    db: sqlite3.Connection, came: Came, event: Event, concern: Concern, me: AuthorId
+) -> FoundNews:
+    is_watched = concern.is_watched or concern.move is not None
+    is_personal = is_watched or event.name not in (TRASHED, RESTORED) or _took_part(db, came.item, me)
+    why = Reason.VERSION if is_personal else Reason.PUBLISHED
+    return FoundNews(came.seq, came.rowid, why, event=event.name, actor=event.actor, is_watched=is_watched)
 
 
 def _question(saved: SavedWatch) -> Question:

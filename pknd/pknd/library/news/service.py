@@ -26,7 +26,7 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import did_key, parse_cid
-from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, lines_of
+from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, count_lines, lines_of
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.formats.capture.syntax.marks import plain_markdown
@@ -37,6 +37,7 @@ from pknd.library.news.people import member_changes, new_friends, new_trusters, 
 from pknd.library.news.questions import Question, read_question
 from pknd.library.news.remarks import NO_REMARK, told_remark
 from pknd.library.news.unread_list import UnreadList
+from pknd.library.news.watching import list_watched
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.versions.item_text import read_wording
 from pknd.social.trust.audiences import find_audience
@@ -62,7 +63,7 @@ from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch
 from pknd.storage.store.records.lookup import get_row
 from pknd.storage.store.records.remarks import current_remark
 from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.records.version_list import distinct_versions
+from pknd.storage.store.records.version_list import count_versions, distinct_versions
 from pknd.storage.store.sources.feeds import feed_of
 
 _PATIENCE_SECONDS = 2.0
@@ -112,8 +113,8 @@ class NewsFeed:
         """Count these entries. If they are `bundled`, many of a kind by one person count once."""
 
         def work(db: sqlite3.Connection) -> int:
-            told, _ = self._unread.read(db, self._env.now()).told(limit=None, bundled=bundled, personal=True)
-            return len(told.lines)
+            sizes = self._unread.read(db, self._env.now()).sizes
+            return count_lines(sizes) if bundled else sizes.total()
 
         return await self._env.store.read(work)
 
@@ -159,13 +160,16 @@ class NewsFeed:
 
         return await self._env.store.write(work)
 
-    async def watches(self) -> Watches:
-        """List the saved questions."""
+    async def watches(self, *, with_pages: bool = True) -> Watches:
+        """List the saved questions, and the watched pages and folders."""
         view = self._people.view
 
         def work(db: sqlite3.Connection) -> Watches:
             new = Counter(self._unread.read(db, self._env.now()).watches)
-            return Watches(tuple(_watch(one, view, new[one.name]) for one in saved_watches(db)))
+            return Watches(
+                tuple(_watch(one, view, new[one.name]) for one in saved_watches(db)),
+                watched=list_watched(db, view, self._env.now()) if with_pages else (),
+            )
 
         return await self._env.store.read(work)
 
@@ -340,6 +344,8 @@ def _line(
     event, time = one.piece.event, held.record.time
     is_entry = one.piece.reason is Reason.FEED
     reason, is_mention = _released_reason(one.piece), one.piece.reason is Reason.MENTION
+    if one.since == 0:
+        reason = NewsReason.PUBLISHED
     feed, remark = feed_of(db, held.record.item_id) if is_entry else None, NO_REMARK
     if one.piece.remark:
         remark = told_remark(db, current_remark(db, held), about, view)
@@ -366,6 +372,9 @@ def _line(
         mention=is_mention,
         personal=one.piece.reason in PERSONAL,
         seen=one.seen,
+        watched=one.is_watched,
+        # An erasure of versions lowers the numbers.
+        since=(min(one.since, count_versions(db, state.item) - 1) or None) if one.since else None,
     )
     if event:
         who = one.piece.author

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Mapping, Sequence
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property, lru_cache
 
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, Told, lines_of
+from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, Group, Told, grouped, lines_of
 from pknd.storage.store.news.changed_items import changed_since, last_change
 from pknd.storage.store.news.unread import Unseen, next_change_by_time, unseen
 
@@ -17,12 +18,21 @@ _ARRANGEMENTS = 16
 
 
 class Unread:
-    """The unread news after one `change`. They are valid from the time `since` until before `until` (ms)."""
+    """The unread news after one `change`. They are valid from the time `since` until before `until` (ms).
+
+    `sizes` counts the inbox's entries by their groups.
+    """
 
     def __init__(
-        self, by_item: Mapping[Cid | None, Sequence[Unseen]], change: int, since: int, until: float
+        self,
+        by_item: Mapping[Cid | None, Sequence[Unseen]],
+        sizes: Counter[Group],
+        change: int,
+        since: int,
+        until: float,
     ) -> None:
         self.by_item = by_item
+        self.sizes = sizes
         self.change = change
         self.since = since
         self.until = until
@@ -62,7 +72,7 @@ class UnreadList:
     """Any reading thread may call this."""
 
     def __init__(self) -> None:
-        self._last = Unread({}, -1, 0, 0)
+        self._last = Unread({}, Counter(), -1, 0, 0)
 
     def read(self, db: sqlite3.Connection, now: int) -> Unread:
         last, change = self._last, last_change(db)
@@ -74,9 +84,17 @@ class UnreadList:
             by_item: dict[Cid | None, list[Unseen]] = {}
             for one in unseen(db, now=now):
                 by_item.setdefault(one.piece.item, []).append(one)
-            self._last = found = Unread(by_item, change, now, next_change_by_time(db, now=now))
+            self._last = found = Unread(
+                by_item, _sizes(by_item.values()), change, now, next_change_by_time(db, now=now)
+            )
             return found
         changed: dict[Cid | None, Sequence[Unseen]] = {item: unseen(db, now=now, item=item) for item in items}
         until = min([last.until, *(next_change_by_time(db, now=now, item=item) for item in items)])
-        self._last = found = Unread({**last.by_item, **changed}, change, now, until)
+        sizes = last.sizes - _sizes(last.by_item.get(item, ()) for item in items) + _sizes(changed.values())
+        self._last = found = Unread({**last.by_item, **changed}, sizes, change, now, until)
         return found
+
+
+def _sizes(news: Iterable[Sequence[Unseen]]) -> Counter[Group]:
+    groups = grouped(one.piece for some in news for one in some if one.piece.reason in PERSONAL)
+    return Counter({group: len(pieces) for group, pieces in groups.items()})

@@ -21,6 +21,7 @@ from pknd.network.peers.service import parse_address
 from pknd.social.people.devices import is_device_name
 from pknd.social.people.petnames import checked_petname
 from pknd.storage.keys.secrets import Keys
+from pknd.storage.store.news.watched import packed, put_watched, remove_watched, unpacked, watched_rows
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
 from pknd.storage.store.social.circles import choices_of_circles, choose_circle
 from pknd.storage.store.social.device_names import device_names, name_device
@@ -231,6 +232,20 @@ def _save_beside(db: sqlite3.Connection, watch: SavedWatch) -> None:
     save_watch(db, watch if later is held else replace(watch, name=free))
 
 
+def _read_watched(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
+    return {one.target.key: packed(replace(one, is_local=False)) for one in watched_rows(db)}
+
+
+def _write_watched(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -> None:
+    if value == UNSET:
+        remove_watched(db, name)
+        return
+    row = replace(unpacked(value), is_local=False)
+    if row.target.key != name or packed(row) != value:
+        raise ValueError("a watch with unknown fields")
+    put_watched(db, row)
+
+
 TOPICS: Mapping[str, Topic] = {
     TRUST: Topic(_read_trust, _write_trust),
     PETNAME: Topic(_read_petnames, _write_petname, can_unset=True),
@@ -240,6 +255,7 @@ TOPICS: Mapping[str, Topic] = {
     "forgotten": Topic(_read_forgotten, _write_forgotten),
     "epoch": Topic(_read_epochs, _write_epoch),
     "watch": Topic(_read_watches, _write_watch, can_unset=True),
+    "watched": Topic(_read_watched, _write_watched, can_unset=True),
     "device": Topic(_read_names, _write_name),
     ADDRESS: Topic(_read_addresses, _write_address),
 }

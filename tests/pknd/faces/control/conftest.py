@@ -219,6 +219,7 @@ def services(script: Script, home: Home) -> Services:
         query=every,
         discovering=every,
         news=every,
+        watching=every,
         feeds=every,
         own_feeds=every,
         people=every,

@@ -19,7 +19,12 @@ _READ = (
     *("/items/{item}" + part for part in ("", "/events", "/content", "/small", "/changes")),
     *("/items/{item}/" + part for part in ("history", "links", "similar")),
 )
-_FORMS = ("/write", "/move", *("/items/{item}/" + part for part in ("edit", "suggest", "merge", "cut")))
+_FORMS = (
+    "/write",
+    "/watched",
+    "/move",
+    *("/items/{item}/" + part for part in ("edit", "suggest", "merge", "cut")),
+)
 _ACTS = (
     *("/preview", "/news/seen", "/searches", "/searches/{name}/remove"),
     *("/items/{item}/" + part for part in ("comments", "rating", "tags", "tasks", "verdict")),

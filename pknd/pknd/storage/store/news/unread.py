@@ -7,7 +7,17 @@ import sqlite3
 from collections import defaultdict
 from collections.abc import Sequence
 
-from pkn_protocol.control.news import ERASED, LATE, OWN_REVIVED, RESTORED, REVIVED, TRASHED
+from pkn_protocol.control.news import (
+    ERASED,
+    LATE,
+    MOVED_IN,
+    MOVED_OUT,
+    OWN_REVIVED,
+    REFILED,
+    RESTORED,
+    REVIVED,
+    TRASHED,
+)
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.search.news import PERSONAL, NewsPiece, Reason
@@ -24,7 +34,11 @@ MOST_SEEN = 1_000
 """Personal news in the history, and as many others."""
 _LATEST_VERSIONS = 20
 """So many versions of an item keep their entries, since a join or a removal can show them again."""
-_PERSONAL = "coalesce(reason, '') IN ({})".format(", ".join(f"'{one}'" for one in sorted(PERSONAL)))
+_WATCHED = "watched"
+"""The stored reason of a change that the user watches. It is told as a `version` or a `comment`."""
+_PERSONAL = "coalesce(reason, '') IN ({})".format(
+    ", ".join(f"'{one}'" for one in sorted({*PERSONAL, _WATCHED}))
+)
 _LOOKED = "news-looked"
 _IS_REMARK = "record.kind IN ('comment', 'rating', 'share')"
 _FOR = "coalesce(? = coalesce(record.audience, 'public'), 1)"
@@ -33,7 +47,7 @@ _FEED = "(SELECT min(feed) FROM feed_entry WHERE feed_entry.item = record.item)"
 # Published items are news while their author is trusted. Remarks and cuttings are news while their author or
 # relayer is within the horizon. All members of a circle count. Matches are news from any author.
 _STILL = (
-    "CASE WHEN news.reason = 'version' OR record.author IN"  # noqa: S608
+    "CASE WHEN news.reason IN ('version', 'watched') OR record.author IN"  # noqa: S608
     f" (SELECT author FROM person WHERE trust = 'trusted') OR {IN_CIRCLE}"
     " OR (news.reason IN ('comment', 'cutting', 'answer', 'mention')"
     f" AND (record.author IN (SELECT author FROM near) OR {PASSED_ON_BY_NEAR}))"
@@ -42,11 +56,12 @@ _STILL = (
 )
 # A later version counts as a change if the first was seen, or is by another author. Remarks never do.
 _CHANGED = (
-    f"news.event IS NULL AND (record.head OR {IN_JOIN}) AND record.item <> record.id"  # noqa: S608
+    f"news.event IS NULL AND news.since IS NOT 0 AND (record.head OR {IN_JOIN}) AND record.item <> record.id"  # noqa: S608
     " AND NOT EXISTS (SELECT 1 FROM record AS one JOIN news AS too"
     " ON too.record = one.rowid WHERE one.id = record.item AND one.author = record.author)"
 )
 _OF_TRASH = (TRASHED, RESTORED, REVIVED, OWN_REVIVED)
+_OF_MOVES = (MOVED_IN, MOVED_OUT, REFILED)
 _HAS_STATE = "EXISTS (SELECT 1 FROM item_state WHERE item_state.item = record.item AND ({}))"
 _IS_THERE = _HAS_STATE.format("live OR trashed IS NOT NULL")
 _IS_ERASED = (
@@ -59,14 +74,15 @@ _IS_TRUE = (
     f" WHEN '{TRASHED}' THEN {_HAS_STATE.format('trashed = record.time')} AND NOT {_IS_ERASED}"
     f" ELSE {_HAS_STATE.format('live')} END"
 )
+_IS_PLAIN = "(news.reason IS 'published' OR (news.reason IS 'watched' AND news.event IS NULL))"
 # This omits news from people no longer trusted, matches of removed questions, and attachments.
 _TOLD = (
     f"({_STILL} IS NOT NULL OR record.rowid IN"  # noqa: S608
     " (SELECT record FROM watch_match JOIN watch ON watch.number = watch_match.watch))"
-    f" AND (news.reason IS NOT 'published' OR {_IS_REMARK} OR {NO_ATTACHMENT}"
+    f" AND (NOT {_IS_PLAIN} OR {_IS_REMARK} OR {NO_ATTACHMENT}"
     " OR record.rowid IN (SELECT record FROM watch_match))"
     # An unread mention stands for the later versions of its text too.
-    " AND NOT (news.reason IS 'published' AND record.head AND EXISTS"
+    f" AND NOT ({_IS_PLAIN} AND record.head AND EXISTS"
     " (SELECT 1 FROM news AS too CROSS JOIN record AS one ON one.rowid = too.record"
     " WHERE too.about = record.item AND too.reason = 'mention' AND one.kind <> 'comment'))"
 )
@@ -77,7 +93,7 @@ class FoundNews:
     """An arrival that is news. Without a `reason` it only matches the numbered `watches`.
 
     `covered` are the rows of versions that it tells of, and that need no entry of their own. `actor` caused
-    the `event`.
+    the `event`. `since` is as in the table.
     """
 
     seq: int
@@ -87,6 +103,8 @@ class FoundNews:
     covered: tuple[int, ...] = ()
     event: str | None = None
     actor: AuthorId | None = None
+    is_watched: bool = False
+    since: int | None = None
 
 
 @value_class
@@ -97,6 +115,8 @@ class Unseen:
     rowid: int
     seen: int | None = None
     audience: str | None = None
+    is_watched: bool = False
+    since: int | None = None
 
 
 def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -> None:
@@ -104,14 +124,18 @@ def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -
     # Since the check, a record may have been retracted, its row reused, or a question removed.
     insert_found(
         db,
-        "INSERT OR IGNORE INTO news (seq, record, reason, event, actor, about)",
-        "SELECT seq, record, column3, column4, column5, item FROM found"
+        "INSERT OR IGNORE INTO news (seq, record, reason, event, actor, since, about)",
+        "SELECT seq, record, column3, column4, column5, column6, item FROM found"
         " JOIN arrival ON (seq, record) = (column1, column2) CROSS JOIN record ON record.rowid = column2",
-        [(one.seq, one.rowid, one.reason, one.event, one.actor) for one in found],
+        [
+            (one.seq, one.rowid, _WATCHED if one.is_watched else one.reason, one.event, one.actor, one.since)
+            for one in found
+        ],
     )
     for one in found:
         if one.event is not None and one.event != LATE:
-            _forget_earlier(db, one.seq, _OF_TRASH if one.event in _OF_TRASH else (one.event,))
+            sort = next((some for some in (_OF_TRASH, _OF_MOVES) if one.event in some), (one.event,))
+            _forget_earlier(db, one.seq, sort)
     insert_found(
         db,
         "INSERT OR IGNORE INTO watch_match (watch, record)",
@@ -120,10 +144,11 @@ def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -
         [(number, one.rowid) for one in found for number in one.watches],
     )
     db.executemany(
-        "UPDATE news SET reason = NULL WHERE record = ? AND reason = 'version'",
+        "UPDATE news SET reason = NULL, since = NULL WHERE record = ? AND reason IN ('version', 'watched')",
         [(row,) for one in found for row in one.covered],
     )
     _forget_outdated(db, [one.seq for one in found])
+    _join_edits(db, [one.seq for one in found if one.since is not None])
     forget_arrivals(db, upto)
     [count] = db.execute("SELECT count(*) FROM news").fetchone()
     if count > MOST_NEWS:
@@ -146,6 +171,23 @@ def _forget_outdated(db: sqlite3.Connection, new: Sequence[int]) -> None:
     )
 
 
+def _join_edits(db: sqlite3.Connection, new: Sequence[int]) -> None:
+    """Let the latest entry of a watched page's current text stand for all its unread edits."""
+    items = list(select_in(db, "SELECT DISTINCT about FROM news WHERE seq IN", new))
+    db.executemany(
+        "UPDATE news SET since = (SELECT min(since) FROM news WHERE about = ?1)"
+        " WHERE about = ?1 AND since NOT NULL",
+        items,
+    )
+    db.executemany(
+        "DELETE FROM news WHERE about = ?1 AND since NOT NULL AND seq <> (SELECT max(seq) FROM news"  # noqa: S608
+        " CROSS JOIN record ON record.rowid = news.record"
+        f" WHERE about = ?1 AND since NOT NULL AND (head OR {IN_JOIN}))"
+        " AND NOT EXISTS (SELECT 1 FROM watch_match WHERE watch_match.record = news.record)",
+        items,
+    )
+
+
 def _forget_earlier(db: sqlite3.Connection, seq: int, events: Sequence[str]) -> None:
     """Let an event replace the unseen ones of its sort about the same item."""
     db.execute(
@@ -162,7 +204,7 @@ def unseen(db: sqlite3.Connection, *, now: int, item: Cid | None = None) -> list
     rows = db.execute(
         "SELECT news.seq, record.rowid, coalesce(actor, record.author), record.time, record.item,"  # noqa: S608
         f" CASE WHEN {_IS_REMARK} THEN record.kind ELSE '' END, {_STILL}, {_CHANGED}, {_FEED},"
-        " coalesce(event, ''), coalesce(audience, 'public')"
+        " coalesce(event, ''), coalesce(audience, 'public'), news.since"
         " FROM news CROSS JOIN record ON record.rowid = news.record"
         f" WHERE {which} AND {clause} AND {_TOLD} ORDER BY news.seq",
         (*about, *values),
@@ -175,14 +217,20 @@ def unseen(db: sqlite3.Connection, *, now: int, item: Cid | None = None) -> list
     ):
         names[record].append(name)
     found = []
-    for seq, rowid, author, time, cid, remark, reason, changed, feed, event, audience in rows:
-        why = Reason.MATCH if reason is None else Reason(reason)
+    for seq, rowid, author, time, cid, remark, reason, changed, feed, event, audience, since in rows:
+        why = _told_as(reason, remark)
         if why in (Reason.PUBLISHED, Reason.FEED) and rowid in names:
             why = Reason.MATCH
         watches = tuple(names[rowid])
         piece = NewsPiece(seq, author, time, why, watches, remark, cid, feed or 0, bool(changed), event)
-        found.append(Unseen(piece, rowid, audience=audience))
+        found.append(Unseen(piece, rowid, None, audience, reason == _WATCHED, since))
     return found
+
+
+def _told_as(reason: str | None, remark: str) -> Reason:
+    if reason == _WATCHED:
+        return Reason.COMMENT if remark else Reason.VERSION
+    return Reason.MATCH if reason is None else Reason(reason)
 
 
 def next_change_by_time(db: sqlite3.Connection, *, now: int, item: Cid | None = None) -> float:
@@ -208,16 +256,22 @@ def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) 
     rows = db.execute(
         "SELECT seq, record.rowid, coalesce(actor, author), time, item,"  # noqa: S608
         f" CASE WHEN {_IS_REMARK} THEN kind ELSE '' END, reason,"
-        f" item <> id AND NOT {_IS_REMARK} AND event IS NULL, coalesce({_FEED}, 0), seen, coalesce(event, '')"
+        f" item <> id AND NOT {_IS_REMARK} AND event IS NULL AND since IS NOT 0, coalesce({_FEED}, 0), seen,"
+        " coalesce(event, ''), since"
         " FROM seen_news CROSS JOIN record ON record.rowid = seen_news.record"
         f" WHERE understood AND iif(event IS NULL, {clause}, {_IS_THERE}) AND {_FOR} ORDER BY seen DESC",
         (*values, audience),
     )
     return [
         Unseen(
-            NewsPiece(seq, who, time, Reason(why), (), remark, item, feed, bool(changed), event), row, seen
+            NewsPiece(seq, who, time, _told_as(why, remark), (), remark, item, feed, bool(changed), event),
+            row,
+            seen,
+            None,
+            why == _WATCHED,
+            since,
         )
-        for seq, row, who, time, item, remark, why, changed, feed, seen, event in rows
+        for seq, row, who, time, item, remark, why, changed, feed, seen, event, since in rows
     ]
 
 
@@ -284,8 +338,8 @@ def _move_to_history(db: sqlite3.Connection, which: str, values: Sequence[object
     values = [*values, now + MOST_AHEAD_MS]
     clause, more = _visible(now)
     db.execute(
-        "INSERT OR REPLACE INTO seen_news (seq, record, reason, seen, event, actor)"
-        f" SELECT seq, record.rowid, coalesce(reason, 'published'), ?, event, actor {chosen}"
+        "INSERT OR REPLACE INTO seen_news (seq, record, reason, seen, event, actor, since)"
+        f" SELECT seq, record.rowid, coalesce(reason, 'published'), ?, event, actor, since {chosen}"
         f" AND {clause} AND {_TOLD}",
         (now, *values, *more),
     )

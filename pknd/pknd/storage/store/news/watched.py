@@ -9,8 +9,9 @@ from pkn_protocol.records import limits
 from pkn_protocol.records.bodies import read_path
 from pkn_protocol.records.cbor import CidLink, Value, decode, encode
 from pkn_protocol.records.fields import Fields
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import Cid, parse_did_key
 from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.settings import get_setting, put_setting, remove_setting, settings_below
@@ -76,6 +77,8 @@ def unpacked(value: bytes) -> WatchedRow:
         if (path := read_path(f, "path", limits.PATH_BYTES)) is None:
             raise ValueError("not a folder")
         target = Target(None, f.text("tree", limits.RECORD_BYTES), path)
+        if name_in(target.tree) is None:
+            parse_did_key(target.tree)
     made, was = f.integer("made", 0, _LATEST), f.optional_text("was", 2 * _KEY_BYTES)
     return WatchedRow(target, made, was, f.rest.get("local") is True)
 
