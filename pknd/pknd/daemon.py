@@ -98,6 +98,7 @@ class Daemon:
             shelf=library.shelf,
             items=library.items,
             editing=library.editing,
+            live=library.live,
             readers=library.readers,
             remarks=library.remarks,
             work=transfer.work,

@@ -46,6 +46,7 @@ from pknd.base.services import PayloadContent
 from pknd.library.audience_changes.service import ItemReaders
 from pknd.library.editing.service import Editing
 from pknd.library.items import Items
+from pknd.library.live.service import Live
 from pknd.library.news.service import NewsFeed
 from pknd.library.news.watching import Watching
 from pknd.library.reading.collections import Collections
@@ -200,6 +201,7 @@ class Services:
     shelf: Shelf
     items: Items
     editing: Editing
+    live: Live
     readers: ItemReaders
     remarks: Remarks
     work: WorkService

@@ -53,7 +53,7 @@ from pknd.library.editing.edit import edited, links_after
 from pknd.library.editing.erasing import Erasing
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.editing.placing import place_draft
-from pknd.library.editing.plan import EditPlan, plan_edit
+from pknd.library.editing.plan import EditPlan, SharedEdit, plan_edit
 from pknd.library.editing.suggesting import suggest
 from pknd.library.links.connections import Connections
 from pknd.library.links.mentions import Mentions, has_mentions
@@ -189,7 +189,9 @@ class Items:
         if request.path is not None and not request.path.lower().endswith(MARKUP):
             await self._env.store.write(lambda db: note_standalone(db, record.item_id))
 
-    async def edit(self, ref: str, request: EditRequest, *, is_suggested: bool = False) -> Published:
+    async def edit(
+        self, ref: str, request: EditRequest, *, is_suggested: bool = False, shared: SharedEdit | None = None
+    ) -> Published:
         """Publish an edit as the item's next version. An edit that needs approval goes to the author."""
         change = WithFiles(request)
         if request.files_in and await self.attaching.shows_files(request):
@@ -197,13 +199,19 @@ class Items:
             change = await self.attaching.from_disk(named, request)
         # `is_suggested` marks a reader's suggestion that the user has accepted.
         published = await self._edit(
-            ref, replace(change.request, files_in=None), request.path, is_suggested=is_suggested
+            ref, replace(change.request, files_in=None), request.path, shared, is_suggested=is_suggested
         )
         await change.publish_files()
         return replace(published, warnings=(*change.notes, *published.warnings))
 
     async def _edit(
-        self, ref: str, request: EditRequest, file: str | None, *, is_suggested: bool
+        self,
+        ref: str,
+        request: EditRequest,
+        file: str | None,
+        shared: SharedEdit | None,
+        *,
+        is_suggested: bool,
     ) -> Published:
         store, view = self._env.store, self._people.view
 
@@ -221,7 +229,7 @@ class Items:
             if asked.folder is not None and asked == EditRequest(folder=asked.folder):
                 check_may_edit(state, view)
                 return named, asked, place_draft(db, state, Placement(path=checked_folder(asked.folder)))
-            return named, asked, plan_edit(db, store.files, named, state, asked, view)
+            return named, asked, plan_edit(db, store.files, named, state, asked, view, shared)
 
         named, asked, planned = await store.read(plan)
         if isinstance(planned, EditPlan):
@@ -258,6 +266,8 @@ class Items:
             is_by_others=is_suggested,
             editors=self._env.keys.device.hex() if (request.kind, audience) == (Kind.PAGE, TRUSTED) else None,
             path=given_folder(request.folder),
+            writers=plan.shared.writers if plan.shared else (),
+            shared_draft=plan.shared and plan.shared.draft,
         )
         [made] = await self._publisher.publish([draft])
 

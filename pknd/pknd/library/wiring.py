@@ -16,6 +16,8 @@ from pknd.library.contents.previews import Media
 from pknd.library.editing.joins import Joins
 from pknd.library.editing.service import Editing
 from pknd.library.items import Items
+from pknd.library.live.colleagues import Colleagues
+from pknd.library.live.service import Live
 from pknd.library.news.gatherer import Gatherer
 from pknd.library.news.service import NewsFeed
 from pknd.library.news.watching import Watching
@@ -35,6 +37,7 @@ from pknd.library.search.shared_items import SharedItems
 from pknd.library.sources.duplicates import DuplicateItems
 from pknd.network.channel.peer_connection import PeerConnection
 from pknd.network.handlers import PeerHandlers
+from pknd.network.reach.holders import reach_device
 from pknd.network.sync.intake import Taken
 from pknd.network.wiring import NetworkWing
 from pknd.social.people.identity import Identity
@@ -71,9 +74,6 @@ class LibraryWing:
         self.remark_relay = RemarkRelay(env, people, network.announce)
         self.shared = SharedItems(env, people)
         responder = Responder(env, people, channel, sync, fetcher.withheld)
-        self.peer_handlers = PeerHandlers(
-            env, people, network, responder.answer, responder.forwarder.passed_on, self.shared.met
-        )
         holders = partial(online_holders, channel, env.keys.device)
         self.collections = Collections(env, publisher)
         self.shelf = Shelf(env, publisher)
@@ -101,6 +101,11 @@ class LibraryWing:
         )
         items.memo.on_clear.append(decoded.cache_clear)
         self.editing = Editing(env, config, people, publisher, items)
+        colleagues = Colleagues(env, people, channel, partial(reach_device, network.reach.meetings))
+        self.live = Live(env, people, colleagues, publisher, items)
+        self.peer_handlers = PeerHandlers(
+            env, people, network, responder.answer, responder.forwarder.passed_on, self.shared.met, self.live
+        )
         self.readers = ItemReaders(env, publisher, items)
         self.repeated_audience_changes = repeated = RepeatedAudienceChanges(env, self.readers)
         sync.received.add(self._fetch_shared)
@@ -112,6 +117,8 @@ class LibraryWing:
             "joins": partial(Joins(env, publisher).run, sync),
             "kept words": partial(KeptWords(env, publisher).run, sync),
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,
+            "drafts": self.live.run,
+            "writers": colleagues.run,
             "meaning": meaning.run,
             "news": gatherer.run,
             "watching": self.watching.run,
@@ -120,6 +127,7 @@ class LibraryWing:
         }
 
     async def close(self) -> None:
+        await self.live.close()
         await self.shelf.close()
         for part in (self.index_media, self.media, self.web_page_fetcher):
             await asyncio.to_thread(part.close)

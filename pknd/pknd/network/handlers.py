@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
+from typing import Protocol
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
@@ -24,6 +25,16 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.social.people import device_block
 
 
+class LiveHandlers(Protocol):
+    """The service for writing together, which belongs to the library."""
+
+    def met(self, connection: Connection) -> None: ...
+
+    async def receive(self, connection: Connection, message: m.LiveMessage) -> None: ...
+
+    def ended(self, connection: Connection) -> None: ...
+
+
 @value_class
 class PeerHandlers:
     """Passes events of the channel to the services. `answer`, `passed_on` and `met` belong to the search."""
@@ -34,6 +45,7 @@ class PeerHandlers:
     answer: Callable[[Connection, m.Ask], AsyncIterator[m.Answers]]
     passed_on: PassedOn
     met: Callable[[Connection], Awaitable[None]]
+    live: LiveHandlers
 
     def refusal(self, peer: PeerAuthenticated) -> str | None:
         if self.people.view.trust(peer.author) is Trust.BLOCKED:
@@ -60,6 +72,7 @@ class PeerHandlers:
         self.wing.candidates.met(connection.peer.device, connection.peer.author)
         self.wing.dialer.met(connection.peer.device)
         self.wing.reach.met(connection)
+        self.live.met(connection)
         await self.wing.directory.remember(connection)
         self.env.store.changes.tell(Topic.CONNECTIONS)
         self.wing.late_writes.begin(self.met(connection))
@@ -70,6 +83,9 @@ class PeerHandlers:
     async def message(self, connection: Connection, message: m.Message) -> None:
         if isinstance(message, m.Seek | m.Present):
             self.wing.reach.receive(connection, message)
+            return
+        if isinstance(message, m.LiveMessage):
+            await self.live.receive(connection, message)
             return
         if isinstance(message, m.Own):
             await self.wing.exchange.receive(connection, message)
@@ -123,5 +139,6 @@ class PeerHandlers:
         crowded = connection.ended is not None and connection.ended.code is CloseCode.TOO_MANY
         self.wing.dialer.lost(connection.peer.device, refused=refused, crowded=crowded)
         self.wing.reach.ended(connection)
+        self.live.ended(connection)
         self.wing.clocks.gone(connection.peer.device)
         self.wing.late_writes.begin(self.wing.directory.note_end(connection))

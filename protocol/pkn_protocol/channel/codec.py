@@ -8,6 +8,7 @@ from pkn_protocol.channel.families.comparison import COMPARISON
 from pkn_protocol.channel.families.gossip import GOSSIP
 from pkn_protocol.channel.families.handshake import HANDSHAKE
 from pkn_protocol.channel.families.invitations import INVITATIONS
+from pkn_protocol.channel.families.live import LIVE
 from pkn_protocol.channel.families.reach import REACH
 from pkn_protocol.channel.families.records import RECORDS
 from pkn_protocol.channel.families.search import SEARCH
@@ -19,7 +20,7 @@ from pkn_protocol.records.fields import BadField, Fields
 from pkn_protocol.records.limits import KIND_BYTES
 
 __all__ = ["LARGEST_MESSAGE", "Stage", "decode_message", "encode_message"]
-_ALL = (*HANDSHAKE, *WANTS, *COMPARISON, *RECORDS, *GOSSIP, *SEARCH, *INVITATIONS, *TEAMS, *REACH)
+_ALL = (*HANDSHAKE, *WANTS, *COMPARISON, *RECORDS, *GOSSIP, *SEARCH, *INVITATIONS, *TEAMS, *REACH, *LIVE)
 _TYPES: dict[str, Row] = dict(_ALL)
 _NAMES: dict[type, str] = {row.kind: name for name, row in _ALL}
 

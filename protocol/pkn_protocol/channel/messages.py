@@ -9,6 +9,7 @@ from __future__ import annotations
 from enum import IntEnum
 from typing import TypeAlias
 
+from pkn_protocol.live.batches import Batch, Start
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, ShortId
 from pkn_protocol.values import value_class
 
@@ -612,6 +613,80 @@ class Arranged:
 
 
 @value_class
+class Writing:
+    """A device has a page open in the editor, or has `left` it. The greatest `count` is the latest."""
+
+    item: Cid
+    circle: str
+    writer: Contact
+    count: int
+    left: bool = False
+
+
+@value_class
+class Attend:
+    """The `path` from a page's host to the sender, and `since` when that host attends. No path: it leaves.
+
+    `first` says that the sender knows nothing of the receiver's part yet.
+    """
+
+    item: Cid
+    since: int = 0
+    path: tuple[DeviceId, ...] = ()
+    first: bool = False
+
+
+@value_class
+class Held:
+    """The start of the sender's draft, if it has one, and some nodes that it holds."""
+
+    item: Cid
+    time: int = 0
+    key: bytes = b""
+    names: tuple[bytes, ...] = ()
+
+
+@value_class
+class Begin:
+    item: Cid
+    start: Start
+
+
+@value_class
+class Steps:
+    """Batches of a draft that follow `parent` one after another."""
+
+    item: Cid
+    parent: bytes
+    batches: tuple[Batch, ...]
+
+
+@value_class
+class Submit:
+    """A tab's offer of batches, on its way to the host."""
+
+    item: Cid
+    tab: bytes
+    parent: bytes
+    batches: tuple[Batch, ...]
+    hops: int = 0
+
+
+@value_class
+class Cursor:
+    """The `place` of a tab's cursor, which only editors understand. The greatest `count` is the latest."""
+
+    item: Cid
+    tab: bytes
+    writer: Contact
+    count: int
+    place: str
+
+
+LiveMessage: TypeAlias = Writing | Attend | Held | Begin | Steps | Submit | Cursor
+
+
+@value_class
 class Cancel:
     """The request of this number is no longer waited for."""
 
@@ -671,6 +746,7 @@ Message: TypeAlias = (
     | Relay
     | Come
     | Arranged
+    | LiveMessage
     | Cancel
     | Unsupported
 )

@@ -27,6 +27,15 @@ from pknd.storage.store.records.lookup import Held
 
 
 @value_class
+class SharedEdit:
+    """An edit that was typed in a shared draft: the versions whose changes it has, and its fields."""
+
+    bases: tuple[Cid, ...]
+    writers: tuple[AuthorId, ...]
+    draft: bytes
+
+
+@value_class
 class EditPlan:
     """The newest version that an edit starts from, with the fields and text of all that it starts from."""
 
@@ -36,6 +45,7 @@ class EditPlan:
     request: EditRequest
     replaces: tuple[Cid, ...]
     kind: ItemKind
+    shared: SharedEdit | None = None
 
 
 def plan_edit(
@@ -45,6 +55,7 @@ def plan_edit(
     state: ItemState,
     request: EditRequest,
     view: PeopleView,
+    shared: SharedEdit | None = None,
 ) -> EditPlan:
     """Plan an edit of the version that the user named.
 
@@ -56,9 +67,12 @@ def plan_edit(
     if seen := request.shown or (() if request.base is None else (request.base,)):
         bases = named_versions(db, state.item, seen)
         base = text_of(db, files, bases)
-        if base is not None and request.shown and not request.restore:
+        # A shared draft goes on without the changes from outside, so its next version would undo them.
+        if base is not None and request.shown and not request.restore and shared is None:
             request, base = _rebased(db, files, request, base, state, view.me)
-        replaced = [one.record.id for one in (base.versions if base else bases)]
+        replaced = (
+            list(shared.bases) if shared else [one.record.id for one in (base.versions if base else bases)]
+        )
     elif is_current:
         base = read_wording(db, files, state.wording)
         bases = held_versions(db, state.wording.merged[:1] if base is None else base.ids)
@@ -77,7 +91,7 @@ def plan_edit(
             request = replace(request, text=base.own_text(db, files, view.me))
     kind = ItemKind(request.kind or kind_after(state, held.record))
     return EditPlan(
-        held, item, None if base is None else base.text, request, replaced_with(db, replaced), kind
+        held, item, None if base is None else base.text, request, replaced_with(db, replaced), kind, shared
     )
 
 

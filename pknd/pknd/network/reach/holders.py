@@ -28,7 +28,7 @@ async def reach_holder(meetings: Meetings, record: Record) -> None:
         return
     present = meetings.friends.present()
     contacts.sort(key=lambda one: one not in present)
-    tries = [meetings.tasks.begin(_reach(meetings, one, one in present)) for one in contacts[:_MOST_DIALLED]]
+    tries = [meetings.tasks.begin(reach_device(meetings, one)) for one in contacts[:_MOST_DIALLED]]
     # The download then tells the user that nobody has the file.
     with suppress(TimeoutError):
         async with asyncio.timeout(_PATIENCE_SECONDS):
@@ -36,8 +36,9 @@ async def reach_holder(meetings: Meetings, record: Record) -> None:
                 tries = list((await asyncio.wait(tries, return_when=asyncio.FIRST_COMPLETED))[1])
 
 
-async def _reach(meetings: Meetings, contact: Contact, is_present: bool) -> None:
-    if is_present:
+async def reach_device(meetings: Meetings, contact: Contact) -> None:
+    """Connect to a device through a common friend, or at a known address."""
+    if contact in meetings.friends.present():
         await meetings.meet_now(contact)
     for host, port in meetings.dialer.addresses(contact.device):
         if not meetings.network.is_connected(contact.device):

@@ -47,6 +47,8 @@ class Topic(IntEnum):
     SETTINGS = auto()
     CONNECTIONS = auto()
     """A peer has connected."""
+    WRITING = auto()
+    """A person has opened or closed the editor of a circle's page."""
     PORT = auto()
     """The router has opened or closed the port."""
     SYNC = auto()

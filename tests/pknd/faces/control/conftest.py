@@ -209,6 +209,7 @@ def services(script: Script, home: Home) -> Services:
         identity=every,
         collections=every,
         shelf=every,
+        live=every,
         items=every,
         editing=every,
         readers=every,

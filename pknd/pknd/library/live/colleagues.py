@@ -1,0 +1,146 @@
+"""The other machines: their announcements, the queues of messages to them, and dials to those who write."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.errors import CloseCode
+from pkn_protocol.live.presence import Presence
+from pkn_protocol.live.tree import MOST_BYTES
+from pkn_protocol.records.ids import Cid, DeviceId
+from pknd.base.tasks import Tasks
+from pknd.base.wakeup import Wakeup
+from pknd.library.live.page import is_member, is_writer
+from pknd.network.channel.budgets import Bucket
+from pknd.network.channel.connection import Connection
+from pknd.network.channel.network import Network
+from pknd.network.channel.peer_connection import ConnectionClosed
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+
+_BURST, _RATE = 4000, 1000
+"""Messages of one peer, at once and each second. Beyond that its connection is read more slowly."""
+_COSTS: dict[type, int] = {m.Held: 200, m.Begin: 200, m.Writing: 10, m.Attend: 10}
+"""These make a daemon walk a whole draft, or are passed on to a whole circle."""
+_MESSAGE_BYTES = 512
+
+
+@dataclass(slots=True)
+class _Outbox:
+    messages: list[m.Message] = field(default_factory=list)
+    size: int = 0
+
+
+class Colleagues:
+    def __init__(
+        self,
+        env: Environment,
+        people: CurrentView,
+        network: Network,
+        reach: Callable[[m.Contact], Awaitable[None]],
+    ) -> None:
+        self._env, self._people, self.network, self._reach = env, people, network, reach
+        self.me = m.Contact(env.keys.device, env.keys.author)
+        self.tasks = Tasks()
+        self._presence = Presence()
+        self._heard = Wakeup()
+        self._count = 0
+        self._outboxes: dict[Connection, _Outbox] = {}
+        self._buckets: dict[Connection, Bucket] = {}
+        self._dialled: set[m.Contact] = set()
+
+    async def run(self) -> None:
+        """Forget announcements that are not repeated."""
+        while True:
+            due = self._presence.due
+            await self._heard.wait(None if due is None else max(due - self._env.monotonic(), 0))
+            before = len(self._presence.writing())
+            self._presence.expire(self._env.monotonic())
+            if len(self._presence.writing()) != before:
+                self._env.store.changes.tell(Topic.WRITING)
+
+    def writing(self, item: Cid) -> list[m.Writing]:
+        view = self._people.view
+        return [one for one in self._presence.writing(item) if is_writer(view, one.circle, one.writer.author)]
+
+    def announce(self, item: Cid, circle: str, *, left: bool = False) -> None:
+        self._count = max(self._count + 1, self._env.now())
+        self._spread(m.Writing(item, circle, self.me, self._count, left), None)
+
+    def hear(self, connection: Connection, said: m.Writing) -> None:
+        view = self._people.view
+        if (
+            said.writer.device != self.me.device
+            and is_member(view, said.circle, connection.peer.author)
+            and (is_writer if not said.left else is_member)(view, said.circle, said.writer.author)
+        ):
+            self._spread(said, connection.peer.device)
+
+    def met(self, connection: Connection) -> None:
+        for said in self._presence.writing():
+            self._tell(connection, said)
+
+    def ended(self, connection: Connection) -> None:
+        self._buckets.pop(connection, None)
+        if self._presence.due is not None:
+            self._presence.doubt(connection.peer.device, self._env.monotonic())
+            self._heard.set()
+
+    def _spread(self, said: m.Writing, source: DeviceId | None) -> None:
+        before = len(self._presence.writing(said.item))
+        if not self._presence.hear(said, source, self._env.monotonic()):
+            return
+        self._heard.set()
+        if len(self._presence.writing(said.item)) != before:
+            self._env.store.changes.tell(Topic.WRITING)
+        for device, connection in self.network.connections.items():
+            if device not in (source, said.writer.device):
+                self._tell(connection, said)
+
+    def _tell(self, connection: Connection, said: m.Writing) -> None:
+        if is_member(self._people.view, said.circle, connection.peer.author):
+            self.send(connection, said)
+
+    async def pace(self, connection: Connection, message: m.Message) -> None:
+        now = self._env.monotonic()
+        bucket = self._buckets.setdefault(connection, Bucket(_BURST, _RATE, now))
+        if wait := bucket.charge(_COSTS.get(type(message), 1), now):
+            await asyncio.sleep(wait)
+
+    def send(self, connection: Connection, message: m.Message) -> None:
+        """Queue a message without waiting, so that one slow peer does not hold up the others."""
+        if (outbox := self._outboxes.get(connection)) is None:
+            outbox = self._outboxes[connection] = _Outbox()
+            self.tasks.begin(self._empty(connection, outbox))
+        if outbox.size <= 2 * MOST_BYTES:
+            outbox.messages.append(message)
+            outbox.size += _size(message)
+            if outbox.size > 2 * MOST_BYTES:
+                self.tasks.begin(connection.close(CloseCode.TOO_SLOW, "the peer takes too few steps"))
+
+    async def _empty(self, connection: Connection, outbox: _Outbox) -> None:
+        try:
+            with suppress(ConnectionClosed):
+                while messages := outbox.messages:
+                    outbox.messages = []
+                    for message in messages:
+                        await connection.send(message)
+                        outbox.size -= _size(message)
+        finally:
+            del self._outboxes[connection]
+
+    def dial(self, contact: m.Contact) -> None:
+        if contact not in self._dialled:
+            self._dialled.add(contact)
+            self.tasks.begin(self._reach(contact)).add_done_callback(lambda _: self._dialled.discard(contact))
+
+
+def _size(message: m.Message) -> int:
+    if isinstance(message, m.Steps | m.Submit):
+        return _MESSAGE_BYTES + sum(len(one.steps) for one in message.batches)
+    return _MESSAGE_BYTES + (len(message.start.text) if isinstance(message, m.Begin) else 0)

@@ -1,0 +1,247 @@
+"""A page that tabs of this machine have open: its session with the other machines, and its drafts on disk."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from functools import partial
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.live.batches import Clock, covers, joined
+from pkn_protocol.live.presence import REPEAT_SECONDS
+from pkn_protocol.live.session import Session
+from pkn_protocol.live.tree import MOST_BYTES
+from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
+from pkn_protocol.records.ids import DeviceId
+from pknd.base.wakeup import Wakeup
+from pknd.library.live.colleagues import Colleagues
+from pknd.library.live.page import Page, is_writer, read_page, read_start
+from pknd.library.live.stored import StoredDraft
+from pknd.network.channel.connection import Connection
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.drafts import Standing, delete_drafts
+
+_PATIENCE_SECONDS = 2.5
+"""Wait for the draft of those who write already. After that the user begins, and the drafts merge later."""
+_MOST_DIALLED = 3
+_MOST_PEERS = 64
+_PAGE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
+
+
+class Room:
+    def __init__(
+        self,
+        env: Environment,
+        people: CurrentView,
+        colleagues: Colleagues,
+        page: Page,
+        drafts: Sequence[StoredDraft],
+        *,
+        resumes: bool,
+    ) -> None:
+        self._env, self.people, self.colleagues, self.page = env, people, colleagues, page
+        self.item, self.circle = page.state.item, page.state.circle or ""
+        self.tabs: dict[bytes, Wakeup] = {}
+        self.ended: str | None = None
+        self.drafts = list(drafts)
+        self.current = self._resumed(resumes=resumes)
+        # A clock that is behind must not make a newcomer the host.
+        since = min(max([0, *(one.count + 1 for one in self._others())]), env.now() + MOST_AHEAD_MS)
+        self.session = Session(
+            self.item, colleagues.me, max(since, env.now()), self.current and self.current.tree
+        )
+        self._patience = env.monotonic() + (_PATIENCE_SECONDS if self._others() else 0)
+        self._connections: dict[DeviceId, Connection] = {}
+        self._greeted: set[Connection] = set()
+        self._dialled: set[m.Contact] = set()
+        self._saving = asyncio.Lock()
+        self._timer: asyncio.TimerHandle | None = None
+        self._changed = env.store.changes.wakeup(*_PAGE_TOPICS, Topic.WRITING, Topic.CONNECTIONS)
+
+    def _others(self) -> list[m.Writing]:
+        return [one for one in self.colleagues.writing(self.item) if one.writer != self.colleagues.me]
+
+    def _resumed(self, *, resumes: bool) -> StoredDraft | None:
+        """Choose the stored draft to go on with. The others join it only after a yes."""
+        last = next((one for one in reversed(self.drafts) if one.standing is not Standing.EARLIER), None)
+        if last is not None and not resumes:
+            has_company = any(one.writer.author != self.colleagues.me.author for one in self._others())
+            is_private = has_company and last.standing is Standing.ALONE
+            is_outdated = not self._others() and self.page.is_ahead_of(last.tree)
+            if is_private or is_outdated or covers(self.page.published, last.tree.whole_clock()):
+                last = None
+        for one in self.drafts:
+            if one is last:
+                one.was_open = resumes
+            else:
+                one.standing = Standing.EARLIER
+        return last
+
+    async def run(self) -> None:
+        """Follow the page, the rights and the other writers, until the room ends."""
+        env, seen, repeat = self._env, -1, 0.0
+        while self.ended is None:
+            if (count := env.store.changes.count(*_PAGE_TOPICS)) != seen:
+                seen, self.page = (
+                    count,
+                    await env.store.read(partial(read_page, item=self.item, me=env.keys.author)),
+                )
+            tree = self.session.tree
+            is_erased = tree is not None and self.page.has_erased(tree.start.versions)
+            if reason := "erased" if is_erased else self.page.obstacle(self.people.view):
+                self.end(reason)
+                return
+            if env.monotonic() >= repeat:
+                repeat = env.monotonic() + REPEAT_SECONDS
+                self._greeted.clear()
+                self._dialled.clear()
+                self.colleagues.announce(self.item, self.circle)
+            self._seek()
+            await self._renew()
+            self.advance()
+            due = min(repeat, self._patience) if self.session.tree is None else repeat
+            await self._changed.wait(max(due - env.monotonic(), 0))
+
+    def _seek(self) -> None:
+        """Greet the writers who are connected, and dial some of those who follow another host."""
+        session, connections = self.session, self.colleagues.network.connections
+        others = sorted((one.writer for one in self._others()), key=lambda one: one.device)
+        for connection in (connections[one.device] for one in others if one.device in connections):
+            is_new = connection.peer.device not in session.peers and connection not in self._greeted
+            if is_new and self._admits(connection):
+                self._greeted.add(connection)
+                self.colleagues.send(connection, session.greeting())
+        # Each writer calls the first few, so all meet without a connection between every two.
+        for one in others[:_MOST_DIALLED]:
+            if one.device not in connections and one not in self._dialled:
+                self._dialled.add(one)
+                self.colleagues.dial(one)
+
+    async def _renew(self) -> None:
+        """Start from the page's text if there is no draft, or if an outdated one has nothing unpublished."""
+        tree, store = self.session.tree, self._env.store
+        if not self._needs_start():
+            return
+        start = await store.read(lambda db: read_start(db, store.files, self.page, tree and tree.start))
+        if self.session.tree is tree and self._needs_start():
+            if start is not None:
+                self.session.begin(start)
+            elif tree is None:
+                self.end("reader")
+
+    def _needs_start(self) -> bool:
+        if (tree := self.session.tree) is None:
+            return self._env.monotonic() >= self._patience or not self._others()
+        is_outdated = self.page.is_ahead_of(tree) or tree.size > MOST_BYTES // 4
+        return is_outdated and self.session.is_idle_host and covers(self.page.published, tree.whole_clock())
+
+    def _admits(self, connection: Connection) -> bool:
+        return is_writer(self.people.view, self.circle, connection.peer.author)
+
+    def receive(self, connection: Connection, message: m.Message) -> None:
+        device, peers = connection.peer.device, self.session.peers
+        if not self._admits(connection) or (device not in peers and len(peers) >= _MOST_PEERS):
+            return
+        if isinstance(message, m.Begin) and (
+            self.page.has_erased(message.start.versions)
+            or message.start.time > self._env.now() + MOST_AHEAD_MS
+        ):
+            return
+        if self._connections.get(device) is not connection:
+            self.session.lose(device)
+        self._connections[device] = connection
+        self.session.receive(device, message)
+        if device not in peers:
+            self._greeted.discard(connection)
+        if isinstance(message, m.Steps) and self.current is not None:
+            self.current.was_open = True
+        self.advance()
+
+    def advance(self) -> None:
+        """Let the session act on all that has happened, and wake the tabs."""
+        if self.ended is not None:
+            return
+        session = self.session
+        for device, connection in list(self._connections.items()):
+            if connection.closed or device not in session.peers or not self._admits(connection):
+                if device in session.peers and not connection.closed:
+                    self.colleagues.send(connection, m.Attend(self.item))
+                session.lose(device)
+                del self._connections[device]
+        for device, message in session.advance(self._env.monotonic()):
+            self.colleagues.send(self._connections[device], message)
+        if session.doubted is not None:
+            self._connections[session.doubted].check()
+        self._follow_draft()
+        if self._timer is not None:
+            self._timer.cancel()
+        if (due := session.due) is not None:
+            self._timer = asyncio.get_running_loop().call_later(due - self._env.monotonic(), self.advance)
+        for wakeup in self.tabs.values():
+            wakeup.set()
+
+    def _follow_draft(self) -> None:
+        if (tree := self.session.tree) is None:
+            return
+        if self.current is None or self.current.tree is not tree:
+            if self.current is not None:
+                self.current.standing = Standing.EARLIER
+            self.current = StoredDraft(self.item, tree, self._env.now())
+            self.drafts.append(self.current)
+        if any(one.peer.author != self.colleagues.me.author for one in self._connections.values()):
+            self.current.standing = Standing.SHARED
+
+    def known(self) -> Clock:
+        """Return the clock of the batches that a version or the current line has."""
+        return joined((self.page.published, self.session.tree.clock if self.session.tree else {}))
+
+    def earlier(self) -> list[StoredDraft]:
+        """List the other drafts that have batches beyond `known`."""
+        others = [one for one in self.drafts if one is not self.current]
+        known = self.known() if others else {}
+        return [
+            one
+            for one in others
+            if not covers(known, one.tree.clock) and not self.page.has_erased(one.tree.start.versions)
+        ]
+
+    async def save(self, *, touch: bool = False) -> None:
+        """Write all drafts to the disk, and delete the earlier ones that a saved line has taken in."""
+        # A write goes on when its caller is cancelled, and must be noted then too.
+        await asyncio.shield(self._save(touch=touch))
+
+    async def _save(self, *, touch: bool) -> None:
+        async with self._saving:
+            kept = [*self.earlier(), *filter(None, [self.current])]
+            done = [one for one in self.drafts if one not in kept]
+            for one in kept:
+                await one.save(self._env, touch=touch and one is self.current)
+            await self._delete(done)
+
+    async def forget(self, draft: StoredDraft) -> None:
+        if draft is self.current:
+            self.end("discarded")
+            self.current = None
+        async with self._saving:
+            await self._delete([draft])
+        self.advance()
+
+    async def _delete(self, drafts: Sequence[StoredDraft]) -> None:
+        self.drafts = [one for one in self.drafts if one not in drafts]
+        if numbers := [one.number for one in drafts if one.number]:
+            await self._env.store.write(lambda db: delete_drafts(db, numbers))
+
+    def end(self, reason: str) -> None:
+        """Leave the session. The drafts stay on disk."""
+        if self.ended is not None:
+            return
+        self.ended = reason
+        if self._timer is not None:
+            self._timer.cancel()
+        for connection in self._connections.values():
+            self.colleagues.send(connection, m.Attend(self.item))
+        self.colleagues.announce(self.item, self.circle, left=True)
+        for wakeup in (self._changed, *self.tabs.values()):
+            wakeup.set()

@@ -1,0 +1,230 @@
+"""Service for writing a page at the same time (SPEC, Live). It sends nothing while no editor is open."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import AsyncIterator, Collection
+from contextlib import asynccontextmanager, suppress
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest, Published
+from pkn_protocol.live.batches import NAME_BYTES, TAB_BYTES, covers
+from pkn_protocol.records.ids import Cid, did_key, parse_cid
+from pkn_protocol.records.model import Record
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.base.tasks import kept_up
+from pknd.base.wakeup import Wakeup
+from pknd.library.editing.plan import SharedEdit
+from pknd.library.items import Items
+from pknd.library.live.colleagues import Colleagues
+from pknd.library.live.page import Page, read_page, read_start
+from pknd.library.live.publishing import plan_join, plan_version
+from pknd.library.live.room import Room
+from pknd.library.live.stored import StoredDraft, load_drafts
+from pknd.library.live.tab import Tab, from_hex
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.references import find_item
+from pknd.network.channel.connection import Connection
+from pknd.social.trust.view import CurrentView
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.drafts import delete_drafts, draft_rows
+from pknd.storage.store.engine.erasure import erasure_needed
+
+_GRACE_MS = 10 * 60_000
+"""A draft without unpublished batches stays so long after its last tab, whose form may still be sent."""
+_WATCH_MS = 24 * 3_600_000
+"""Time for which a version of this machine is joined with lesser ones of its draft."""
+_GATHER_SECONDS = 0.5
+
+
+@value_class
+class Writer:
+    id: str
+    name: str
+    own: bool
+
+
+class Live:
+    def __init__(
+        self,
+        env: Environment,
+        people: CurrentView,
+        colleagues: Colleagues,
+        publisher: Publisher,
+        items: Items,
+    ) -> None:
+        self._env, self._people, self._publisher, self._items = env, people, publisher, items
+        self.colleagues = colleagues
+        self._rooms: dict[Cid, Room] = {}
+        self._tabs: dict[str, Tab] = {}
+        self._door = asyncio.Lock()
+        """Held while a room opens or closes, and while drafts without a room are deleted."""
+        self._published: dict[Cid, tuple[Cid, int]] = {}
+        """The last version that this machine made of each item's draft, and when."""
+        self._has_work = Wakeup()
+        self._changed = env.store.changes.wakeup(Topic.STATES, Topic.REMOVALS, Topic.REMARKS)
+
+    async def is_shared(self, ref: str) -> bool:
+        """Tell whether the editor of an item has a shared draft."""
+        return await self._env.store.read(lambda db: self._shared_page(db, ref)) is not None
+
+    def _shared_page(self, db: sqlite3.Connection, ref: str) -> Page | None:
+        page = read_page(db, find_item(db, ref).record.item_id, self._env.keys.author)
+        is_open = page.obstacle(self._people.view) is None
+        return page if is_open and read_start(db, self._env.store.files, page, None) else None
+
+    def writing(self, item: str) -> tuple[Writer, ...]:
+        """List the people who have an item open in the editor. `Topic.WRITING` tells of changes."""
+        view = self._people.view
+        authors = dict.fromkeys(one.writer.author for one in self.colleagues.writing(parse_cid(item)))
+        return tuple(Writer(did_key(one), view.name(one)[0], one == view.me) for one in authors)
+
+    def tab(self, name: str) -> Tab | None:
+        return self._tabs.get(name)
+
+    @asynccontextmanager
+    async def attend(self, ref: str, name: str, *, resumes: bool = False) -> AsyncIterator[Tab]:
+        """Take part in an item's shared draft. `resumes` is for a tab that has lost its connection."""
+        tab_id = from_hex(name, TAB_BYTES)
+        async with self._door:
+            room = await self._room(ref, resumes=resumes)
+            tab = self._tabs[name] = Tab(room, tab_id)
+            if (replaced := room.tabs.get(tab.id)) is not None:
+                replaced.set()
+            room.tabs[tab.id] = tab.wakeup
+        try:
+            yield tab
+        finally:
+            if self._tabs.get(name) is tab:
+                del self._tabs[name]
+            if room.tabs.get(tab.id) is tab.wakeup:
+                del room.tabs[tab.id]
+                room.session.point(tab.id, "")
+                room.advance()
+            await asyncio.shield(self.colleagues.tasks.begin(self._leave(room)))
+
+    async def _room(self, ref: str, *, resumes: bool) -> Room:
+        store = self._env.store
+        if (page := await store.read(lambda db: self._shared_page(db, ref))) is None:
+            raise DomainError(ErrorCode.CONFLICT, "this item cannot be written together")
+        item = page.state.item
+        if (room := self._rooms.get(item)) is None or room.ended is not None:
+            if room is not None:
+                await room.save()
+            drafts = await store.read(lambda db: load_drafts(db, item))
+            drafts = [one for one in drafts if not page.has_erased(one.tree.start.versions)]
+            room = Room(self._env, self._people, self.colleagues, page, drafts, resumes=resumes)
+            self._rooms[item] = room
+            self.colleagues.tasks.begin(kept_up("live", room.run))
+            self._has_work.set()
+        return room
+
+    async def _leave(self, room: Room) -> None:
+        async with self._door:
+            if room.tabs or self._rooms.get(room.item) is not room:
+                return
+            room.end("closed")
+            del self._rooms[room.item]
+            self._changed.set()
+            await room.save(touch=True)
+
+    async def publish(self, ref: str, key: str, head: str, request: EditRequest) -> Published:
+        """Publish the text that a draft has at `head`. Readers merge it with versions from outside."""
+        store, me = self._env.store, self._env.keys.author
+        wanted, at = from_hex(key, NAME_BYTES), from_hex(head, NAME_BYTES)
+
+        def plan(db: sqlite3.Connection) -> tuple[Cid, tuple[EditRequest, SharedEdit] | Record]:
+            item = find_item(db, ref).record.item_id
+            page = read_page(db, item, me)
+            drafts: list[StoredDraft] = load_drafts(db, item)
+            for tree in (one.tree for one in reversed(drafts)):
+                if tree.key == wanted and tree.has(at) and not page.has_erased(tree.start.versions):
+                    return item, plan_version(db, store.files, page, tree, at, request, me)
+            raise DomainError(ErrorCode.NO_SUCH_ITEM, "the shared draft has gone", "edit the item again")
+
+        item, planned = await store.read(plan)
+        if isinstance(planned, Record):
+            return await self._items.told(planned, (), unchanged=True)
+        published = await self._items.edit(ref, planned[0], shared=planned[1])
+        self._published[item] = parse_cid(published.id), self._env.now()
+        self._has_work.set()
+        await self._join(item, None)
+        return published
+
+    async def _join(self, item: Cid, own: Collection[Cid] | None) -> None:
+        store, me = self._env.store, self._env.keys.author
+        draft = await store.read(lambda db: plan_join(db, store.files, read_page(db, item, me), me, own))
+        # Without the join, readers see both wordings and can choose.
+        with suppress(DomainError):
+            if draft is not None:
+                [made] = await self._publisher.publish([draft])
+                self._published[item] = made.record.id, self._env.now()
+
+    async def run(self) -> None:
+        """Join concurrent versions of a draft, and delete drafts that are published or erased."""
+        while True:
+            now = self._env.now()
+            self._published = {item: one for item, one in self._published.items() if one[1] + _WATCH_MS > now}
+            for item, (version, _) in list(self._published.items()):
+                await self._join(item, [version])
+            async with self._door:
+                waits = await self._sweep()
+            if waits is None and not self._published and not self._rooms:
+                await self._has_work.wait()
+            else:
+                await self._changed.wait(min(waits or (), default=None), gather=_GATHER_SECONDS)
+
+    async def _sweep(self) -> list[float] | None:
+        """Delete drafts. Return the seconds until others are due, or None if there are no drafts."""
+        store, now = self._env.store, self._env.now()
+        rows = await store.read(draft_rows)
+        items = {row.item for row in rows}
+        pages = await store.read(
+            lambda db: {item: read_page(db, item, self._env.keys.author) for item in items}
+        )
+        erased = [row.number for row in rows if pages[row.item].has_erased(row.versions)]
+        done = [
+            row
+            for row in rows
+            if row.item not in self._rooms and covers(pages[row.item].published, row.clock)
+        ]
+        numbers = [*erased, *(row.number for row in done if row.time + _GRACE_MS <= now)]
+
+        def delete(db: sqlite3.Connection) -> None:
+            delete_drafts(db, numbers)
+            if erased:
+                erasure_needed(db)
+
+        if numbers:
+            await store.write(delete)
+        waits = [(row.time + _GRACE_MS - now) / 1000 for row in done if row.number not in numbers]
+        return waits if rows else None
+
+    async def receive(self, connection: Connection, message: m.LiveMessage) -> None:
+        await self.colleagues.pace(connection, message)
+        room = self._rooms.get(message.item)
+        if isinstance(message, m.Writing):
+            self.colleagues.hear(connection, message)
+        elif room is not None and room.ended is None:
+            room.receive(connection, message)
+        elif isinstance(message, m.Attend) and message.path:
+            self.colleagues.send(connection, m.Attend(message.item))
+
+    def met(self, connection: Connection) -> None:
+        self.colleagues.met(connection)
+
+    def ended(self, connection: Connection) -> None:
+        self.colleagues.ended(connection)
+        for room in self._rooms.values():
+            if room.ended is None:
+                self.colleagues.announce(room.item, room.circle)
+                room.advance()
+
+    async def close(self) -> None:
+        for room in self._rooms.values():
+            room.end("closed")
+        await self.colleagues.tasks.stop(grace=1)

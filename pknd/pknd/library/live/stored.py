@@ -1,0 +1,57 @@
+"""A shared draft together with its copy on disk."""
+
+from __future__ import annotations
+
+import sqlite3
+from dataclasses import dataclass
+
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.codec import Stage, decode_message, encode_message
+from pkn_protocol.live.tree import Tree
+from pkn_protocol.records.ids import Cid
+from pknd.storage.environment import Environment
+from pknd.storage.store.drafts import DraftRow, Standing, draft_entries, draft_rows, save_draft
+
+
+@dataclass(slots=True, eq=False)
+class StoredDraft:
+    item: Cid
+    tree: Tree
+    time: int
+    standing: Standing = Standing.ALONE
+    was_open: bool = False
+    """A tab has shown it in use, so it needs no yes to join another draft."""
+    number: int = 0
+    saved: tuple[int, Standing | None] = (0, None)
+    """The number of nodes and the standing that are on disk."""
+
+    async def save(self, env: Environment, *, touch: bool = False) -> None:
+        """Bring the disk up to date. Calls must not overlap."""
+        tree, count = self.tree, self.saved[0]
+        if (state := (len(tree.order), self.standing)) == self.saved and not touch:
+            return
+        if state[0] > count or touch:
+            self.time = env.now()
+        messages: list[m.Message] = [] if self.number else [m.Begin(self.item, tree.start)]
+        messages += [m.Steps(self.item, *run) for run in tree.runs(tree.order[count:])]
+        row = DraftRow(self.number, self.item, tree.start.versions, state[1], self.time, tree.whole_clock())
+        self.number = await env.store.write(
+            lambda db: save_draft(db, row, [encode_message(m.Envelope(one)) for one in messages])
+        )
+        self.saved = state
+
+
+def load_drafts(db: sqlite3.Connection, item: Cid) -> list[StoredDraft]:
+    """Read the drafts of an item, oldest first."""
+    found = []
+    for row in draft_rows(db, item):
+        messages = [decode_message(one, Stage.OPEN).message for one in draft_entries(db, row.number)]
+        if not messages or not isinstance(messages[0], m.Begin):
+            continue
+        tree = Tree(messages[0].start)
+        for run in messages:
+            if isinstance(run, m.Steps):
+                tree.add(run.parent, run.batches)
+        saved = len(tree.order), row.standing
+        found.append(StoredDraft(item, tree, row.time, row.standing, number=row.number, saved=saved))
+    return found

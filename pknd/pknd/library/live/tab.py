@@ -1,0 +1,183 @@
+"""One editor in a browser: the events that it gets, and its offers and cursor."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
+from dataclasses import replace
+from itertools import takewhile
+from typing import Any
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.live import batches as b
+from pkn_protocol.live.tree import Tree
+from pkn_protocol.records.ids import AuthorId, cid_text, did_key
+from pknd.base.errors import DomainError
+from pknd.base.wakeup import Wakeup
+from pknd.library.live.room import Room
+
+Event = dict[str, Any]
+
+
+def from_hex(text: object, size: int) -> bytes:
+    if isinstance(text, str) and len(text) == 2 * size and not text.strip("0123456789abcdef"):
+        return bytes.fromhex(text)
+    raise DomainError(ErrorCode.BAD_REQUEST, f"{2 * size} hexadecimal digits are expected")
+
+
+def _checked_text(text: object, most: int) -> str:
+    try:
+        if isinstance(text, str) and len(text.encode()) <= most:
+            return text
+    except UnicodeError:
+        raise DomainError(ErrorCode.BAD_REQUEST, "the change is no valid text") from None
+    raise DomainError(ErrorCode.TOO_LARGE, "the change is too large to share at once")
+
+
+class Tab:
+    def __init__(self, room: Room, tab: bytes) -> None:
+        self.room, self.id, self.wakeup = room, tab, Wakeup()
+        self._tree: Tree | None = None
+        self._head = b""
+        self._loose: tuple[bytes, bytes | None] | None = None
+        self._people: Event | None = None
+        self._earlier: list[tuple[Tree, int]] = []
+
+    async def events(self) -> AsyncIterator[Event]:
+        """Yield what has changed since the last event, once it is on disk."""
+        room = self.room
+        while room.ended is None and room.tabs.get(self.id) is self.wakeup:
+            if events := list(self._changes()):
+                await room.save()
+            for event in events:
+                yield event
+            await self.wakeup.wait()
+        if room.ended is not None:
+            yield {"type": "ended", "reason": room.ended}
+
+    def offer(self, head: str, batches: Sequence[object]) -> None:
+        """Offer batches to follow `head`. They come back as an event, or the head moves on without them."""
+        if not isinstance(batches, list | tuple) or not 0 < len(batches) <= b.MOST_RUN:
+            raise DomainError(ErrorCode.BAD_REQUEST, f"1 to {b.MOST_RUN} batches are expected")
+        self._offer(head, [self._batch(one) for one in batches])
+
+    def join(self, key: str, head: str, steps: str) -> None:
+        """Offer the steps that bring in an earlier draft. They bear the ids of its tabs' last batches."""
+        known = self.room.known()
+        for draft in self.room.earlier():
+            if draft.tree.head.hex() == key:
+                last = {one.tab: one for one in draft.tree.batches(draft.tree.line) if not one.is_in(known)}
+                first, *others = (replace(one, steps="") for one in list(last.values())[-b.MOST_RUN :])
+                self._offer(head, [replace(first, steps=_checked_text(steps, b.MOST_STEP_BYTES)), *others])
+                return
+
+    def point(self, cursor: str) -> None:
+        self.room.session.point(self.id, _checked_text(cursor, b.MOST_CURSOR_BYTES))
+        self.room.advance()
+
+    async def forget(self, key: str) -> None:
+        """Delete this machine's copy of the current draft, or an earlier one."""
+        room = self.room
+        drafts = {one.tree.head.hex(): one for one in room.earlier()}
+        if room.current is not None:
+            drafts[room.current.tree.key.hex()] = room.current
+        if (draft := drafts.get(key)) is None:
+            return
+        if draft is room.current and (len(room.tabs) > 1 or room.session.peers):
+            raise DomainError(ErrorCode.CONFLICT, "others are writing in this draft, so it stays")
+        await room.forget(draft)
+
+    def _offer(self, head: str, batches: Sequence[b.Batch]) -> None:
+        room, parent = self.room, from_hex(head, b.NAME_BYTES)
+        if room.current is None or room.ended is not None:
+            return
+        if sum(one.size for one in batches) > b.MOST_RUN_BYTES:
+            raise DomainError(ErrorCode.TOO_LARGE, "the change is too large to share at once")
+        if not room.current.tree.has_room(batches):
+            raise DomainError(ErrorCode.TOO_LARGE, "the shared draft is full", "publish it, then go on")
+        room.current.was_open = True
+        room.session.offer(self.id, parent, batches)
+        room.advance()
+
+    def _batch(self, given: object) -> b.Batch:
+        fields = given if isinstance(given, dict) else {}
+        tab, seq = from_hex(fields.get("tab"), b.TAB_BYTES), fields.get("seq")
+        if type(seq) is not int or not 0 < seq <= b.MOST_SEQ:
+            raise DomainError(ErrorCode.BAD_REQUEST, "a batch needs a positive number")
+        # A batch that is carried over keeps its author.
+        tree = self.room.session.tree
+        author = (tree and tree.authors.get(tab)) or self.room.colleagues.me.author
+        return b.Batch(tab, seq, author, _checked_text(fields.get("steps"), b.MOST_STEP_BYTES))
+
+    def _changes(self) -> Iterator[Event]:
+        if (tree := self.room.session.tree) is None:
+            return
+        if tree is not self._tree:
+            self._tree, self._head = tree, b""
+            yield {"type": "draft", **_start(tree), "versions": list(map(cid_text, tree.start.versions))}
+        if tree.head != self._head:
+            keep = tree.fork(self._head)[0]
+            self._head = tree.head
+            batches = _batches(tree.batches(tree.line[keep:]))
+            yield {"type": "batches", "keep": keep, "batches": batches, "head": tree.head.hex()}
+        if (loose := (tree.head, tree.loose())) != self._loose:
+            self._loose = loose
+            if loose[1] is not None:
+                keep, names = tree.fork(loose[1])
+                yield {"type": "loose", "keep": keep, "batches": _batches(tree.batches(names))}
+        if (people := self._company()) != self._people:
+            self._people = people
+            yield people
+        yield from self._earlier_drafts()
+
+    def _company(self) -> Event:
+        room = self.room
+        present = [one.writer for one in room.colleagues.writing(room.item)]
+        cursors = (one for one in room.session.cursors.values() if one.place and one.writer in present)
+        return {
+            "type": "people",
+            "people": [
+                {**self._person(one), "own": one == room.colleagues.me.author}
+                for one in dict.fromkeys(writer.author for writer in present)
+            ],
+            "cursors": [
+                {"tab": one.tab.hex(), **self._person(one.writer.author), "cursor": one.place}
+                for one in cursors
+                if one.tab != self.id
+            ],
+        }
+
+    def _person(self, author: AuthorId) -> Event:
+        return {"id": did_key(author), "name": self.room.people.view.name(author)[0]}
+
+    def _earlier_drafts(self) -> Iterator[Event]:
+        drafts = self.room.earlier()
+        known = self.room.known() if drafts else {}
+        counts = [(one.tree, _leading(one.tree, known)) for one in drafts]
+        if counts != self._earlier:
+            self._earlier = counts
+            # An earlier draft may have the start of the current one, so its head serves as its key.
+            shapes = [
+                _start(tree)
+                | {"key": tree.head.hex()}
+                | {"batches": _batches(tree.batches(tree.line)), "known": count}
+                | {"time": one.time, "ask": not one.was_open}
+                for one, (tree, count) in zip(drafts, counts, strict=True)
+            ]
+            yield {"type": "earlier", "drafts": shapes}
+
+
+def _leading(tree: Tree, known: b.Clock) -> int:
+    return len(list(takewhile(lambda one: one.is_in(known), tree.batches(tree.line))))
+
+
+def _start(tree: Tree) -> Event:
+    start = tree.start
+    return {"key": tree.key.hex(), "title": start.title, "tags": list(start.tags), "text": start.text}
+
+
+def _batches(batches: Iterable[b.Batch]) -> list[Event]:
+    batches = list(batches)
+    ids = {author: did_key(author) for author in {one.author for one in batches}}
+    return [
+        {"tab": one.tab.hex(), "seq": one.seq, "by": ids[one.author], "steps": one.steps} for one in batches
+    ]

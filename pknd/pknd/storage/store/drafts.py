@@ -1,0 +1,78 @@
+"""Shared drafts on disk (SPEC, Live). Their entries are the messages that would bring them to a peer."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Sequence
+from enum import IntEnum
+
+from pkn_protocol.live.batches import Clock, read_clock, write_clock
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.values import value_class
+
+_ID_BYTES = 36
+
+
+class Standing(IntEnum):
+    ALONE = 0
+    """No other person has it."""
+    SHARED = 1
+    EARLIER = 2
+    """Another draft has taken its place. It stays on this machine."""
+
+
+@value_class
+class DraftRow:
+    number: int
+    item: Cid
+    versions: tuple[Cid, ...]
+    standing: Standing
+    time: int
+    clock: Clock
+
+
+def draft_rows(db: sqlite3.Connection, item: Cid | None = None) -> list[DraftRow]:
+    """List the drafts of one item or of all, oldest first."""
+    query = (
+        "SELECT number, item, versions, standing, time, clock FROM live_draft"
+        " WHERE coalesce(item = ?, 1) ORDER BY number"
+    )
+    return [
+        DraftRow(number, Cid(of), _ids(versions), Standing(standing), time, read_clock(clock))
+        for number, of, versions, standing, time, clock in db.execute(query, (item,))
+    ]
+
+
+def _ids(data: bytes) -> tuple[Cid, ...]:
+    return tuple(Cid(data[at : at + _ID_BYTES]) for at in range(0, len(data), _ID_BYTES))
+
+
+def draft_entries(db: sqlite3.Connection, number: int) -> list[bytes]:
+    query = "SELECT entry FROM live_entry WHERE draft = ? ORDER BY position"
+    return [entry for (entry,) in db.execute(query, (number,))]
+
+
+def save_draft(db: sqlite3.Connection, row: DraftRow, entries: Sequence[bytes]) -> int:
+    """Add entries to a draft, and return its number. The number 0 makes a new draft."""
+    [number] = db.execute(
+        "INSERT INTO live_draft VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT (number) DO UPDATE"
+        " SET standing = excluded.standing, time = excluded.time, clock = excluded.clock RETURNING number",
+        (
+            row.number or None,
+            row.item,
+            b"".join(row.versions),
+            row.standing,
+            row.time,
+            write_clock(row.clock),
+        ),
+    ).fetchone()
+    db.executemany(
+        "INSERT INTO live_entry"
+        " SELECT ?1, coalesce(max(position) + 1, 0), ?2 FROM live_entry WHERE draft = ?1",
+        [(number, entry) for entry in entries],
+    )
+    return int(number)
+
+
+def delete_drafts(db: sqlite3.Connection, numbers: Collection[int]) -> None:
+    db.executemany("DELETE FROM live_draft WHERE number = ?", [(one,) for one in numbers])

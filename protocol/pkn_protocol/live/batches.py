@@ -1,0 +1,113 @@
+"""The parts of a shared draft: its start, batches of steps, and clocks (SPEC, Live)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping
+from hashlib import blake2b
+from typing import TypeAlias
+
+from pkn_protocol.records.cbor import CidLink, Value, encode
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.limits import DRAFT_SIZES
+from pkn_protocol.values import value_class
+
+NAME_BYTES = 16
+"""The hash that names a start, or a batch at its place."""
+TAB_BYTES = 8
+MOST_SEQ = 2**32 - 1
+MOST_STEP_BYTES = 256 * 1024
+"""Steps of one batch, such as a long pasted text."""
+MOST_RUN = 256
+MOST_RUN_BYTES = 384 * 1024
+"""Steps in one message. With all that names them it stays within the largest frame."""
+MOST_TEXT_BYTES = 384 * 1024
+MOST_CURSOR_BYTES = 512
+MOST_HOPS = 8
+MOST_HELD = 512
+_KEY_BYTES, _ENTRY_BYTES = DRAFT_SIZES.start, DRAFT_SIZES.step
+
+Clock: TypeAlias = Mapping[bytes, int]
+"""The number of each tab's last batch. A branch that has it also has the tab's earlier ones."""
+
+
+@value_class
+class Start:
+    """The text that a draft begins with. Of two starts, the one with the greater (`time`, key) wins."""
+
+    versions: tuple[Cid, ...]
+    time: int
+    title: str
+    tags: tuple[str, ...]
+    text: str
+
+    def key(self) -> bytes:
+        return _name(
+            b"", [list(map(CidLink, self.versions)), self.time, self.title, list(self.tags), self.text]
+        )
+
+
+@value_class
+class Batch:
+    """Steps of one tab, which only editors understand. It keeps `tab` and `seq` when it is rebased."""
+
+    tab: bytes
+    seq: int
+    author: AuthorId
+    steps: str
+
+    @property
+    def size(self) -> int:
+        return len(self.steps.encode())
+
+    def name(self, parent: bytes) -> bytes:
+        return _name(parent, [self.tab, self.seq, self.author, self.steps])
+
+    def is_in(self, clock: Clock) -> bool:
+        return self.seq <= clock.get(self.tab, 0)
+
+
+def _name(parent: bytes, value: Value) -> bytes:
+    return blake2b(parent + encode(value), digest_size=NAME_BYTES, person=b"pkn live v1").digest()
+
+
+def clock_of(batches: Iterable[Batch]) -> dict[bytes, int]:
+    """Make the clock of a branch. The tab that typed last comes last."""
+    clock: dict[bytes, int] = {}
+    for batch in batches:
+        clock.pop(batch.tab, None)
+        clock[batch.tab] = batch.seq
+    return clock
+
+
+def covers(clock: Clock, other: Clock) -> bool:
+    return all(seq <= clock.get(tab, 0) for tab, seq in other.items())
+
+
+def joined(clocks: Iterable[Clock]) -> dict[bytes, int]:
+    found: dict[bytes, int] = {}
+    for clock in clocks:
+        found |= {tab: seq for tab, seq in clock.items() if seq > found.get(tab, 0)}
+    return found
+
+
+def write_clock(clock: Clock) -> bytes:
+    return b"".join(tab + seq.to_bytes(_ENTRY_BYTES - TAB_BYTES, "big") for tab, seq in clock.items())
+
+
+def read_clock(data: bytes) -> dict[bytes, int]:
+    entries = (data[at : at + _ENTRY_BYTES] for at in range(0, len(data), _ENTRY_BYTES))
+    return {one[:TAB_BYTES]: int.from_bytes(one[TAB_BYTES:], "big") for one in entries}
+
+
+def draft_field(key: bytes, clock: Clock) -> bytes:
+    """Write a version's field `draft`. Of too many tabs, the last ones stay."""
+    return key[:_KEY_BYTES] + write_clock(clock)[_KEY_BYTES - DRAFT_SIZES[-1] :]
+
+
+def is_from(field: bytes, key: bytes) -> bool:
+    """Tell whether a field `draft` names the draft of a key, or of another such field."""
+    return field[:_KEY_BYTES] == key[:_KEY_BYTES]
+
+
+def clock_in(field: bytes) -> dict[bytes, int]:
+    return read_clock(field[_KEY_BYTES:])

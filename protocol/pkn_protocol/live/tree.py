@@ -1,0 +1,158 @@
+"""A shared draft as a tree of batches. Two copies merge by their union, and the longest branch is the line.
+
+So a takeover, two people who open a page at once, and a healed split are one case: the tree has a branch
+beside its line. Editors carry that branch's batches over, and no branch takes a batch twice.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from pkn_protocol.live.batches import (
+    MOST_HELD,
+    MOST_RUN,
+    MOST_RUN_BYTES,
+    Batch,
+    Clock,
+    Start,
+    clock_of,
+    covers,
+    joined,
+)
+from pkn_protocol.records.ids import AuthorId
+
+MOST_BYTES = 24 * 1024 * 1024
+"""Size of a tree: some 80,000 keys, or five people who type for an hour without a pause."""
+MOST_TIPS = 256
+MOST_TABS = 4096
+_NODE_BYTES = 200
+"""The cost of a batch beside its steps."""
+
+
+class Node(NamedTuple):
+    parent: bytes
+    batch: Batch
+    depth: int
+    source: bytes | None
+    """The device that sent it."""
+
+
+Run = tuple[bytes, tuple[Batch, ...]]
+"""A name, and batches that follow it one after another."""
+
+
+class Tree:
+    def __init__(self, start: Start) -> None:
+        self.start = start
+        self.key = start.key()
+        self.nodes: dict[bytes, Node] = {}
+        self.order: list[bytes] = []
+        """The names of all nodes, each after its parent."""
+        self.line: list[bytes] = []
+        self.authors: dict[bytes, AuthorId] = {}
+        """The person at each tab."""
+        self.size = 0
+        self._tips: dict[bytes, dict[bytes, int]] = {self.key: {}}
+
+    @property
+    def rank(self) -> tuple[int, bytes]:
+        return self.start.time, self.key
+
+    @property
+    def head(self) -> bytes:
+        return self.line[-1] if self.line else self.key
+
+    @property
+    def clock(self) -> Clock:
+        """The clock of the line."""
+        return self._tips[self.head]
+
+    def whole_clock(self) -> Clock:
+        return joined(self._tips.values())
+
+    def has(self, name: bytes) -> bool:
+        return name == self.key or name in self.nodes
+
+    def has_room(self, batches: Sequence[Batch]) -> bool:
+        is_small = self.size + sum(one.size + _NODE_BYTES for one in batches) <= MOST_BYTES
+        return is_small and len(self.clock) + len({one.tab for one in batches}) <= MOST_TABS
+
+    def add(self, parent: bytes, batches: Iterable[Batch], source: bytes | None = None) -> None:
+        """Add a run, up to the first batch that its branch has already or that finds no room."""
+        for batch in batches if self.has(parent) else ():
+            name = batch.name(parent)
+            if name not in self.nodes and not self._grow(name, parent, batch, source):
+                return
+            parent = name
+
+    def _grow(self, name: bytes, parent: bytes, batch: Batch, source: bytes | None) -> bool:
+        if (clock := self._tips.get(parent)) is None:
+            if len(self._tips) >= MOST_TIPS:
+                return False
+            clock = clock_of(self.batches(self.branch(parent)))
+        size = self.size + batch.size + _NODE_BYTES
+        if batch.is_in(clock) or size > MOST_BYTES or len(clock) > MOST_TABS:
+            return False
+        depth = 1 if parent == self.key else self.nodes[parent].depth + 1
+        self.nodes[name], self.size = Node(parent, batch, depth, source), size
+        self.order.append(name)
+        self.authors.setdefault(batch.tab, batch.author)
+        clock[batch.tab] = batch.seq
+        self._tips.pop(parent, None)
+        self._tips[name] = clock
+        if (depth, name) > (len(self.line), self.head):
+            keep, names = self.fork(name)
+            self.line[keep:] = names
+        return True
+
+    def batches(self, names: Iterable[bytes]) -> list[Batch]:
+        return [self.nodes[name].batch for name in names]
+
+    def fork(self, name: bytes) -> tuple[int, list[bytes]]:
+        """Count the batches that a node's branch shares with the line, and list the others."""
+        names = []
+        while (node := self.nodes.get(name)) and self.line[node.depth - 1 : node.depth] != [name]:
+            names.append(name)
+            name = node.parent
+        return node.depth if node else 0, names[::-1]
+
+    def branch(self, name: bytes) -> list[bytes]:
+        keep, names = self.fork(name)
+        return self.line[:keep] + names
+
+    def loose(self) -> bytes | None:
+        """Find the tip of a branch that has batches which the line lacks."""
+        return min((tip for tip, clock in self._tips.items() if not covers(self.clock, clock)), default=None)
+
+    def summary(self) -> tuple[bytes, ...]:
+        """Name the tips, and ever fewer nodes down the line. A peer leaves out all that leads to these."""
+        earlier = (self.line[-(2**power)] for power in range(len(self.line).bit_length()))
+        return tuple(dict.fromkeys((*self._tips, *earlier)))[:MOST_HELD]
+
+    def beyond(self, held: Iterable[bytes]) -> list[bytes]:
+        """List the nodes that lead to none of these."""
+        known = set()
+        for name in held:
+            while name in self.nodes and name not in known:
+                known.add(name)
+                name = self.nodes[name].parent
+        return [name for name in self.order if name not in known]
+
+    def runs(self, names: Iterable[bytes]) -> Iterator[Run]:
+        """Group nodes into runs that each fit a message."""
+        run: list[Batch] = []
+        parent, last, size = b"", b"", 0
+        for name in names:
+            node = self.nodes[name]
+            if run and (
+                node.parent != last or len(run) == MOST_RUN or size + node.batch.size > MOST_RUN_BYTES
+            ):
+                yield parent, tuple(run)
+                run = []
+            if not run:
+                parent, size = node.parent, 0
+            run.append(node.batch)
+            last, size = name, size + node.batch.size
+        if run:
+            yield parent, tuple(run)

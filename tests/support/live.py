@@ -1,0 +1,90 @@
+"""Stand-ins for editors: each batch is one word, which is added to the end of the text."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from itertools import count
+from typing import Any
+
+from pkn_protocol.control.items import EditRequest, Published
+from pknd.library.live.tab import Event, Tab
+from tests.support.inside import Inside
+
+_numbers = count(1)
+
+
+class Typist:
+    def __init__(self, person: Inside, item: str, tab: Tab) -> None:
+        self.person, self.item, self.tab = person, item, tab
+        self.last: dict[str, Event] = {}
+        """The last event of each type."""
+        self.line: list[Event] = []
+        self._pending: list[Event] = []
+        self._seq = 0
+        self._offered = ""
+
+    @property
+    def words(self) -> list[str]:
+        return [word for one in self.line for word in one["steps"].split()]
+
+    @property
+    def text(self) -> str:
+        return str(self.last["draft"]["text"]).rstrip("\n") + "".join(f" {one}" for one in self.words) + "\n"
+
+    @property
+    def head(self) -> str:
+        return str(self.last["batches"]["head"])
+
+    @property
+    def earlier(self) -> list[Any]:
+        return list(self.last.get("earlier", {}).get("drafts", ()))
+
+    def type(self, *words: str) -> None:
+        for word in words:
+            self._seq += 1
+            self._pending.append({"tab": self.tab.id.hex(), "seq": self._seq, "steps": word})
+        self._offer()
+
+    def join(self, draft: Event) -> None:
+        words = " ".join(one["steps"] for one in draft["batches"][draft["known"] :])
+        self.tab.join(draft["key"], self.head, words)
+
+    async def done(self) -> Published:
+        live, key = self.person.daemon.library.live, self.last["draft"]["key"]
+        return await live.publish(self.item, key, self.head, EditRequest(text=self.text))
+
+    async def listen(self) -> None:
+        async for event in self.tab.events():
+            self.last[event["type"]] = event
+            if event["type"] == "draft":
+                self.line = []
+            elif event["type"] == "batches":
+                self._pending[:0] = self.line[event["keep"] :]
+                self.line[event["keep"] :] = event["batches"]
+            elif event["type"] == "loose" and not self._pending:
+                self._pending = list(event["batches"])
+            if event["type"] in ("batches", "loose"):
+                self._offer()
+
+    def _offer(self) -> None:
+        ids = {(one["tab"], one["seq"]) for one in self.line}
+        self._pending = [one for one in self._pending if (one["tab"], one["seq"]) not in ids]
+        if self._pending and self._offered != self.head:
+            self._offered = self.head
+            self.tab.offer(self.head, self._pending[:256])
+
+
+@asynccontextmanager
+async def editor(person: Inside, item: str) -> AsyncIterator[Typist]:
+    """Open a page's editor. It has the text after the next `settle`."""
+    async with person.daemon.library.live.attend(item, f"{next(_numbers):016x}") as tab:
+        typist = Typist(person, item, tab)
+        listening = asyncio.create_task(typist.listen())
+        try:
+            yield typist
+        finally:
+            if listening.done():
+                listening.result()
+            listening.cancel()
