@@ -125,8 +125,9 @@ class _Planner:
             path = state.path or TOP
             folders = [one for one in trail(path) if one != TOP and _is_below(one, old)]
             is_stuck = obstacle(state, self._view) is not None
+            below = len(trail(path)) - len(trail(old))
             if not (is_stuck and state.is_trashed):
-                move.items[state.item] = Placement(path=renamed(path), rank=state.position.rank)
+                move.items[state.item] = Placement(path=renamed(path), rank=state.position.rank, below=below)
             if not state.is_trashed:
                 move.moving.add(state.item)
             if is_stuck:
