@@ -60,7 +60,7 @@ COMMANDS: dict[str, Entry] = {
         ("bookmarks", "List your bookmarks and those of the people around you."),
         ("tags", "List the tags in use."),
         ("who", "Find people who know about a subject."),
-        ("watch", "Watch for new items that match a query."),
+        ("watch", "Watch a page, a folder or a query."),
         ("news", "Show what is new since you last looked."),
         ("feed", "Follow blogs, news sites and podcasts."),
         ("show", "Show an item and its text."),

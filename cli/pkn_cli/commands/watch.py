@@ -48,7 +48,7 @@ class _WatchGroup(DefaultGroup):
 
 @click.group("watch", cls=_WatchGroup, default="for")
 def watch() -> None:
-    """Watch a page, a folder, or for new items that match a query.
+    """Watch a page, a folder or a query.
 
     pkn watch WORDS is short for pkn watch for WORDS, and pkn watch --page ITEM for pkn watch for --page ITEM.
     """
@@ -96,7 +96,7 @@ def watch_for(
     circle: str | None,
     ready: bool,
 ) -> None:
-    """Show new items that match, until Ctrl-C, or begin to watch a page or folder.
+    """Show new items that match until Ctrl-C, or watch a page or folder.
 
     Words, phrases, exclusions and filters work as in pkn query. An item matches if it has any of the words,
     or a whole phrase. Filters can stand alone.
@@ -248,7 +248,7 @@ def _day(time_ms: int) -> str:
 def remove(
     app: App, name: str | None, item: str | None, folder: str | None, circle: str | None, author: str | None
 ) -> None:
-    """Remove a saved question and its matches, or stop watching a page or folder."""
+    """Remove a saved question and its matches, or stop watching."""
     wanted = _wanted(item, folder, circle, author)
     if (name is None) == (wanted == WatchedRequest()):
         raise click.UsageError("give either the NAME of a saved question, or --page or --folder")
