@@ -49,6 +49,7 @@ BENCHMARKS = (
     "retraction",
     "age",
     "wiki",
+    "quotes",
     "editor",
 )
 

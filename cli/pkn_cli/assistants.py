@@ -128,6 +128,8 @@ class _Tools:
             **_unshown(item),
             "comments": [
                 {"by": one.author_name, "by_user": one.own, "text": one.text, "date": date(one.time)}
+                | ({"on_passage": one.quote.exact} if one.quote else {})
+                | ({"resolved": True} if one.resolved else {})
                 for one in item.comments
             ],
             "linked_from": [one.id for one in item.backlinks if self._may_open(one.id)],

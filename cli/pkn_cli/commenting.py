@@ -25,11 +25,18 @@ _NO_COMMENT = frozenset({"conflict", "moved", "no-such-route"})
 
 
 def write_comment(
-    app: App, item: str, words: tuple[str, ...], *, reply_to: str | None = None, answer: bool = False
+    app: App,
+    item: str,
+    words: tuple[str, ...],
+    *,
+    reply_to: str | None = None,
+    answer: bool = False,
+    quote: str | None = None,
+    occurrence: int | None = None,
 ) -> None:
     """Send a text that was typed, piped in or written in an editor, and print the result."""
     text, seen = _text_with_versions(app, item, words)
-    request = CommentRequest(text, reply_to, answer, base=seen)
+    request = CommentRequest(text, reply_to, answer, base=seen, quote=quote, occurrence=occurrence)
     print_remark(app, send_remark(app, ADD_COMMENT, item, request), "answer" if answer else "comment")
 
 

@@ -6,6 +6,7 @@ from collections.abc import Callable, Generator, Sequence
 
 from pkn_client.calls import Caller
 from pkn_client.errors import Error
+from pkn_protocol.control.comments import REOPENED, RESOLVED
 from pkn_protocol.control.items import (
     HISTORY,
     ITEM,
@@ -27,6 +28,7 @@ from pkn_protocol.control.news import (
 )
 from pkn_protocol.control.people import PEERS, Peers
 from pkn_protocol.control.query import DEFAULT_HITS, QUERY, QueryRequest, QueryResult, Scope
+from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest, Remark
 
 
 class Client(Caller):
@@ -55,6 +57,23 @@ class Client(Caller):
     def history(self, item: str, *, page: int = 0) -> History:
         """List an item's versions, newest first: all, or one `page` of 50."""
         return self.call(HISTORY.of(item), HistoryOptions(page))
+
+    def comment(
+        self, item: str, text: str, *, quote: str | None = None, occurrence: int | None = None
+    ) -> Remark:
+        """Comment on an item or on its words `quote`, or reply to a comment.
+
+        `occurrence` counts from 1, for words that the text has several times.
+        """
+        return self.call(ADD_COMMENT.of(item), CommentRequest(text, quote=quote, occurrence=occurrence))
+
+    def resolve(self, comment: str, text: str = "") -> Remark:
+        """Resolve the thread of a comment."""
+        return self.call(ADD_COMMENT.of(comment), CommentRequest(text, mark=RESOLVED))
+
+    def reopen(self, comment: str, text: str = "") -> Remark:
+        """Open a resolved thread again."""
+        return self.call(ADD_COMMENT.of(comment), CommentRequest(text, mark=REOPENED))
 
     def peers(self) -> Peers:
         """List the known devices."""

@@ -45,10 +45,30 @@ def test_a_page_is_read_and_printed(chromium: Browser, tmp_path: Path) -> None:
             assert beside["top"] < margin["bottom"] and beside["right"] < margin["left"] < below["right"]
             assert Axe().run(page).response["violations"] == []
 
-            page.get_by_text("Wax the mould with care.").first.click(click_count=3)
+            page.get_by_text("Wax the mould with care.").nth(3).click(click_count=3)
             page.get_by_role("button", name="Comment on this").click()
             page.keyboard.type("Which wax?")
-            expect(page.locator("#comment")).to_have_value("“Wax the mould with care.”\n\nWhich wax?")
+            page.get_by_role("button", name="Send").click()
+            thread, passage = page.locator("aside.thread"), page.locator("mark.anchor")
+            expect(thread).to_contain_text("Which wax?")
+            expect(page.locator(".prose p", has_text="Wax the mould").nth(4).locator(passage)).to_be_visible()
+            here, words = (
+                one.evaluate("one => one.getBoundingClientRect().toJSON()") for one in (thread, passage)
+            )
+            assert abs(here["top"] - words["top"]) < 10 and here["left"] > words["right"]
+            assert Axe().run(page).response["violations"] == []
+
+            page.context.grant_permissions(["clipboard-read", "clipboard-write"])
+            page.get_by_text("Wax the mould with care.").last.click(click_count=3)
+            page.locator("#quote").get_by_role("button", name="Copy link").click()
+            fragment = page.evaluate("() => navigator.clipboard.readText()").partition("#")[2]
+            page.evaluate("fragment => location.hash = fragment", fragment)
+            linked = "() => [...CSS.highlights.get('linked')][0].startContainer.parentElement"
+            assert page.evaluate(f"() => ({linked})().nextElementSibling.className") == "wide"
+
+            thread.get_by_role("button", name="Resolve").click()
+            expect(page.get_by_text("1 resolved thread")).to_be_visible()
+            expect(passage).to_have_count(0)
 
             page.evaluate("() => { window.print = () => document.title = 'printed'; }")
             page.get_by_label("More", exact=True).click()

@@ -7,6 +7,7 @@ import click
 from pkn_cli.command import command
 from pkn_cli.commenting import write_comment, write_mark
 from pkn_cli.context import App
+from pkn_protocol.control.comments import REOPENED, RESOLVED
 from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
 
 
@@ -17,12 +18,20 @@ from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
         "pkn comment h2kq7xmv3a 'It also holds for tennis balls.'",
         "pkn comment h2kq7xmv3a --reply k5wd3nqz7e 'Not for felt ones.'",
         "pkn comment h2kq7xmv3a --out-of-date '@Ada the tunnel has moved.'",
+        "pkn comment h2kq7xmv3a --quote 'at 20 °C or more' 'The air or the mould?'",
+        "pkn comment k5wd3nqz7e --resolve",
         "pkn comment k5wd3nqz7e --solved",
     ],
 )
 @click.argument("item")
 @click.argument("text", nargs=-1)
 @click.option("--reply", "reply_to", metavar="COMMENT", help="Reply to this comment on the item.")
+@click.option("--quote", metavar="WORDS", help="Comment on these words of the text.")
+@click.option(
+    "--occurrence", type=click.IntRange(1), metavar="N", help="Mean the Nth place with these words."
+)
+@click.option("--resolve", is_flag=True, help="Resolve the thread of the comment ITEM.")
+@click.option("--reopen", is_flag=True, help="Open that thread again.")
 @click.option("--still-true", is_flag=True, help="Confirm this version of the item.")
 @click.option("--out-of-date", is_flag=True, help="Mark this version of the item as out of date.")
 @click.option("--solved", is_flag=True, help="Mark the answer ITEM as the one that solved your question.")
@@ -31,6 +40,10 @@ def comment(
     item: str,
     text: tuple[str, ...],
     reply_to: str | None,
+    quote: str | None,
+    occurrence: int | None,
+    resolve: bool,
+    reopen: bool,
     still_true: bool,
     out_of_date: bool,
     solved: bool,
@@ -45,13 +58,20 @@ def comment(
 
     If the item gets other readers while you write, nothing is sent, and your text is kept in a file.
 
+    A comment with --quote stands beside its passage, and follows it through edits. Case and punctuation of
+    WORDS may differ from the text.
+
     @Name tells that person. A mark needs no TEXT, and does not pass to a later version.
     """
     given = {STILL_TRUE: still_true, OUT_OF_DATE: out_of_date, SOLVED: solved}
+    given |= {"resolve": resolve, "reopen": reopen, "quote": quote is not None}
     marks = [mark for mark, is_given in given.items() if is_given]
     if len(marks) > 1:
         raise click.UsageError(f"--{marks[0]} and --{marks[1]} cannot be used together")
-    if marks:
-        write_mark(app, item, text, marks[0], reply_to=reply_to)
+    if occurrence is not None and quote is None:
+        raise click.UsageError("--occurrence needs --quote")
+    if marks and quote is None:
+        mark = RESOLVED if resolve else REOPENED if reopen else marks[0]
+        write_mark(app, item, text, mark, reply_to=reply_to)
     else:
-        write_comment(app, item, text, reply_to=reply_to)
+        write_comment(app, item, text, reply_to=reply_to, quote=quote, occurrence=occurrence)

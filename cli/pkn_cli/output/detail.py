@@ -26,6 +26,7 @@ from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_wi
 from pkn_cli.output.texts import text_lines
 from pkn_cli.output.unshown import unshown_lines
 from pkn_cli.output.wrapping import wrap
+from pkn_protocol.control.comments import CHANGED, GONE
 from pkn_protocol.control.items import Comment, Cutting, ItemDetail, Reference, TextState
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.people import Trust
@@ -275,6 +276,11 @@ def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
     if room is not None:
         name = clip(name, max(room - indent - len(about), _INDENT))
     yield f"{'':{indent}}{bold(name)}{dim(about)}"
+    if (quote := comment.quote) is not None:
+        said = f"on “{quote.exact}”"
+        said += {GONE: " (the passage is gone)", CHANGED: f", now “{quote.now}”"}.get(quote.state or "", "")
+        for line in wrap(harmless(said), room - indent if room else display_width(said)):
+            yield f"{'':{indent}}{dim(line)}"
     change = comment.suggestion
     for line in (
         text_lines(comment.text, markdown=True, indent=indent)

@@ -26,6 +26,7 @@ from pknd.library.publishing.web_pages import WebPageFetcher
 from pknd.library.reading.collections import Collections
 from pknd.library.reading.shelf import Shelf
 from pknd.library.reading.summaries import online_holders
+from pknd.library.remarks.quotes import Quotes
 from pknd.library.remarks.relay import RemarkRelay
 from pknd.library.remarks.service import Remarks
 from pknd.library.search.discovering import Discovering
@@ -46,6 +47,8 @@ from pknd.storage.config.settings import Config
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.lookup import decoded
 from pknd.storage.wiring import StorageWing
+
+_QUOTE_FETCH_SECONDS = 5.0
 
 
 class LibraryWing:
@@ -85,7 +88,8 @@ class LibraryWing:
         self.news = NewsFeed(env, config, people, gatherer, holders)
         self.watching = Watching(env, people)
         self.identity = Identity(env, storage.home.keys, publisher, people)
-        self.remarks = remarks = Remarks(env, people, publisher, network.clocks.warning)
+        quotes = Quotes(lambda versions: self.items.show_versions(versions, timeout_s=_QUOTE_FETCH_SECONDS))
+        self.remarks = remarks = Remarks(env, people, publisher, quotes, network.clocks.warning)
         self.items = items = Items(
             env,
             config,
@@ -99,7 +103,7 @@ class LibraryWing:
             related=discovering.related_to,
             clock_warning=network.clocks.warning,
         )
-        items.memo.on_clear.append(decoded.cache_clear)
+        items.memo.on_clear.extend((decoded.cache_clear, quotes.forget))
         self.editing = Editing(env, config, people, publisher, items)
         colleagues = Colleagues(env, people, channel, partial(reach_device, network.reach.meetings))
         self.live = Live(env, people, colleagues, publisher, items)
@@ -129,6 +133,7 @@ class LibraryWing:
     async def close(self) -> None:
         await self.live.close()
         await self.shelf.close()
+        await self.remarks.quotes.close()
         for part in (self.index_media, self.media, self.web_page_fetcher):
             await asyncio.to_thread(part.close)
 

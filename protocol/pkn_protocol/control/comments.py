@@ -8,6 +8,26 @@ from dataclasses import dataclass, field
 
 from pkn_protocol.control.routes import NOTHING, Route
 
+PRESENT, CHANGED, GONE = "present", "changed", "gone"
+RESOLVED, REOPENED = "resolved", "reopened"
+"""The marks of a reply that sets the state of its thread."""
+
+
+@dataclass(frozen=True, slots=True)
+class Quote:
+    """The passage that a comment is about, with the words around it at that time.
+
+    `twins` is empty, or has `index`, `count` and `likeness` of words that occurred several times (SPEC).
+    In an item's details, `state` is `present`, `gone`, or `changed` to the words `now`. Null means unknown.
+    """
+
+    exact: str
+    before: str = ""
+    after: str = ""
+    twins: tuple[int, ...] = ()
+    state: str | None = None
+    now: str | None = None
+
 
 @dataclass(frozen=True, slots=True)
 class SuggestedChange:
@@ -59,6 +79,9 @@ class Comment:
     mark: str | None = field(default=None, kw_only=True)
     """As in `Verdict`. The item's `verdicts` say whether it counts."""
     suggestion: SuggestedChange | None = field(default=None, kw_only=True)
+    quote: Quote | None = field(default=None, kw_only=True)
+    resolved: bool = field(default=False, kw_only=True)
+    """The thread that this comment begins is resolved. A reply says who did that."""
 
 
 COMMENT = Route("GET /v1/comments/{comment}", NOTHING, Comment, "Show a comment", strict=True)

@@ -16,10 +16,18 @@ class CommentRequest:
     reply_to: str | None = None
     answer: bool = False
     mark: str | None = None
-    """As in `Verdict`; `text` may then be empty. A solved question's answer is `reply_to`."""
+    """As in `Verdict`; `text` may then be empty. A solved question's answer is `reply_to`.
+    `resolved` and `reopened` are for the thread of a comment."""
     base: tuple[str, ...] = ()
     """The versions that were read, from the item's `shown`. By default the mark is on the present text.
     If the item has got other readers since, the daemon refuses the comment."""
+    quote: str | None = None
+    """Words of the text that the comment is about. They must occur once, unless the next keys choose."""
+    before: str = ""
+    after: str = ""
+    """The text on each side of the quote."""
+    occurrence: int | None = None
+    """Counted from 1."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -77,6 +77,8 @@ def standing(comment: Comment, verdicts: Sequence[Verdict]) -> str:
     """Label the solution of a question, and a mark that does not count for the text that is shown."""
     if any(one.answer == comment.id for one in verdicts):
         return "solution"
+    if comment.resolved:
+        return "resolved"
     return "not a current mark" if comment.mark and all(one.id != comment.id for one in verdicts) else ""
 
 

@@ -11,6 +11,7 @@ from bisect import bisect_right
 from collections.abc import Iterator
 from difflib import SequenceMatcher
 from functools import cached_property
+from hashlib import blake2b
 from itertools import accumulate, islice
 from typing import NamedTuple
 
@@ -82,26 +83,41 @@ class Passages:
         """Find the passage that a quote means, also if it was moved or reworded. None: it is gone."""
         return self._unchanged(quote) or self._reworded(quote)
 
+    def without_spaces(self, span: Span) -> Span:
+        """Convert offsets to those in the text without its spaces."""
+        return Span(*(at - self.text.count(" ", 0, at) for at in span))
+
+    @cached_property
+    def stamp(self) -> bytes:
+        return blake2b(self.text.encode(errors="replace"), digest_size=16).digest()
+
     def _unchanged(self, quote: Quote) -> Span | None:
         places, before, after = self._equal(quote.exact), squeezed(quote.before), squeezed(quote.after)
         if not places:
             return None
         fits = [self._fit(one, before, after) for one in places]
         best, whole, twins = max(fits), _size(before + after), quote.twins
-        if twins is not None and twins.count == len(places) and fits[twins.index] == best:
-            # One twin may have gone and another come, so the order alone proves nothing.
-            is_alike = best >= min(twins.likeness, whole) and best >= min(_MARGIN_BYTES, whole)
-            if is_alike:
-                return places[twins.index]
+        # One twin may have gone and another come, so the order alone proves nothing.
+        if (
+            twins is not None
+            and twins.count == len(places)
+            and fits[twins.index] == best
+            and (best == whole or best > max(twins.likeness, _MARGIN_BYTES))
+        ):
+            return places[twins.index]
         if fits.count(best) > 1:
             return None
-        needed = _DISTINCT_BYTES - _size(squeezed(quote.exact))
-        if twins is not None:
-            needed = max(needed, twins.likeness + _MARGIN_BYTES)
-            is_clear = best >= needed or best == whole > twins.likeness
-        else:
-            is_clear = best >= min(needed, whole) or len(self._tight) <= _DISTINCT_BYTES
-        return places[fits.index(best)] if is_clear else None
+        place, needed = places[fits.index(best)], _DISTINCT_BYTES - _size(squeezed(quote.exact))
+        if twins is None:
+            return place if best >= min(needed, whole) else None
+        # If all between two twins is deleted, the one that stays has the other's context on one side.
+        if len(places) < twins.count and not (
+            self._fit(place, before, "") >= min(_MARGIN_BYTES, _size(before))
+            and self._fit(place, "", after) >= min(_MARGIN_BYTES, _size(after))
+        ):
+            return None
+        is_clear = best >= max(needed, twins.likeness + _MARGIN_BYTES) or best == whole > twins.likeness
+        return place if is_clear else None
 
     def _reworded(self, quote: Quote) -> Span | None:
         """Find a passage with most of the quote's words, between most of its context on both sides."""

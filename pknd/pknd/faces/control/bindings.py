@@ -120,6 +120,7 @@ def _items(router: Router, to: Services) -> None:
     bases = EditBases()
 
     async def show(ref: str, asked: items.ShowOptions) -> items.ItemDetail:
+        since = to.remarks.quotes.memo.clears
         detail = await to.items.show(
             ref,
             fetch=asked.fetch,
@@ -129,6 +130,7 @@ def _items(router: Router, to: Services) -> None:
             page=asked.page,
         )
         bases.note(detail)
+        detail = await to.remarks.quotes.placed(detail, since)
         if asked.hidden:
             return detail
         shared = tuple(replace(one, text=without_comments(one.text)) for one in detail.comments)

@@ -3,31 +3,28 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
 
 from aiohttp import web
 
 from pkn_protocol.control.errors import ErrorCode, http_status
-from pkn_protocol.control.items import Comment, ItemDetail, Version
+from pkn_protocol.control.items import ItemDetail, Version
 from pkn_protocol.control.people import Trust
-from pkn_protocol.control.threads import in_threads, standing, unfolded, without_decisions
-from pkn_protocol.control.verdicts import Verdict
-from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.faces.control.contents import byte_range, send_content
 from pknd.faces.web import documents
 from pknd.faces.web.differences import suggested_places
 from pknd.faces.web.events import send_changes
-from pknd.faces.web.face import FACE, Face, Near, digest
+from pknd.faces.web.face import FACE, Face, digest
 from pknd.faces.web.formatted import formatted
 from pknd.faces.web.inbox import read_entries
 from pknd.faces.web.linked_texts import CommentLinks
 from pknd.faces.web.paging import Paging, asked_page
+from pknd.faces.web.threads import threads
 from pknd.faces.web.trees import tree_around
 from pknd.faces.web.usual_readers import usual_readers
 from pknd.faces.web.versions import may_edit, note_read, render_about
 from pknd.faces.web.watching import page_bell
-from pknd.faces.web.words import Speaker, measures
+from pknd.faces.web.words import measures
 from pknd.library.links.resolved import PICTURES, player_of
 from pknd.library.links.targets import named_item
 
@@ -39,44 +36,6 @@ _CONTENT_POLICY = "default-src 'none'; img-src 'self'; media-src 'self'; style-s
 """A picture that is opened by itself may hold a script (SVG): it does not run."""
 _PDF_POLICY = "default-src 'none'; style-src 'unsafe-inline'"
 """WebKit applies it to its own viewer too, which is a small box without its styles."""
-
-
-@value_class
-class Said:
-    """A comment in its thread; `to` names the person whom it answers."""
-
-    comment: Comment
-    by: Speaker
-    to: str | None
-    standing: str
-
-
-@value_class
-class Threads:
-    """`folded` are the comments that are shown when asked for."""
-
-    shown: tuple[Said, ...]
-    folded: tuple[Said, ...]
-
-
-def threads(comments: Sequence[Comment], near: Near, verdicts: Sequence[Verdict] = ()) -> Threads:
-    """Order comments: the threads of near people first, and answers below what they answer."""
-    ordered = [comment for _, comment in in_threads(without_decisions(comments), verdicts)]
-    speakers = {comment.id: near.commenter(comment) for comment in comments}
-    open_ones = unfolded(ordered) | {one.answer for one in verdicts}
-    said = [
-        Said(
-            comment,
-            speakers[comment.id],
-            speakers[comment.reply_to].name if comment.reply_to in speakers else None,
-            standing(comment, verdicts),
-        )
-        for comment in ordered
-    ]
-    return Threads(
-        tuple(one for one in said if one.comment.id in open_ones),
-        tuple(one for one in said if one.comment.id not in open_ones),
-    )
 
 
 def routes() -> list[web.RouteDef]:
@@ -136,7 +95,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         if detail.from_feed or (detail.audience == "public" and not by.own)
         else (),
         usual=await usual_readers(request) if detail.from_feed or detail.audience == "public" else None,
-        threads=threads(detail.comments, near, detail.verdicts),
+        threads=await threads(face, detail, near, text.html, since=since),
         paging=Paging(page, detail.comment_count),
         suggested=await asyncio.to_thread(suggested_places, detail.comments) if suggests else {},
         with_links=await CommentLinks.of(face, detail),

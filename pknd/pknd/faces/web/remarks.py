@@ -12,6 +12,7 @@ from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest, ShareRequest, TagRequest
 from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.records.quotes import RESOLVED
 from pknd.base.errors import DomainError
 from pknd.faces.web.editor import typed_tags
 from pknd.faces.web.face import FACE, Face, field, go_to
@@ -47,7 +48,7 @@ def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
 
 async def _comment(sent: web.Request) -> web.StreamResponse:
     face, ref = sent.app[FACE], sent.match_info["item"]
-    fields = await face.form(sent)
+    fields: Mapping[str, Any] = await face.form(sent)
     try:
         return await _write_comment(sent, face, ref, fields)
     except DomainError as error:
@@ -55,6 +56,9 @@ async def _comment(sent: web.Request) -> web.StreamResponse:
             raise
         # A section may wait for a removal. The text must outlast that.
         kept = {name: field(fields, name) for name in ("edit", "reply_to")}
+        if quote := field(fields, "quote"):
+            # The words may be the reason. Without their place they are an ordinary part of the comment.
+            fields = {"text": f"“{' '.join(quote.split())}”\n\n{field(fields, 'text')}"}
         reason, text = error.line(), field(fields, "text")
         return face.render(
             sent, "comment_refused.html", status=409, ref=ref, kept=kept, reason=reason, text=text
@@ -69,12 +73,23 @@ async def _write_comment(
         name, warnings = edited, changed.warnings
     else:
         # The form has promised the readers of the item that it names. An item's id is its first version's.
-        request = CommentRequest(field(fields, "text"), field(fields, "reply_to") or None, base=(ref,))
+        request = CommentRequest(
+            field(fields, "text"),
+            field(fields, "reply_to") or None,
+            mark=field(fields, "mark") or None,
+            base=tuple(field(fields, "base").split()) or (ref,),
+            quote=field(fields, "quote") or None,
+            before=field(fields, "before"),
+            after=field(fields, "after"),
+        )
         try:
             written = await face.services.remarks.comment(ref, request)
         except ReadersChangedError as error:
             return face.render(sent, "unsent.html", status=409, refusal=error, text=request.text)
         name, warnings = written.id, written.warnings
+        if request.mark == RESOLVED and not warnings:
+            # The thread is folded away, and the reader goes on in the text.
+            return go_to(f"/items/{ref}")
     # The form has said who reads the comment. Other warnings stand at the top of the view.
     warnings = tuple(one for one in warnings if not one.endswith(PASSES_ON))
     return face.saved(sent, f"/items/{ref}" + ("" if warnings else f"#c-{name}"), warnings)

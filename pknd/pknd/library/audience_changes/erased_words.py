@@ -15,6 +15,7 @@ from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, about_of, inserted, read_insertions
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Comment, Record, Share
+from pkn_protocol.records.quotes import THREAD_MARKS, own_words
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, HEADING, patch_of
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.matching import TooDifferent
@@ -219,9 +220,13 @@ class ErasedWords:
         body = remark.body
         if not isinstance(body, Comment):
             return body.note if isinstance(body, Share) else ""
-        text = self._as_written(remark, body.text)
+        text = own_words(body, self._as_written(remark, body.text))
         if (patch := patch_of(remark)) is None:
-            return "" if body.mark in (ACCEPTED, DECLINED) else mark_note(text, body.mark)
+            return (
+                ""
+                if body.mark in (ACCEPTED, DECLINED) or text in THREAD_MARKS.values()
+                else mark_note(text, body.mark)
+            )
         # The rest of a suggestion quotes the page.
         message = f"\n{text}".rpartition(f"\n{HEADING}\n")[0]
         added, removed = ([one[1:] for one in patch.diff.split("\n") if one[:1] == sign] for sign in "+-")

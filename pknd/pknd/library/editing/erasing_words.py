@@ -31,6 +31,7 @@ from pknd.library.editing.erasing_plans import (
     with_survivor,
     writers,
 )
+from pknd.library.editing.erasing_quotes import quoting
 from pknd.library.links.tables import targets_in
 from pknd.library.publishing.publisher import Draft
 from pknd.library.publishing.uploads import with_ids
@@ -60,6 +61,7 @@ class Words:
             raise DomainError(
                 ErrorCode.BAD_REQUEST, "the words are too short", f"give {_LEAST_CHARS} or more characters"
             )
+        self.typed = typed
         forms = dict.fromkeys(unicodedata.normalize(form, typed) for form in ("NFC", "NFD"))
         spelt = (r"\s+".join("".join(map(_character, word)) for word in form.split()) for form in forms)
         self._pattern = re.compile("|".join(spelt), re.IGNORECASE)
@@ -117,7 +119,9 @@ def find_words(
     # Erasing an edit whose text is on its way would take its other changes along.
     on_its_way = [one for one in _unmerged(db, state, versions) if texts[one.id] is None]
     versions = [one for one in versions if one not in on_its_way]
-    dropped = (*versions, *(one for one in remarks_in(db, state) if words.are_in(*_fields(one))))
+    remarks = list(remarks_in(db, state))
+    quotes = {one.id for one in quoting(remarks, words.typed, (texts[one.id] or "" for one in versions))}
+    dropped = (*versions, *(one for one in remarks if one.id in quotes or words.are_in(*_fields(one))))
     problem = None
     if on_its_way:
         problem = (

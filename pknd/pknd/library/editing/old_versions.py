@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sqlite3
+from collections import defaultdict
 from functools import partial
 
 from pkn_protocol.control.errors import ErrorCode
@@ -80,15 +81,19 @@ class OldVersions:
         return Dropped(item, len(old), (*notes, *attached))
 
     def _quoted(self, db: sqlite3.Connection, items: list[Held]) -> list[str]:
-        """Warn that other people's suggestions still quote lines of the deleted versions."""
-        names = {
-            self._publisher.people.name(one.record.author)[0]
-            for held in items
-            for one in remarks_on(db, held.record.item_id, now=self._env.now()).comments
-            if isinstance(one.record.body, Comment) and one.record.body.patch is not None
-        }
-        who = ", ".join(sorted(names))
-        return [f"the changes sent by {who} quote old lines: each writer retracts their own"] if who else []
+        """Warn that suggestions and comments still quote lines of the deleted versions."""
+        names = defaultdict[str, set[str]](set)
+        for held in items:
+            for one in remarks_on(db, held.record.item_id, now=self._env.now()).comments:
+                if isinstance(body := one.record.body, Comment) and (body.patch is not None or body.quote):
+                    what = (
+                        "the changes sent by {} quote" if body.quote is None else "comments by {} may quote"
+                    )
+                    names[what].add(self._publisher.people.name(one.record.author)[0])
+        return [
+            f"{what.format(', '.join(sorted(who)))} old lines: each writer retracts their own"
+            for what, who in names.items()
+        ]
 
     async def _drop_before(self, notice: Held) -> tuple[Record, ...]:
         """Delete the user's old versions of a moved item. The "This has moved" notice stays."""

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import sqlite3
+from collections import deque
 from collections.abc import Iterable
+from itertools import islice
 
 from pkn_protocol.control.items import PAGE_LENGTH
 from pkn_protocol.records.ids import Cid, parse_cid
 from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.quotes import is_resolved
 from pkn_protocol.records.suggestions import ACCEPTED
 from pkn_protocol.values import value_class
+from pknd.library.remarks.resolving import thread_marks
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.library.versions.suggestions import decisions_on, mark_of
 from pknd.social.trust.view import PeopleView
@@ -19,8 +23,6 @@ from pknd.storage.store.records.remarks import name_of
 
 _MOST_ADDED = 2 * PAGE_LENGTH
 """Comments of other pages that complete the threads of one page, in each direction."""
-_MOST_SEARCHED = 2_000
-"""Later comments that are searched for replies. No index says what a comment answers."""
 
 
 @value_class
@@ -44,6 +46,8 @@ def comment_page(db: sqlite3.Connection, held: Held, view: PeopleView, page: int
     if found and len(found) < count:
         if page == 1:
             found += [one for one in patches if one.record.id not in decided][-PAGE_LENGTH:]
+            beside = _open_threads(db, listed, view, {one.rowid for one in found})
+            found += beside + _replies(listed, beside)
             solutions = (one.answer for one in verdicts_on(db, held, view) if one.answer)
             found += [one for answer in solutions for one in listed.named(parse_cid(answer))]
         else:
@@ -80,9 +84,21 @@ def _answered(listed: CommentList, comments: list[Held]) -> list[Held]:
 
 
 def _replies(listed: CommentList, comments: list[Held]) -> list[Held]:
-    names, added = {name_of(one.record) for one in comments}, []
-    for one in listed.since(min(one.record.time for one in comments), _MOST_SEARCHED):
-        if name_of(one.record) not in names and _subjects([one]) <= names:
-            names.add(name_of(one.record))
-            added.append(one)
-    return added[:_MOST_ADDED]
+    names, added = {name_of(one.record) for one in comments}, list[Held]()
+    waiting = deque(name_of(one.record) for one in comments)
+    while waiting and len(added) < _MOST_ADDED:
+        for one in listed.replies(waiting.popleft(), _MOST_ADDED - len(added)):
+            if (name := name_of(one.record)) not in names:
+                names.add(name)
+                waiting.append(name)
+                added.append(one)
+    return added
+
+
+def _open_threads(
+    db: sqlite3.Connection, listed: CommentList, view: PeopleView, known: set[int]
+) -> list[Held]:
+    """Select older threads that stand beside the text until somebody resolves them."""
+    older = (one for one in listed.with_quotes(_MOST_ADDED + PAGE_LENGTH) if one.rowid not in known)
+    still_open = (one for one in older if not is_resolved(thread_marks(db, one.record, view)))
+    return list(islice(still_open, PAGE_LENGTH))

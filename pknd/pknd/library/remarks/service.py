@@ -14,13 +14,14 @@ from pkn_protocol.control.items import EditRequest, Published, PublishRequest
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, TagRequest
 from pkn_protocol.control.steps import NextStep, Step
-from pkn_protocol.control.verdicts import MARK_TEXTS, mark_note
+from pkn_protocol.control.verdicts import MARK_TEXTS
 from pkn_protocol.pages.rules import first_state
 from pkn_protocol.records import limits
 from pkn_protocol.records.circles import circle_of_one, only_member
 from pkn_protocol.records.hidden import Insertion
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Body, Comment, Item, Rating, Record, Retraction, Share, Tagging
+from pkn_protocol.records.quotes import RESOLVED, THREAD_MARKS, is_resolved, own_words, repetition
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.secrets.addresses import private_reason
@@ -31,17 +32,20 @@ from pknd.library.links.mentions import (
     comment_mentions,
     without_petnames,
 )
+from pknd.library.links.targets import named_item
 from pknd.library.links.warnings import comment_warnings
 from pknd.library.publishing.bookmarks import is_feed_entry, note_of
 from pknd.library.publishing.drafts import note_on_hidden
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.web_pages import entry_as_web_page
 from pknd.library.references import find_item, find_record
+from pknd.library.remarks.quotes import Quotes
+from pknd.library.remarks.resolving import first_of_thread, followed, thread_marks
 from pknd.library.remarks.seen_readers import check_readers
 from pknd.library.remarks.verdicts import base_of_mark, verdicts_on
 from pknd.library.sources.publish import Unchanged, prepare
 from pknd.library.versions.editors import is_own
-from pknd.library.versions.item_text import merged_text
+from pknd.library.versions.item_text import held_versions, merged_text
 from pknd.social.trust.audiences import audience_label, find_audience, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
@@ -66,15 +70,17 @@ class Remarks:
         env: Environment,
         people: CurrentView,
         publisher: Publisher,
+        quotes: Quotes,
         clock_warning: Callable[[], str | None] = lambda: None,
     ) -> None:
         self._env = env
         self._publisher = publisher
         self._people = people
+        self.quotes = quotes
         self._clock_warning = clock_warning
 
     async def comment(self, ref: str, request: CommentRequest) -> Remark:
-        """Post a comment on an item, or a reply to another comment."""
+        """Post a comment on an item, or a reply to another comment. Some marks resolve or reopen a thread."""
         text = request.text if request.mark is None else _with_mark(request.text, request.mark)
         text = _checked_text(without_petnames(self._people.view, text), "comment")
 
@@ -108,13 +114,31 @@ class Remarks:
                 f"{_called(held)} is a {held.record.kind}, not a question",
                 NextStep(Step.COMMENT, {"item": ref}),
             )
+        if request.quote is not None and (request.mark is not None or about != held.record.id):
+            raise DomainError(ErrorCode.BAD_REQUEST, "a reply or a mark has no quote", "leave the quote out")
+        if request.mark in THREAD_MARKS:
+            return await self._resolve(held, Comment(about, text, mark=request.mark))
+        if request.mark is None and request.quote is None:
+            return await self._write(held, "comment", Comment(about, text))
+        base, store = request.base, self._env.store
+        if not base and split_version(ref)[1] is None:
+            joined = await store.read(lambda db: merged_text(db, store.files, held))
+            base = tuple(map(cid_text, joined.ids)) if joined else ()
         if request.mark is not None:
-            base, store = request.base, self._env.store
-            if not base and split_version(ref)[1] is None:
-                joined = await store.read(lambda db: merged_text(db, store.files, held))
-                base = tuple(map(cid_text, joined.ids)) if joined else ()
             return await self._mark(held, Comment(about, text), request.mark, base)
-        return await self._write(held, "comment", Comment(about, text))
+        read = await store.read(lambda db: _versions_read(db, held, base))
+        return await self._write(
+            held, "comment", Comment(about, text, quote=await self.quotes.take(read, request))
+        )
+
+    async def _resolve(self, held: Held, body: Comment) -> Remark:
+        """Post the reply that resolves a thread, or reopens it."""
+        view = self._people.view
+        first = await self._env.store.read(lambda db: first_of_thread(db, body.about))
+        marks = await self._env.store.read(lambda db: thread_marks(db, first, view))
+        if is_resolved(marks) == (body.mark == RESOLVED) and body.text in THREAD_MARKS.values():
+            return self._told(first, held, unchanged=True)
+        return await self._write(held, "comment", replace(body, about=name_of(first), base=followed(marks)))
 
     async def _mark(self, held: Held, body: Comment, mark: str, named: Sequence[str]) -> Remark:
         """Post a comment that gives a verdict on an item, such as "out of date"."""
@@ -149,15 +173,19 @@ class Remarks:
             raise DomainError(
                 ErrorCode.CONFLICT, "a suggestion cannot be edited", "delete it, and make a new one"
             )
+        if body.mark in THREAD_MARKS:
+            raise DomainError(
+                ErrorCode.CONFLICT, "this reply is a mark, and cannot be edited", "write another"
+            )
         text = request.text if body.mark not in MARK_TEXTS else _with_mark(request.text, body.mark)
-        text = _checked_text(without_petnames(self._people.view, text, before=body.text), "comment")
+        text = _checked_text(without_petnames(self._people.view, text, before=own_words(body)), "comment")
         # The comment stays with the old item if that has got other readers.
         item = await self._env.store.read(
             lambda db: (
                 current_version(db, record.item_id) or find_record(db, cid_text(record.item_id), follow=False)
             )
         )
-        if text == await self._env.store.read(lambda db: as_written(db, record, body.text)):
+        if text == await self._env.store.read(lambda db: own_words(body, as_written(db, record, body.text))):
             said = self._told(record, item, unchanged=True)
         else:
             said = await self._write(item, "comment", replace(body, text=text), earlier=record)
@@ -302,7 +330,11 @@ class Remarks:
             keys, unreached = await self._env.store.read(
                 partial(comment_mentions, view=self._people.view, item=held.record.item_id, text=body.text)
             )
-            body = replace(body, mentions=keys)
+            start = repetition(body.quote)
+            body = replace(body, mentions=keys, text=start + body.text)
+            if body.quote is not None:
+                _check_size(body.text, "comment with its quote")
+                hidden = [(at + len(start.encode()), data) for at, data in hidden]
             warnings += unreached
         # The first version names the remark; the current one is named as well, so that a clock that was set
         # back does not hide the change.
@@ -312,7 +344,7 @@ class Remarks:
         )
         told = self._told(record, held)
         if isinstance(body, Comment):
-            check = partial(comment_warnings, view=self._people.view, about=held.record, text=body.text)
+            check = partial(comment_warnings, view=self._people.view, about=held.record, text=own_words(body))
             told = replace(told, warnings=(*told.warnings, *await self._env.store.read(check)))
         return replace(told, warnings=(*told.warnings, *warnings))
 
@@ -366,9 +398,17 @@ def audience_of_remark(db: sqlite3.Connection, held: Held, view: PeopleView) -> 
 
 def _with_mark(text: str, mark: str) -> str:
     """Prefix a comment with its verdict in words ("Out of date"). Older releases show only the text."""
-    if mark not in MARK_TEXTS:
-        raise DomainError(ErrorCode.BAD_REQUEST, f"there is no mark {mark!r}", f"use {', '.join(MARK_TEXTS)}")
-    return f"{MARK_TEXTS[mark]} {mark_note(text, mark)}"
+    if (words := (MARK_TEXTS | THREAD_MARKS).get(mark)) is None:
+        known = ", ".join(MARK_TEXTS | THREAD_MARKS)
+        raise DomainError(ErrorCode.BAD_REQUEST, f"there is no mark {mark!r}", f"use {known}")
+    return f"{words} {text.removeprefix(words).strip()}"
+
+
+def _versions_read(db: sqlite3.Connection, held: Held, named: Sequence[str]) -> list[str]:
+    """Name the versions whose text a quote is from. The present ones stand in for any that are gone."""
+    found = held_versions(db, [cid for one in named if (cid := named_item(f"pkn:{one}"))])
+    own = [one for one in found if one.record.is_item and one.record.item_id == held.record.item_id]
+    return [cid_text(one.record.id) for one in (own if own and len(own) == len(named) else [held])]
 
 
 def _current(own: Sequence[Held]) -> Record | None:
@@ -395,6 +435,11 @@ def _checked_text(text: str, kind: str) -> str:
             f"the {kind} has the control character U+{ord(control):04X}",
             "leave it out",
         )
+    _check_size(text, kind)
+    return text
+
+
+def _check_size(text: str, kind: str) -> None:
     try:
         size = len(text.encode("utf-8"))
     except UnicodeEncodeError:
@@ -407,7 +452,6 @@ def _checked_text(text: str, kind: str) -> str:
             f"the {kind} has {size} bytes, and may have {limits.TEXT_BYTES}",
             "publish a long text as an item of its own",
         )
-    return text
 
 
 def _check_secret(text: str, audience: str) -> None:

@@ -17,8 +17,11 @@ from pkn_protocol.control.items import (
 from pkn_protocol.control.verdicts import MARK_TEXTS
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
+from pkn_protocol.records.quotes import is_resolved, own_words
 from pknd.library.contents.hidden_comments import as_written
 from pknd.library.links.mention_names import mentions_in
+from pknd.library.remarks.quotes import in_reply
+from pknd.library.remarks.resolving import thread_marks
 from pknd.library.remarks.verdicts import verdicts_on
 from pknd.library.versions.editors import governs
 from pknd.library.versions.history import named, writer_of
@@ -59,11 +62,12 @@ def comments_of(
         about = record.body.about
         is_reply = about in answered and about != record.item
         voucher = view.introducers.get(author)
+        text = as_written(db, record, record.body.text) if author == view.me else record.body.text
         comment = Comment(
             cid_text(name),
             *called[author],
             written.get(name, record.time),
-            as_written(db, record, record.body.text) if author == view.me else record.body.text,
+            own_words(record.body, text),
             own=author == view.me,
             reply_to=cid_text(names.get(about, about)) if is_reply else None,
             distance=view.distance(author, record.audience),
@@ -72,6 +76,8 @@ def comments_of(
             in_circle=record.audience in view.circles,
             mentions=mentions_in(view, record.body.text, record.body.mentions, record.audience),
             mark=record.body.mark if record.body.mark in MARK_TEXTS else None,
+            quote=None if record.body.quote is None else in_reply(record.body.quote),
+            resolved=is_resolved(thread_marks(db, record, view)) if about not in names else False,
         )
         shown.append(comment)
     return tuple(sorted(with_suggestions(db, comments, shown), key=lambda one: (one.time, one.id)))

@@ -13,6 +13,7 @@ from pkn_protocol.control.verdicts import mark_note
 from pkn_protocol.records.ids import Cid, did_key
 from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.records.payload import BadChunk, BadManifest
+from pkn_protocol.records.quotes import own_words
 from pkn_protocol.search.believed import document_of
 from pkn_protocol.search.comments import comment_terms
 from pkn_protocol.values import value_class
@@ -59,7 +60,7 @@ def unread_comments(db: sqlite3.Connection) -> list[ReadComment]:
         if held is None or not isinstance(held.record.body, Comment):
             continue
         about = one.record.body if (one := current_version(db, held.record.item_id)) else None
-        text = mark_note(held.record.body.text, held.record.body.mark)
+        text = mark_note(own_words(held.record.body), held.record.body.mark)
         terms = comment_terms(text, about if isinstance(about, Item) else None)
         classes = dict.fromkeys(terms.stems, 0)
         public = held.scope == PUBLIC_SCOPE

@@ -234,7 +234,8 @@ def _remark_parts(db: sqlite3.Connection, item: Cid, view: PeopleView, now: int)
         held = {one.record.id for one in versions(db, item)}
         for one in comments_of(db, said.comments, view, versions=held):
             yield f"{_escaped(one.author_name)}, {date_text(one.time // _DAY_MS * _DAY_MS)}:"
-            yield "\n".join(f"> {line}".rstrip() for line in one.text.splitlines())
+            quote = [] if one.quote is None else [f"> {_escaped(one.quote.exact)}", ""]
+            yield "\n".join(f"> {line}".rstrip() for line in (*quote, *one.text.splitlines()))
     if said.ratings:
         yield "## Ratings"
         yield "\n".join(

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import Cid, short_id
+from pkn_protocol.records.model import Record
 from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.links import LINKING
 from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, ITEM_KIND_LIST, VISIBLE, Held, held_of_row
@@ -16,6 +17,15 @@ _COMMENTS = (
     "item = :item AND kind = 'comment' AND shown AND time <= :latest AND (expires IS NULL OR expires > :now)"
     " AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 )
+_ABOUT = "substr(block, instr(block, x'6561626f7574d82a582500') + 11, 36)"
+"""SQL for the `about` of a comment, as the index `record_about` has it."""
+_REPLIES = "FROM record INDEXED BY record_about WHERE item = :item AND kind = 'comment' AND shown"
+
+
+def marked_replies(db: sqlite3.Connection, item: Cid, comment: Cid) -> list[Record]:
+    """List the replies to a comment that may have a mark."""
+    query = f"SELECT {COLUMNS} {_REPLIES} AND {_ABOUT} = :id AND instr(block, CAST('dmark' AS BLOB))"
+    return [held_of_row(row).record for row in db.execute(query, {"item": item, "id": comment})]
 
 
 def names_version(db: sqlite3.Connection, item: Cid, cid: Cid) -> bool:
@@ -81,6 +91,20 @@ class CommentList:
     def with_patches(self) -> list[Held]:
         """List the comments that may suggest a change, oldest first. They have the key `patch`."""
         return list(self._held("record_patch", "instr(block, CAST('epatch' AS BLOB)) ORDER BY time, id"))
+
+    def replies(self, comment: Cid, most: int) -> list[Held]:
+        """List the newest replies to a comment."""
+        newest = f"{_ABOUT} = :id ORDER BY time DESC LIMIT :most"
+        return list(self._held("record_about", newest, id=comment, most=most))
+
+    def with_quotes(self, most: int) -> list[Held]:
+        """List known people's newest comments that may have a quote, but none that is plainly resolved."""
+        names = "SELECT first.id UNION ALL SELECT old FROM replaced WHERE replaced.record = first.rowid"
+        has = f"EXISTS (SELECT 1 {_REPLIES} AND {_ABOUT} IN ({names}) AND {BY_KNOWN} AND instr(block, {{}}))"
+        resolved, reopened = (has.format(f"CAST('dmarkh{one}' AS BLOB)") for one in ("resolved", "reopened"))
+        is_open = f"SELECT NOT {resolved} OR {reopened} FROM record AS first WHERE first.rowid = record.rowid"  # noqa: S608
+        rest = f"instr(block, CAST('equote' AS BLOB)) AND {BY_KNOWN} AND ({is_open})"
+        return list(self._held("record_quote", f"{rest} ORDER BY time DESC LIMIT :most", most=most))
 
     def _count(self, condition: str, **values: object) -> int:
         query = f"SELECT count(*) FROM record INDEXED BY record_comment WHERE {_COMMENTS} AND ({condition})"  # noqa: S608

@@ -1,46 +1,114 @@
-// Selected words of a page get a button that quotes them in a new comment.
-const MOST_CHARS = 500;
+// Selected words of a page get a comment or a link. A highlight leads to its thread, and a link to its passage.
+import { fragmentOf, rangeOf, selectedRange, split } from "./passages.js";
+
 const GAP_PX = 8;
+/** The daemon tells equal words apart by so much of the text around them. It keeps much less. */
+const CONTEXT_CHARS = 4000;
 
-const button = document.querySelector("#quote");
-const field = document.querySelector("#comment");
+const offer = document.querySelector("#quote");
+const form = document.querySelector("#quoting");
 
-function selected() {
-  const selection = getSelection();
-  const range = selection?.rangeCount ? selection.getRangeAt(0) : null;
-  // A triple click on the last paragraph ends behind the text.
-  const isInText = range && document.querySelector("article .prose")?.contains(range.startContainer);
-  const words = isInText ? String(selection).replace(/\s+/g, " ").trim() : "";
-  return range && words ? { range, words } : null;
+/**
+ * Put a box below the end of a range, and within the window's width.
+ * @param {HTMLElement} box
+ * @param {Range} range
+ */
+function putBelow(box, range) {
+  const last = [...range.getClientRects()].findLast((one) => one.width > 0);
+  box.hidden = !last;
+  if (!last) return;
+  const right = Math.min(Math.max(last.right, last.left + box.offsetWidth), innerWidth - GAP_PX);
+  box.style.top = `${Math.max(GAP_PX, Math.min(last.bottom + GAP_PX, innerHeight - box.offsetHeight - GAP_PX))}px`;
+  box.style.left = `${Math.max(GAP_PX, right - box.offsetWidth)}px`;
 }
 
-/** @param {string} words */
-function quotation(words) {
-  const letters = [...words];
-  const short = letters.length > MOST_CHARS ? `${letters.slice(0, MOST_CHARS).join("")}…` : words;
-  // A quoted mention must not tell that person again.
-  return `“${short.replace(/(^| )@/g, "$1")}”\n\n`;
+/**
+ * @param {string} name
+ * @param {Range | null} range
+ */
+function highlight(name, range) {
+  if (range) CSS.highlights?.set(name, new Highlight(range));
+  else CSS.highlights?.delete(name);
 }
 
-if (button instanceof HTMLElement && field instanceof HTMLTextAreaElement) {
+if (offer instanceof HTMLElement && form instanceof HTMLFormElement) {
+  const field = (/** @type {string} */ name) =>
+    /** @type {HTMLInputElement} */ (form.elements.namedItem(name));
+  const label = offer.querySelector("[name=link] span");
+  /** @type {Range | null} */
+  let quoted = null;
   const place = () => {
-    const last = [...(selected()?.range.getClientRects() ?? [])].findLast((one) => one.width > 0);
-    button.hidden = !last;
-    if (!last) return;
-    button.style.top = `${last.bottom + GAP_PX}px`;
-    button.style.left = `${Math.max(GAP_PX, Math.min(last.right, innerWidth) - button.offsetWidth)}px`;
+    const range = selectedRange();
+    offer.hidden = true;
+    if (range) putBelow(offer, range);
+    // A new version of the text takes the range away, but not what the user has typed.
+    if (quoted?.getClientRects().length) putBelow(form, quoted);
+    form.hidden = !quoted;
   };
-  document.addEventListener("selectionchange", place);
+  document.addEventListener("selectionchange", () => {
+    if (label) label.textContent = "Copy link";
+    place();
+  });
   addEventListener("scroll", place, { passive: true });
   // A press would end the selection before the click arrives.
-  button.addEventListener("mousedown", (event) => event.preventDefault());
-  button.addEventListener("click", () => {
-    const words = selected()?.words;
-    if (!words) return;
-    field.value = [field.value.trimEnd(), quotation(words)].filter(Boolean).join("\n\n");
-    field.rows = Math.max(field.rows, 5);
-    field.focus();
-    field.setSelectionRange(field.value.length, field.value.length);
-    button.hidden = true;
+  offer.addEventListener("mousedown", (event) => event.preventDefault());
+  offer.querySelector("[name=comment]")?.addEventListener("click", () => {
+    if (!(quoted = selectedRange()?.cloneRange() ?? null)) return;
+    const { before, after, shown } = split(quoted);
+    field("quote").value = shown.slice(0, CONTEXT_CHARS);
+    field("before").value = before.slice(-CONTEXT_CHARS);
+    field("after").value = after.slice(0, CONTEXT_CHARS);
+    field("base").value = document.querySelector("#shown")?.getAttribute("value") ?? "";
+    form.querySelector("q")?.replaceChildren(shown);
+    highlight("quoted", quoted);
+    getSelection()?.removeAllRanges();
+    place();
+    field("text").focus({ preventScroll: true });
   });
+  offer.querySelector("[name=link]")?.addEventListener("click", async () => {
+    const [range, box] = [selectedRange(), document.querySelector("#link")];
+    if (!range || !(box instanceof HTMLDetailsElement)) return;
+    const address = box.dataset["link"] + fragmentOf(range);
+    try {
+      await navigator.clipboard.writeText(address);
+      if (label) label.textContent = "Copied";
+    } catch {
+      // Where the browser refuses the clipboard, the address is shown and selected.
+      const code = box.querySelector("code");
+      code?.replaceChildren(address);
+      box.open = true;
+      if (code) getSelection()?.selectAllChildren(code);
+    }
+  });
+  form.addEventListener("reset", () => {
+    quoted = null;
+    highlight("quoted", null);
+    place();
+  });
+  form.addEventListener("keydown", ({ key }) => key === "Escape" && !field("text").value && form.reset());
 }
+
+document.addEventListener("click", ({ target }) => {
+  if (!(target instanceof Element) || target.closest("a") || !getSelection()?.isCollapsed) return;
+  const name = target.closest("mark.anchor")?.getAttribute("aria-details")?.split(" ").at(-1);
+  const thread = name ? document.getElementById(name) : target.closest("aside.thread");
+  for (const one of document.querySelectorAll(".thread.chosen, .anchor.chosen"))
+    one.classList.remove("chosen");
+  if (!thread) return;
+  for (const one of [thread, ...document.querySelectorAll(`[aria-details~="${thread.id}"]`)]) {
+    one.classList.add("chosen");
+  }
+  if (name) thread.scrollIntoView({ block: "nearest" });
+});
+
+function showLinked() {
+  const range = rangeOf(location.hash);
+  document.querySelector("#passage-gone")?.toggleAttribute("hidden", range !== null);
+  highlight("linked", range ?? null);
+  const element = range?.startContainer.parentElement;
+  for (let box = element?.closest("details"); box; box = box.parentElement?.closest("details"))
+    box.open = true;
+  if (range) scrollBy(0, range.getBoundingClientRect().top - innerHeight / 3);
+}
+showLinked();
+addEventListener("hashchange", showLinked);

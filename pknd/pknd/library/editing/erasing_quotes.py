@@ -1,0 +1,47 @@
+"""Finding of erased words in the quotes of comments, which may hold only a part of them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from unicodedata import normalize
+
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.text.passages import squeezed
+from pknd.formats.capture.syntax.marks import plain_prose
+
+_LEAST_CHARS = 3
+"""A shorter part tells nothing."""
+_END_CHARS = 20
+"""So much of a quote's end shows that it was taken from the place of the words."""
+_MOST_PLACES = 1000
+
+
+def quoting(remarks: Iterable[Record], typed: str, texts: Iterable[str]) -> Iterator[Record]:
+    """Yield the comments whose quote or context has the words, or ends within them in one of `texts`."""
+    quotes = [(one, one.body.quote) for one in remarks if isinstance(one.body, Comment) and one.body.quote]
+    if not quotes:
+        return
+    # A quote has the words as readers see them.
+    forms = {form for one in (typed, plain_prose(typed)) if len(form := _letters(one)) > _LEAST_CHARS}
+    places = {place for text in texts for place in _places(_letters(plain_prose(text)), forms)}
+    for record, quote in quotes:
+        whole = _letters(quote.before + quote.exact + quote.after)
+        ends = (whole[:_END_CHARS], whole[-_END_CHARS:])
+        if any(form in whole for form in forms) or any(end in place for end in ends for place in places):
+            yield record
+
+
+def _places(text: str, forms: Iterable[str]) -> Iterator[str]:
+    """Yield the words with so little context that each end of a quote in it has a part of them."""
+    reach = _END_CHARS - _LEAST_CHARS
+    for form in forms:
+        at = -1
+        for _ in range(_MOST_PLACES):
+            if (at := text.find(form, at + 1)) < 0:
+                break
+            yield text[max(at - reach, 0) : at + len(form) + reach]
+
+
+def _letters(text: str) -> str:
+    # The dots stand between the cells of a table.
+    return squeezed(normalize("NFC", text)).casefold().replace("·", "")

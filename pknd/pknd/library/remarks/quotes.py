@@ -1,0 +1,137 @@
+"""The passages that comments quote: taking a quote from an item's text, and finding it again."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import replace
+
+from pkn_protocol.control.comments import CHANGED, GONE, PRESENT, Quote
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import ItemDetail, TextState
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.records import model
+from pkn_protocol.text.passages import Passages, squeezed
+from pknd.base.errors import DomainError
+from pknd.base.memo import Memo, Slot
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.marks import plain_prose
+from pknd.formats.html.passages import words_of
+from pknd.formats.html.renderer import Renderer
+from pknd.formats.html.texts import cleaned
+
+_MEMO_CHARS = 4_000_000
+_MOST_TYPED_CHARS = 20_000
+"""Of a selection and of its context. The quote keeps much less."""
+_NAMED_CHARS = 60
+
+
+class Quotes:
+    """Service that compares quotes with the words that an item's readers see.
+
+    `describe` gives the text of some versions, without the user's hidden comments.
+    """
+
+    def __init__(self, describe: Callable[[Sequence[str]], Awaitable[ItemDetail]]) -> None:
+        self._describe = describe
+        self._renderer = Renderer()
+        self.memo = Memo(_MEMO_CHARS)
+
+    async def take(self, versions: Sequence[str], request: CommentRequest) -> model.Quote:
+        """Find the words of a request in the text of some versions.
+
+        Raises:
+            DomainError: the text does not have them, or has them several times.
+        """
+        since, typed = self.memo.clears, (request.quote or "")[:_MOST_TYPED_CHARS]
+        if not typed.strip():
+            raise DomainError(ErrorCode.BAD_REQUEST, "the quote is empty", "give some words of the text")
+        if (text := await self._passages(await self._describe(versions), since)) is None:
+            raise DomainError(
+                ErrorCode.CONFLICT, "the item has no text on this machine", "leave the quote out"
+            )
+        before, after = request.before[-_MOST_TYPED_CHARS:], request.after[:_MOST_TYPED_CHARS]
+
+        def work() -> model.Quote:
+            found = text.occurrences(typed, before, after) or text.occurrences(plain_prose(typed))
+            called, number = repr(_shortened(typed)), request.occurrence
+            if not found:
+                raise DomainError(ErrorCode.CONFLICT, f"the text does not have {called}", "quote its words")
+            if not (1 <= number <= len(found) if number is not None else len(found) == 1):
+                times = "once" if len(found) == 1 else f"{len(found)} times"
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    f"the text has {called} {times}",
+                    "quote more words, or say which occurrence you mean",
+                )
+            return text.quote(found[(number or 1) - 1])
+
+        return await asyncio.to_thread(work)
+
+    async def placed(self, item: ItemDetail, since: int) -> ItemDetail:
+        """Say for each quote whether the item's text still has its passage. `since` is as in `Memo`."""
+        if not any(one.quote for one in item.comments) or (text := await self._passages(item, since)) is None:
+            return item
+
+        def place(quote: Quote) -> Quote:
+            slot: Slot[str] = self.memo.slot(("found", quote), since=since, stamp=text.stamp)
+            if (words := slot.value) is None:
+                span = text.find(in_record(quote))
+                words = slot.keep(text.text[slice(*span)] if span else "", 3 * len(quote.exact))
+            return with_words(quote, words, item)
+
+        def work() -> ItemDetail:
+            placed = (replace(one, quote=place(one.quote)) if one.quote else one for one in item.comments)
+            return replace(item, comments=tuple(placed))
+
+        return await asyncio.to_thread(work)
+
+    async def _passages(self, item: ItemDetail, since: int) -> Passages | None:
+        if item.text is None:
+            plain = item.document_text or (item.excerpt if item.has_page else "")
+            return await asyncio.to_thread(Passages, plain) if plain else None
+        slot: Slot[str] = self.memo.slot(("markup", item.text, item.media_type, item.title), since=since)
+        if (markup := slot.value) is None:
+            # A client may have asked for the text with the user's hidden comments.
+            shared = await asyncio.to_thread(without_comments, item.text, item.media_type)
+            markup = await self._renderer.text(shared, item.media_type, item.title, slot=slot)
+        kept: Slot[Passages] = self.memo.slot(("words", markup), since=since)
+
+        def work() -> Passages:
+            # Links keep the words that were written. The title of a target may be a secret of this reader.
+            return kept.keep(Passages(words_of(cleaned(markup, lambda _: None))), 10 * len(markup))
+
+        return kept.value or await asyncio.to_thread(work)
+
+    def forget(self) -> None:
+        self.memo.clear()
+        self._renderer.forget()
+
+    async def close(self) -> None:
+        await self._renderer.close()
+
+
+def with_words(quote: Quote, words: str | None, item: ItemDetail) -> Quote:
+    """Set a quote's state by the words that were found for it."""
+    if not words:
+        return quote if item.text_state is TextState.CUT or item.document_cut else replace(quote, state=GONE)
+    if squeezed(words) == squeezed(quote.exact):
+        return replace(quote, state=PRESENT)
+    return replace(quote, state=CHANGED, now=words)
+
+
+def in_reply(quote: model.Quote) -> Quote:
+    twins = quote.twins
+    numbers = () if twins is None else (twins.index, twins.count, twins.likeness)
+    return Quote(quote.exact, quote.before, quote.after, numbers)
+
+
+def in_record(quote: Quote) -> model.Quote:
+    return model.Quote(
+        quote.exact, quote.before, quote.after, model.Twins(*quote.twins) if quote.twins else None
+    )
+
+
+def _shortened(text: str) -> str:
+    text = " ".join(text.split())
+    return text if len(text) <= _NAMED_CHARS else text[:_NAMED_CHARS] + "…"

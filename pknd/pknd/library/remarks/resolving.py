@@ -1,0 +1,58 @@
+"""Threads that are resolved or open (SPEC, Records, Quotes)."""
+
+from __future__ import annotations
+
+import sqlite3
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.records import limits
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.quotes import THREAD_MARKS, last_marks
+from pknd.base.errors import DomainError
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.overview import marked_replies
+from pknd.storage.store.records.remarks import edited_comment, name_of
+from pknd.storage.store.records.states import state_of
+
+_MOST_DEPTH = 1000
+
+
+def thread_marks(db: sqlite3.Connection, first: Record, view: PeopleView) -> list[Record]:
+    """List the marks that count for the thread that a comment begins."""
+    name = name_of(first)
+    return [
+        one
+        for one in marked_replies(db, first.item_id, name)
+        if isinstance(one.body, Comment)
+        and (one.body.mark in THREAD_MARKS and one.body.about == name and one.author not in view.blocked)
+        and (
+            first.audience is not None
+            or one.author in (first.author, view.me)
+            or one.author in view.neighbours
+            or one.author == state_of(db, first.item_id).owner
+        )
+    ]
+
+
+def first_of_thread(db: sqlite3.Connection, comment: Cid) -> Record:
+    """Find the comment that begins another's thread. Raises DomainError if that cannot be resolved."""
+    first = None
+    for _ in range(_MOST_DEPTH):
+        held = get(db, comment) or edited_comment(db, comment, comment)
+        if held is None or not isinstance(body := held.record.body, Comment):
+            break
+        if body.patch is not None:
+            raise DomainError(ErrorCode.CONFLICT, "a suggestion cannot be resolved", "accept or decline it")
+        first, comment = held.record, body.about
+    if first is None:
+        raise DomainError(
+            ErrorCode.CONFLICT, "only a comment can be resolved or reopened", "name the comment"
+        )
+    return first
+
+
+def followed(marks: list[Record]) -> tuple[Cid, ...]:
+    """Name the marks that a new one follows, so that it counts whatever the clocks say."""
+    return tuple(sorted(one.id for one in last_marks(marks)[: limits.REPLACES]))
