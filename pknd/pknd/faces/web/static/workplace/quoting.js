@@ -53,7 +53,8 @@ if (offer instanceof HTMLElement && form instanceof HTMLFormElement) {
   // A press would end the selection before the click arrives.
   offer.addEventListener("mousedown", (event) => event.preventDefault());
   offer.querySelector("[name=comment]")?.addEventListener("click", () => {
-    if (!(quoted = selectedRange()?.cloneRange() ?? null)) return;
+    quoted = selectedRange()?.cloneRange() ?? null;
+    if (!quoted) return;
     const { before, after, shown } = split(quoted);
     field("quote").value = shown.slice(0, CONTEXT_CHARS);
     field("before").value = before.slice(-CONTEXT_CHARS);
@@ -68,7 +69,7 @@ if (offer instanceof HTMLElement && form instanceof HTMLFormElement) {
   offer.querySelector("[name=link]")?.addEventListener("click", async () => {
     const [range, box] = [selectedRange(), document.querySelector("#link")];
     if (!range || !(box instanceof HTMLDetailsElement)) return;
-    const address = box.dataset["link"] + fragmentOf(range);
+    const address = box.dataset.link + fragmentOf(range);
     try {
       await navigator.clipboard.writeText(address);
       if (label) label.textContent = "Copied";
