@@ -28,9 +28,7 @@ from pknd.formats.html.texts import cleaned
 _LATER = 5
 _PLACES = 5
 """Sentences of each edit that are chosen near a change, and as many anywhere."""
-_BLOCK_END = re.compile(r"</(?:p|li|td|th|h\d|pre|dt|dd)>|<(?:ul|ol)\b")
-_END = "\ue000"
-_SENTENCE_END = re.compile(rf"{_END}|(?<=[.?!])\s+(?=[A-Z])")
+_SENTENCE_END = re.compile(r"\n|(?<=[.?!]) (?=[A-Z])")
 
 Sentences = list[tuple[str, ...]]
 
@@ -38,13 +36,14 @@ Sentences = list[tuple[str, ...]]
 class Version:
     """A page's words, each with the number of its sentence and its place in the text."""
 
-    def __init__(self, sentences: Sentences) -> None:
-        self.sentences = sentences
+    def __init__(self, text: str) -> None:
+        self.passages = Passages(text)
+        parts = _SENTENCE_END.split(self.passages.text)
+        self.sentences = sentences = [words for one in parts if (words := tuple(one.split()))]
         self.words = [word for one in sentences for word in one]
         self.sentence_of = [number for number, one in enumerate(sentences) for _ in one]
         self.firsts = [0, *accumulate(map(len, sentences))]
         self.offsets = [0, *accumulate(len(word) + 1 for word in self.words)]
-        self.passages = Passages(" ".join(self.words))
 
     def span(self, words: range) -> Span:
         return Span(self.offsets[words.start], self.offsets[words.stop] - 1)
@@ -55,23 +54,34 @@ class Version:
 
 
 class Diff:
-    """The fate of each word: equal sentences are paired first, then the words of those between them."""
+    """The fate of each word: equal sentences are paired first, then the words of those between them.
+
+    A sentence that occurs once in both texts is paired wherever it stands. Others need an equal neighbour.
+    """
 
     def __init__(self, old: Version, new: Version) -> None:
         self.old, self.new = old, new
+        counts = Counter(old.sentences), Counter(new.sentences)
+        single = {one: at for at, one in enumerate(new.sentences) if counts[0][one] == counts[1][one] == 1}
+        self.same = {at: single[one] for at, one in enumerate(old.sentences) if one in single}
         self.words: dict[int, int] = {}
-        self.same: dict[int, int] = {}
         self.changed: set[int] = set()
-        for tag, a, a_end, b, b_end in _matcher(old.sentences, new.sentences).get_opcodes():
+        a = b = 0
+        for a_end, b_end, size in _matcher(old.sentences, new.sentences).get_matching_blocks():
+            if size == 1 and a_end not in self.same:
+                continue
+            if (a, b) != (a_end, b_end):
+                self.changed.update(range(max(a - 1, 0), min(a_end + 1, len(old.sentences))))
             first, second = old.firsts[a], new.firsts[b]
             before, after = old.words[first : old.firsts[a_end]], new.words[second : new.firsts[b_end]]
-            if tag == "equal":
-                self.same.update(zip(range(a, a_end), range(b, b_end), strict=True))
-                self.words.update((first + step, second + step) for step in range(len(before)))
-                continue
-            self.changed.update(range(max(a - 1, 0), min(a_end + 1, len(old.sentences))))
-            for at, to, size in _matcher(before, after).get_matching_blocks():
-                self.words.update((first + at + step, second + to + step) for step in range(size))
+            for at, to, length in _matcher(before, after).get_matching_blocks():
+                self.words.update((first + at + step, second + to + step) for step in range(length))
+            a, b = a_end + size, b_end + size
+            self.same.update(zip(range(a_end, a), range(b_end, b), strict=True))
+        for a, b in self.same.items():
+            self.words.update(
+                (old.firsts[a] + step, new.firsts[b] + step) for step in range(len(old.sentences[a]))
+            )
 
     def survivor(self, words: range) -> Span | None:
         """Find a passage whose words are all kept, in a sentence that is mostly kept."""
@@ -92,11 +102,12 @@ class Diff:
         )
 
     def _share(self, sentence: int, *others: int) -> float:
-        """Return the share of the shorter sentence's words that both have, in order."""
+        """Return the share of the shorter sentence's words that both have."""
         first = _letters(self.old.sentences[sentence])
         second = _letters(tuple(word for one in others for word in self.new.sentences[one]))
-        common = sum(one.size for one in _matcher(first, second).get_matching_blocks())
-        return common / max(min(len(first), len(second)), 1)
+        if "".join(first) == "".join(second):
+            return 1.0
+        return (Counter(first) & Counter(second)).total() / min(len(first), len(second))
 
 
 def run() -> list[Figure]:
@@ -106,7 +117,7 @@ def run() -> list[Figure]:
 
     @cache
     def version(blob: str) -> Version:
-        return Version(sentences_of(_git(folder, "cat-file", "blob", blob)))
+        return Version(text_of(_git(folder, "cat-file", "blob", blob)))
 
     return measure(histories(folder), version, int(os.environ.get("PKN_BENCH_EDITS", "1000")))
 
@@ -151,10 +162,8 @@ def histories(folder: str) -> list[list[str]]:
     return list(pages.values())
 
 
-def sentences_of(source: str) -> Sentences:
-    clean = cleaned(markdown_html(without_comments(source, MARKDOWN)), lambda _: None)
-    text = words_of(_BLOCK_END.sub(lambda end: _END + end[0], str(clean)))
-    return [words for one in _SENTENCE_END.split(text) if (words := tuple(one.split()))]
+def text_of(source: str) -> str:
+    return words_of(cleaned(markdown_html(without_comments(source, MARKDOWN)), lambda _: None))
 
 
 def _commented(diff: Diff, chance: random.Random) -> Iterator[tuple[int, range]]:

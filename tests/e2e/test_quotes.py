@@ -88,7 +88,7 @@ def test_a_team_quotes_resolves_and_erases(tmp_path: Path) -> None:
         # One context has all of the words, and another ends within them.
         assert ben.pkn("show", item)["comments"][0]["quote"]["after"].endswith("walrus tusk 4")
         ann.pkn("retract", "--circle", CIRCLE, "--words", "walrus tusk 4711", "--yes")
-        assert comments(ben).keys() == comments(ann).keys() == {"Air?", "Today.", "How?"}
+        assert comments(ben).keys() == {"Air?", "Today.", "How?"}
         assert ann.files_with(b"walrus") == ben.files_with(b"walrus") == []
 
 

@@ -279,7 +279,7 @@ def _comment_lines(comment: Comment, indent: int, label: str) -> Iterator[str]:
     if (quote := comment.quote) is not None:
         said = f"on “{quote.exact}”"
         said += {GONE: " (the passage is gone)", CHANGED: f", now “{quote.now}”"}.get(quote.state or "", "")
-        for line in wrap(harmless(said), room - indent if room else display_width(said)):
+        for line in wrap(harmless(" ".join(said.split())), room - indent if room else display_width(said)):
             yield f"{'':{indent}}{dim(line)}"
     change = comment.suggestion
     for line in (

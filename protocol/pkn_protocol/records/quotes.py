@@ -16,7 +16,7 @@ def repetition(quote: Quote | None) -> str:
     if quote is None:
         return ""
     # A program that knows no quotes would take these signs for the start of a hidden comment.
-    words = quote.exact.replace("%%", "% % ").replace("<!--", "<! --")
+    words = quote.exact.replace("\n", " ").replace("%%", "% % ").replace("<!--", "<! --")
     return f"“{words}”\n\n"
 
 

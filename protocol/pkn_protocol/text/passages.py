@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 import unicodedata
 from bisect import bisect_right
+from collections import Counter
 from collections.abc import Iterator
 from difflib import SequenceMatcher
 from functools import cached_property
@@ -23,15 +24,17 @@ _DISTINCT_BYTES = 32
 _MARGIN_BYTES = 8
 """A place must be this much more like the quote than its twins were. Less may be chance."""
 _MOST_PLACES = 1000
+_MOST_CANDIDATES = 10
 _PIECE_CHARS = 10
 """Of the context that shows where a reworded passage may be."""
 _MOST_WINDOWS = 3
 _MOST_REPEATS = 20_000
 """Pairs of equal words in one comparison. Quotes and texts come from peers."""
 _KEPT_SHARE = 0.6
-"""Of a reworded passage, and of the context on each side."""
+"""Of a passage, of its sentence, and of the context on each side."""
 _UNSPACED = "\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff"
 _TOKEN = re.compile(rf"[^\W{_UNSPACED}]+|\S")
+_SENTENCE_END = re.compile(r"\n|(?<=[.?!]) |(?<=[。！？])")
 _LETTERS = re.compile(rf"[^\W{_UNSPACED}]{{2}}")
 
 
@@ -47,11 +50,12 @@ def squeezed(text: str) -> str:
 
 
 class Passages:
-    """The words of a text as its reader sees them. White space plays no part in any comparison."""
+    """The words of a text as its reader sees them. Line feeds part blocks, and other white space is ignored."""
 
     def __init__(self, text: str) -> None:
         words = text.split()
-        self.text, self._tight = " ".join(words), "".join(words)
+        self.text = "\n".join(filter(None, (" ".join(line.split()) for line in text.split("\n"))))
+        self._tight = "".join(words)
         self._starts = [0, *accumulate(map(len, words))]
 
     def occurrences(self, typed: str, before: str = "", after: str = "") -> list[Span]:
@@ -69,9 +73,8 @@ class Passages:
     def quote(self, span: Span) -> Quote:
         """Describe a passage. One that is too long is cut."""
         exact = _cut(self.text[span.begin : span.end], limits.QUOTE_BYTES).rstrip()
-        span, most = Span(span.begin, span.begin + len(exact)), limits.QUOTE_CONTEXT_BYTES
-        before = _cut(self.text[max(span.begin - most, 0) : span.begin][::-1], most)[::-1]
-        after = _cut(self.text[span.end : span.end + most], most)
+        span = Span(span.begin, span.begin + len(exact))
+        before, after = self._around(span)
         places = self._equal(exact)
         if places == [span]:
             return Quote(exact, before, after)
@@ -85,7 +88,7 @@ class Passages:
 
     def without_spaces(self, span: Span) -> Span:
         """Convert offsets to those in the text without its spaces."""
-        return Span(*(at - self.text.count(" ", 0, at) for at in span))
+        return Span(*(at - self.text.count(" ", 0, at) - self.text.count("\n", 0, at) for at in span))
 
     @cached_property
     def stamp(self) -> bytes:
@@ -93,39 +96,55 @@ class Passages:
 
     def _unchanged(self, quote: Quote) -> Span | None:
         places, before, after = self._equal(quote.exact), squeezed(quote.before), squeezed(quote.after)
-        if not places:
-            return None
-        fits = [self._fit(one, before, after) for one in places]
-        best, whole, twins = max(fits), _size(before + after), quote.twins
-        # One twin may have gone and another come, so the order alone proves nothing.
-        if (
-            twins is not None
-            and twins.count == len(places)
-            and fits[twins.index] == best
-            and (best == whole or best > max(twins.likeness, _MARGIN_BYTES))
-        ):
+        sides = [(self._fit(one, before, ""), self._fit(one, "", after)) for one in places]
+        sizes, twins = (_size(before), _size(after)), quote.twins
+        is_same_count = twins is not None and twins.count == len(places)
+        if twins is not None and is_same_count and sides[twins.index] == sizes:
             return places[twins.index]
-        if fits.count(best) > 1:
+        needed = min(_DISTINCT_BYTES - _size(squeezed(quote.exact)), sum(sizes))
+
+        def is_clear(fit: tuple[int, int], index: int) -> bool:
+            if twins is None:
+                return sum(fit) >= needed
+            # If all between two twins is deleted, the one that stays has the other's context on one side.
+            if len(places) < twins.count and any(
+                n <= twins.likeness and n < m for n, m in zip(fit, sizes, strict=True)
+            ):
+                return False
+            if fit == sizes or (is_same_count and index == twins.index):
+                return sum(fit) > twins.likeness
+            return sum(fit) >= max(needed, twins.likeness + _MARGIN_BYTES)
+
+        clear = [index for index, fit in enumerate(sides) if is_clear(fit, index)]
+        if not 0 < len(clear) <= _MOST_CANDIDATES:
             return None
-        place, needed = places[fits.index(best)], _DISTINCT_BYTES - _size(squeezed(quote.exact))
-        if twins is None:
-            return place if best >= min(needed, whole) else None
-        # If all between two twins is deleted, the one that stays has the other's context on one side.
-        if len(places) < twins.count and not (
-            self._fit(place, before, "") >= min(_MARGIN_BYTES, _size(before))
-            and self._fit(place, "", after) >= min(_MARGIN_BYTES, _size(after))
-        ):
-            return None
-        is_clear = best >= max(needed, twins.likeness + _MARGIN_BYTES) or best == whole > twins.likeness
-        return place if is_clear else None
+        *others, best = sorted((self._kept(quote, places[one]), sum(sides[one]), one) for one in clear)
+        is_tie = bool(others) and others[-1][:2] == best[:2]
+        return places[best[2]] if best[0] >= _KEPT_SHARE and not is_tie else None
+
+    def _kept(self, quote: Quote, span: Span) -> float:
+        """Return the share of the quote's own sentence that stands around a place."""
+        before, after = self._around(span)
+        old, new = (
+            _sentence(quote.before, quote.exact, quote.after),
+            _sentence(before, self.text[slice(*span)], after),
+        )
+        common = (Counter(old) & Counter(new)).total()
+        # A sentence may grow, but a few words within a long one are something else.
+        return common / max(len(old), len(new) / 2, 1)
+
+    def _around(self, span: Span) -> tuple[str, str]:
+        most = limits.QUOTE_CONTEXT_BYTES
+        before = _cut(self.text[max(span.begin - most, 0) : span.begin][::-1], most)[::-1]
+        return before, _cut(self.text[span.end : span.end + most], most)
 
     def _reworded(self, quote: Quote) -> Span | None:
         """Find a passage with most of the quote's words, between most of its context on both sides."""
         if quote.twins is not None and quote.twins.likeness > _DISTINCT_BYTES:
             return None
         found = {self._aligned(quote, window) for window in islice(self._windows(quote), _MOST_WINDOWS)}
-        found.discard(None)
-        return found.pop() if len(found) == 1 else None
+        kept = [one for one in found if one is not None and self._kept(quote, one) >= _KEPT_SHARE]
+        return kept[0] if len(kept) == 1 else None
 
     def _windows(self, quote: Quote) -> Iterator[Span]:
         """Yield the parts of the text around pieces of the context that occur once."""
@@ -201,6 +220,17 @@ def _places(text: str, words: str, most: int = _MOST_PLACES) -> list[int]:
     while words and len(found) < most and (at := text.find(words, at + 1)) >= 0:
         found.append(at)
     return found
+
+
+def _sentence(before: str, exact: str, after: str) -> list[str]:
+    """List the words of a passage, and those of its context that belong to the same sentences."""
+    whole, end = before + exact + after, len(before + exact)
+    ends = [one.start() for one in _SENTENCE_END.finditer(whole)]
+    first = max((at for at in ends if at <= len(before)), default=0)
+    tokens = _TOKEN.findall(
+        whole[first : min((at for at in ends if at >= end), default=len(whole))].casefold()
+    )
+    return [one for one in tokens if one[0].isalnum()] or tokens
 
 
 def _shared(one: str, other: str) -> int:

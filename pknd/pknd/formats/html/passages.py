@@ -27,6 +27,8 @@ _INLINE = frozenset(
     "a abbr b bdi bdo cite code data del dfn em i ins kbd mark q s samp small span strike strong sub sup"  # noqa: SIM905
     " time tt u var wbr".split()
 )
+_SOFT_BREAK = "\t"
+"""Stands for a line feed within a block, which readers see as a space."""
 _LISTS = frozenset({"ul", "ol", "li"})
 
 
@@ -50,7 +52,7 @@ class Highlighted:
 
 
 def words_of(clean: str) -> str:
-    """Read the words of clean HTML, with white space between blocks."""
+    """Read the words of clean HTML, with line feeds between blocks."""
     parts = _TAG.split(clean)
     return "".join(words for _, words, _ in _walk(parts, {}))
 
@@ -73,7 +75,7 @@ def highlighted(clean: Markup, quotes: Mapping[str, Quote]) -> Highlighted:
         active = [one for one in active if one[0].end > at]
         # A formula has no room for a mark, and neither has the space between rows.
         if active and (end > at or words == " ") and all(one.name != "math" for one in around):
-            parts[part] = _marked(words, at, active)
+            parts[part] = _marked(html.unescape(parts[part]), at, active)
         at = end
     return Highlighted(
         tuple(_with_room(parts, threads, ends)), {name: text.text[slice(*span)] for span, name in found}
@@ -87,11 +89,13 @@ def _walk(parts: list[str], ends: dict[int, int]) -> Iterator[tuple[int, str, tu
         is_foreign = bool(around) and around[-1].is_foreign
         if number % 2 == 0:
             if part and not is_foreign:
-                yield number, html.unescape(part), around
+                is_code = any(one.name == "pre" for one in around)
+                yield number, html.unescape(part if is_code else part.replace("\n", _SOFT_BREAK)), around
             continue
         name = found[1] if (found := _NAME.match(part)) else ""
         if name not in _INLINE:
-            yield number, " ", around
+            # The names of MathML's elements begin with this letter.
+            yield number, " " if name.startswith("m") else "\n", around
         if part.startswith("</"):
             if around:
                 ends[around[-1].part], around = number, around[:-1]
