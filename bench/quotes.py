@@ -56,13 +56,16 @@ class Version:
 class Diff:
     """The fate of each word: equal sentences are paired first, then the words of those between them.
 
-    A sentence that occurs once in both texts is paired wherever it stands. Others need an equal neighbour.
+    A sentence that occurs once in both texts, in any case and punctuation, is
+    paired wherever it stands. Others need an equal neighbour.
     """
 
     def __init__(self, old: Version, new: Version) -> None:
         self.old, self.new = old, new
-        counts = Counter(old.sentences), Counter(new.sentences)
-        single = {one: at for at, one in enumerate(new.sentences) if counts[0][one] == counts[1][one] == 1}
+        counts = [Counter(map(_letters, one.sentences)) for one in (old, new)]
+        single = {
+            one: at for at, one in enumerate(new.sentences) if all(n[_letters(one)] == 1 for n in counts)
+        }
         self.same = {at: single[one] for at, one in enumerate(old.sentences) if one in single}
         self.words: dict[int, int] = {}
         self.changed: set[int] = set()
@@ -177,8 +180,9 @@ def _commented(diff: Diff, chance: random.Random) -> Iterator[tuple[int, range]]
             yield sentence, words[start : start + chance.randint(1, 4)]
 
 
-def _letters(words: tuple[str, ...]) -> list[str]:
-    return re.findall(r"\w+", " ".join(words).casefold()) or list(words)
+@cache
+def _letters(words: tuple[str, ...]) -> tuple[str, ...]:
+    return tuple(re.findall(r"\w+", " ".join(words).casefold())) or words
 
 
 def _matcher(before: Sentences | list[str], after: Sentences | list[str]) -> SequenceMatcher[object]:

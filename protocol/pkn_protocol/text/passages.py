@@ -31,7 +31,9 @@ _MOST_WINDOWS = 3
 _MOST_REPEATS = 20_000
 """Pairs of equal words in one comparison. Quotes and texts come from peers."""
 _KEPT_SHARE = 0.6
-"""Of a passage, of its sentence, and of the context on each side."""
+"""Of a passage, and of its sentence."""
+_CONTEXT_SHARE = 0.8
+"""Of the context on each side of a reworded passage. Entries of a list are often much alike."""
 _UNSPACED = "\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff"
 _TOKEN = re.compile(rf"[^\W{_UNSPACED}]+|\S")
 _SENTENCE_END = re.compile(r"\n|(?<=[.?!]) |(?<=[。！？])")
@@ -50,7 +52,7 @@ def squeezed(text: str) -> str:
 
 
 class Passages:
-    """The words of a text as its reader sees them. Line feeds part blocks, and other white space is ignored."""
+    """The words of a text as its reader sees them. Line feeds part its blocks."""
 
     def __init__(self, text: str) -> None:
         words = text.split()
@@ -144,7 +146,9 @@ class Passages:
             return None
         found = {self._aligned(quote, window) for window in islice(self._windows(quote), _MOST_WINDOWS)}
         kept = [one for one in found if one is not None and self._kept(quote, one) >= _KEPT_SHARE]
-        return kept[0] if len(kept) == 1 else None
+        if len(kept) != 1 or (quote.twins and squeezed(self.text[slice(*kept[0])]) == squeezed(quote.exact)):
+            return None
+        return kept[0]
 
     def _windows(self, quote: Quote) -> Iterator[Span]:
         """Yield the parts of the text around pieces of the context that occur once."""
@@ -171,10 +175,12 @@ class Passages:
                 part = (old.end() > len(quote.before)) + (old.start() >= len(whole) - len(quote.after))
                 kept[part].append(here[block.b + step])
         sizes = [sum(len(one[0]) for one in part) for part in kept]
-        parts = (quote.before, quote.exact, quote.after)
-        if not kept[1] or any(
-            n < _KEPT_SHARE * len(squeezed(one)) for n, one in zip(sizes, parts, strict=True)
-        ):
+        needed = (
+            _CONTEXT_SHARE * len(squeezed(quote.before)),
+            _KEPT_SHARE * len(squeezed(quote.exact)),
+            _CONTEXT_SHARE * len(squeezed(quote.after)),
+        )
+        if not kept[1] or any(size < least for size, least in zip(sizes, needed, strict=True)):
             return None
         span = Span(kept[1][0].start(), kept[1][-1].end())
         # All between the two contexts must be mostly the old passage.
