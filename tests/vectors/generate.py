@@ -63,6 +63,7 @@ from tests.vectors import (
     recovery,
     relayed,
     removal,
+    sign_offs,
     suggestions,
 )
 
@@ -456,6 +457,7 @@ def files() -> dict[str, Any]:
         "keeping.json": keeping.files(),
         "pages.json": pages.files(),
         "suggestions.json": suggestions.files(),
+        "sign-offs.json": sign_offs.files(),
         "relayed.json": relayed.files(),
         "reconciliation.json": reconciliation.files(),
         "channel.json": channel.files(),

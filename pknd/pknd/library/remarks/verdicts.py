@@ -45,7 +45,7 @@ def verdicts_on(
     if not rows:
         return ()
     # Only verdicts on the displayed versions count.
-    origins = _origins(db, shown or _read_as_one(db, held))
+    origins = origins_of(db, shown or _read_as_one(db, held))
     newest: dict[AuthorId, Verdict] = {}
     for one in sorted(
         map(held_of_row, rows), key=lambda one: (_time(db, one), one.record.time), reverse=True
@@ -62,7 +62,7 @@ def verdicts_on(
                 break
         elif not (
             body.mark in (STILL_TRUE, OUT_OF_DATE)
-            and _origins(db, body.base) == origins
+            and origins_of(db, body.base) == origins
             and (author in view.neighbours or record.audience in view.circles)
         ):
             continue
@@ -79,7 +79,7 @@ def verdicts_on(
     return tuple(newest.values())
 
 
-def _origins(db: sqlite3.Connection, versions: Collection[Cid]) -> set[Cid]:
+def origins_of(db: sqlite3.Connection, versions: Collection[Cid]) -> set[Cid]:
     """Find the versions in which people wrote a text. A join or an old-style move changes no word."""
     found, passed, waiting = set[Cid](), set[Cid](), list(versions)
     while waiting:
@@ -154,7 +154,7 @@ def unconfirmed(
     def is_due(held: Held) -> bool:
         newest = next(iter(verdicts_on(db, held, view)), None)
         if newest is None:
-            written = held_versions(db, _origins(db, _read_as_one(db, held))) or [held]
+            written = held_versions(db, origins_of(db, _read_as_one(db, held))) or [held]
             return max(one.record.time for one in written) < since
         return newest.mark == OUT_OF_DATE or newest.time < since
 

@@ -4,6 +4,7 @@ A remark's `shown` depends only on the held records, not on their order of arriv
 
 - A remark does not count once one of the same kind and author `replaces` it.
 - Of an author's other ratings, taggings and shares of an item, the newest by (time, id) counts.
+- A sign-off is never shown, so lists, counts, search and news pass it over.
 
 Only the modules `ingest` and `removal` change it.
 """
@@ -28,6 +29,7 @@ from pknd.storage.store.records.lookup import (
     get_row,
     held_of_row,
 )
+from pknd.storage.store.records.sign_offs import is_sign_off
 
 REMARKS = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
 """SQL for remarks, which must match their partial index."""
@@ -66,11 +68,15 @@ def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
     if remark.kind == "comment":
         ids = (remark.id, *remark.replaces)
         rows = db.execute(
-            f"SELECT rowid, shown, understood AND NOT {_REPLACED} FROM record"  # noqa: S608
+            f"SELECT rowid, shown, understood AND NOT {_REPLACED}, block FROM record"  # noqa: S608
             f" WHERE id IN ({','.join('?' * len(ids))}) AND author = ? AND kind = 'comment'",
             (*ids, remark.author),
         ).fetchall()
-        changed = [(rowid, counts) for rowid, shown, counts in rows if bool(shown) != bool(counts)]
+        changed = [
+            (rowid, counts)
+            for rowid, shown, counts, block in rows
+            if bool(shown) != bool(counts) and not (counts and is_sign_off(block))
+        ]
     else:
         group = (remark.item, remark.kind, remark.author)
         of_group = f"SELECT rowid FROM record WHERE item = ? AND kind = ? AND author = ? AND {REMARKS}"  # noqa: S608

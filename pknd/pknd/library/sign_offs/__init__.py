@@ -1,0 +1,1 @@
+"""Requests to read a text, signatures and approvals, and their exports (SPEC, Sign-offs)."""

@@ -1,0 +1,144 @@
+"""The record as a table for people, and as a file of signatures for a check outside the circle."""
+
+from __future__ import annotations
+
+import csv
+import io
+import re
+from datetime import UTC, datetime, timedelta
+from unicodedata import category
+
+from pkn_protocol.amounts import count, size
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.sign_offs import (
+    FILE_REVEALS,
+    READ,
+    SHUT_OUT,
+    TABLE_REVEALS,
+    Exported,
+    Signature,
+    SignOffRecord,
+)
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import Item
+from pkn_protocol.records.payload import BadChunk, BadManifest
+from pkn_protocol.sign_offs.marks import age
+from pkn_protocol.sign_offs.proof import MOST_CONTENT_BYTES, SUFFIX, proof_lines, sealed_proof
+from pknd.base.errors import DomainError
+from pknd.library.sign_offs.ledger import Ledger
+from pknd.library.versions.item_text import held_versions
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.contents.reading import read_whole
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.sign_offs import device_record
+
+_COLUMNS = (
+    *("Name", "State", "Signed (UTC, as the signer claims)", "Reached this machine (UTC)", "Version"),
+    *("Page", "Team", "Asked by", "Due", "Key", "Version id", "Signature id"),
+)
+_TITLE_CHARS = 60
+
+
+def table_of(record: SignOffRecord, ledger: Ledger) -> Exported:
+    """Write a row for each person and each approval. The byte order mark makes Excel read UTF-8."""
+    request, names = record.request, {one.person.author: one.name for one in record.signers}
+    people = [*(one.record.author for one in ledger.approvals), *(one.first.asker for one in ledger.requests)]
+    names |= {ledger.person(one).author: ledger.public_name(one) for one in people}
+    asked = ("", "") if request is None else (_as_text(names[request.asker.author]), request.due or "")
+    about = (_as_text(record.title), _as_text(record.circle), *asked)
+
+    def row(key: str, state: str, signed: Signature | None) -> tuple[str, ...]:
+        name = _as_text(names[key])
+        if signed is None:
+            return (name, state, "", "", "", *about, key, "", "")
+        times = _utc(signed.time), _utc(signed.received)
+        return (name, state, *times, signed.text.words, *about, key, " ".join(signed.text.versions), signed.id)
+
+    written = io.StringIO()
+    table = csv.writer(written, quoting=csv.QUOTE_ALL)
+    table.writerow(_COLUMNS)
+    for one in record.signers:
+        state = "signed" if one.signature else "cannot open it" if one.state == SHUT_OUT else "not signed"
+        table.writerow(row(one.person.author, state + " (has left)" * one.has_left, one.signature))
+    table.writerows(row(one.by.author, "approved", one) for one in record.approvals)
+    signatures = sum(one.signature is not None for one in record.signers) + len(record.approvals)
+    name = _file_name(record.title, "read by.csv")
+    return Exported(name, "\ufeff" + written.getvalue(), TABLE_REVEALS, signatures)
+
+
+def _as_text(name: str) -> str:
+    """Keep a spreadsheet from reading a name as a formula, a number or a date."""
+    name = "".join(" " if category(char) in ("Cc", "Zl", "Zp") else char for char in name).strip()
+    # A spreadsheet that parts cells at semicolons begins a new one after each.
+    name = re.sub(r";(?=[\s\"]*[=+@-])", ";'", name)
+    is_text = not name or (name[0].isalpha() and name.upper() not in ("TRUE", "FALSE"))
+    return name if is_text else f"'{name}"
+
+
+def _utc(time_ms: int) -> str:
+    return f"{datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=time_ms):%Y-%m-%d %H:%M:%S}"
+
+
+def _file_name(title: str, ending: str) -> str:
+    words = "".join(char if category(char)[0] in "LMN" else " " for char in title).split()
+    return f"{' '.join(words)[:_TITLE_CHARS].strip()} - {ending}"
+
+
+def signed_versions(ledger: Ledger, named: set[str]) -> list[Held]:
+    """Find the versions of the signed text that the user means. By default, the last that was signed."""
+    ledger.check_may_see()
+    bases = [set(one.base) for one in sorted(ledger.marks(READ) + ledger.approvals, key=age, reverse=True)]
+    fitting = [one for one in bases if named <= set(map(cid_text, one))]
+    if not fitting:
+        raise DomainError(ErrorCode.CONFLICT, f"nobody has signed {'this version' if named else 'it yet'}")
+    base = min(fitting, key=len) if named else fitting[0]
+    held = [one for one in held_versions(ledger.db, sorted(base)) if one.record.item_id == ledger.state.item]
+    if len(held) < len(base) or not all(one.record.is_item for one in held):
+        raise DomainError(
+            ErrorCode.NO_SUCH_ITEM, "the signed version was erased, or is not on this machine", "export the table"
+        )
+    total = sum(payload.size for one in held if (payload := getattr(one.record.body, "payload", None)))
+    if total > MOST_CONTENT_BYTES:
+        message = f"the content has {size(total)}, and a file of signatures holds {size(MOST_CONTENT_BYTES)}"
+        raise DomainError(ErrorCode.TOO_LARGE, message, "export the table")
+    return held
+
+
+def proof_of(env: Environment, ledger: Ledger, versions: list[Held]) -> Exported:
+    """Write the file of signatures on some versions, whose contents are here."""
+    db, keys, base = ledger.db, env.keys, {one.record.id for one in versions}
+    every = ledger.marks(READ) + ledger.approvals
+    signatures = [one for one in every if set(one.base) == base]
+    firsts = [one.first for one in ledger.requests if one.first.is_first and set(one.first.base) == base]
+    marks = [one.record for one in sorted(signatures + firsts, key=age)]
+    signing = [(one.author, one.by) for one in (*(one.record for one in versions), *marks)]
+    devices = []
+    for author, device in dict.fromkeys([*signing, (keys.author, keys.device)]):
+        if (joining := device_record(db, author, device)) is None:
+            message = f"this machine lacks the record of a machine of {ledger.view.name(author)[0]}"
+            raise DomainError(ErrorCode.CONFLICT, message, "connect to a colleague, and export again")
+        devices.append(joining)
+    lines = proof_lines(
+        [(one.record, _content(env, ledger, one)) for one in versions],
+        marks,
+        devices,
+        {one.author: ledger.public_name(one.author) for one in marks},
+    )
+    name, text = ledger.public_name(keys.author), ledger.text(base)
+    data = sealed_proof(lines, exporter=keys.author, name=name, key=keys.device_key, time=env.now())
+    others: set[frozenset[Cid]] = {frozenset(one.base) for one in every} - {frozenset(base)}
+    left_out = ", ".join(sorted({ledger.text(one).words for one in others}))
+    warning = f"{count(len(every) - len(signatures), 'signature')} on other texts, not in this file: {left_out}"
+    title = getattr(versions[0].record.body, "title", "")
+    file = _file_name(title, f"signatures on {text.words}{SUFFIX}")
+    return Exported(file, data.decode(), FILE_REVEALS, len(signatures), text, (warning,) if others else ())
+
+
+def _content(env: Environment, ledger: Ledger, version: Held) -> bytes | None:
+    if not isinstance(item := version.record.body, Item) or item.payload is None:
+        return None
+    try:
+        return read_whole(ledger.db, env.store.files, item.payload)
+    except (LookupError, OriginalChanged, BadManifest, BadChunk):
+        raise DomainError(ErrorCode.NO_PAYLOAD, "the signed content is not on this machine") from None

@@ -1,0 +1,270 @@
+"""The sign-offs of one item, as the user may see them."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+from functools import cached_property, partial
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.sign_offs import (
+    APPROVED,
+    PLEASE_READ,
+    READ,
+    REQUEST_ENDED,
+    SHUT_OUT,
+    SIGNED,
+    WAITING,
+    ReadRequest,
+    Signature,
+    SignedText,
+    Signer,
+    SignOffRecord,
+    Standing,
+    ToRead,
+)
+from pkn_protocol.control.summaries import Contributor
+from pkn_protocol.control.verdicts import STILL_TRUE
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
+from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.sign_offs.marks import Request, SignOff, age, requests_among, sign_off_of
+from pkn_protocol.teams.team import readers_of
+from pknd.base.errors import DomainError
+from pknd.library.remarks.verdicts import origins_of
+from pknd.library.versions.item_text import held_versions
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.admins import has_admin_right
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.sign_offs import asked_items, marked
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.version_list import number_of
+
+
+class Ledger:
+    """Reader of one item's sign-offs within one transaction. `shown` are the versions that the user sees."""
+
+    def __init__(
+        self, db: sqlite3.Connection, view: PeopleView, item: Cid, shown: Collection[Cid] = ()
+    ) -> None:
+        self.db, self.view = db, view
+        self.state = state = state_of(db, item)
+        self.circle = view.circles.get(state.circle or "")
+        self.members = view.members(state.circle or "")
+        self.is_admin = self.circle is not None and view.me in self.circle.admins
+        self.present = state.wording.merged or state.heads[:1]
+        self.is_open = self.circle is not None and bool(state.heads) and not state.is_trashed
+        self._shown = shown or self.present
+        self._held: dict[Cid, Held] = {}
+        self._texts: dict[frozenset[Cid], SignedText] = {}
+
+    def marks(self, mark: str, *, author: AuthorId | None = None, naming: Cid | None = None) -> list[SignOff]:
+        """List the sign-offs with a mark, oldest first."""
+        if self.state.circle is None:
+            return []
+        held = marked(self.db, self.state.item, mark, author=author, naming=naming)
+        self._held |= {one.record.id: one for one in held}
+        found = (sign_off_of(one.record) for one in held if one.record.audience == self.state.circle)
+        return sorted(filter(None, found), key=age)
+
+    @cached_property
+    def requests(self) -> list[Request]:
+        asking = self.marks(PLEASE_READ)
+        ending = self.marks(REQUEST_ENDED) if asking else []
+        found = requests_among(asking + ending, partial(has_admin_right, self.db))
+        return [one for one in found if one.first.asker not in self.view.blocked]
+
+    @cached_property
+    def open_requests(self) -> list[Request]:
+        return [one for one in self.requests if one.ended is None] if self.is_open else []
+
+    @cached_property
+    def approvals(self) -> list[SignOff]:
+        return [one for one in self.marks(APPROVED) if has_admin_right(self.db, one.record)]
+
+    @cached_property
+    def own_reads(self) -> list[SignOff]:
+        return self.marks(READ, author=self.view.me)
+
+    @property
+    def may_ask(self) -> bool:
+        return self.is_open and self.state.kind != "question" and self.view.me not in readers_of(self.circle)
+
+    def manages(self, request: Request) -> bool:
+        return self.is_admin or request.first.asker == self.view.me
+
+    def waits(self, request: Request) -> bool:
+        is_open = self.is_open and request.ended is None and request.asks(self.view.me)
+        return is_open and not any(request.name in one.answers for one in self.own_reads)
+
+    def asked(self, request: Request) -> set[AuthorId]:
+        return {one for one in self.members if request.asks(one)}
+
+    def answers(self, request: Request) -> dict[AuthorId, SignOff]:
+        """Map the asked people who have signed a request to their first signature, former members too."""
+        found = reversed(self.marks(READ, naming=request.name))
+        return {who: one for one in found if request.name in one.answers and request.asks(who := one.record.author)}
+
+    def without_text(self, people: Iterable[AuthorId]) -> set[AuthorId]:
+        """Find the members who cannot read the present text."""
+        scopes = {one.scope for one in held_versions(self.db, self.present)}
+        return {person for person, epochs in self._limits(people) if not scopes <= epochs}
+
+    def shut_out(self, request: Request, people: Collection[AuthorId]) -> set[AuthorId]:
+        """Find the members who cannot open a request or its text."""
+        scopes = {self._held[one.record.id].scope for one in request.said}
+        blind = {person for person, epochs in self._limits(people) if scopes.isdisjoint(epochs)}
+        return blind | self.without_text(people)
+
+    def _limits(self, people: Iterable[AuthorId]) -> list[tuple[AuthorId, set[bytes]]]:
+        if (circle := self.circle) is None:
+            return []
+        return [(one, set(circle.readable_by(one))) for one in people if not circle.has_past(one)]
+
+    def chosen(self, typed: str | None, among: Iterable[Request]) -> Request | None:
+        """Find the request that the user means among those that they manage. By default, their newest."""
+        found = [one for one in among if self.manages(one)]
+        if not typed:
+            return min(found, key=lambda one: (bool(one.ended), one.first.asker != self.view.me), default=None)
+        start = "bafyrei" + typed.lower().removeprefix("bafyrei")
+        if len(found := [one for one in found if cid_text(one.name).startswith(start)]) != 1:
+            raise DomainError(ErrorCode.NO_SUCH_ITEM, f"{typed!r} names no request that you can use here")
+        return found[0]
+
+    def person(self, author: AuthorId) -> Contributor:
+        return Contributor(did_key(author), *self.view.name(author), own=author == self.view.me)
+
+    def people(self, authors: Iterable[AuthorId]) -> tuple[Contributor, ...]:
+        return tuple(sorted(map(self.person, authors), key=lambda one: one.author_name.casefold()))
+
+    def public_name(self, author: AuthorId) -> str:
+        """Return a name that may leave this machine, which a petname may not."""
+        in_circle = None if self.circle is None else self.circle.names.get(author)
+        return in_circle or self.view.names.get(author, "")
+
+    def text(self, base: Collection[Cid]) -> SignedText:
+        if (key := frozenset(base)) not in self._texts:
+            held = [one for one in held_versions(self.db, key) if one.record.item_id == self.state.item]
+            numbers = sorted(number_of(self.db, one.record) for one in held)
+            self._texts[key] = SignedText(
+                tuple(map(cid_text, sorted(key))),
+                tuple(numbers) if len(held) == len(key) and all(numbers) else (),
+                key == set(self._shown) or origins_of(self.db, key) == origins_of(self.db, self._shown),
+            )
+        return self._texts[key]
+
+    def signature(self, record: Record) -> Signature:
+        body = record.body if isinstance(record.body, Comment) else Comment(record.id, "")
+        by, received = self.person(record.author), self._held[record.id].received
+        return Signature(cid_text(record.id), by, body.mark or "", record.time, received, self.text(body.base))
+
+    def described(self, request: Request) -> ReadRequest:
+        first, newest = request.first, request.newest
+        found = ReadRequest(
+            cid_text(request.name),
+            cid_text(self.state.item),
+            self.state.wording.title,
+            "" if self.circle is None else self.circle.name,
+            self.person(first.asker),
+            first.record.time,
+            self.text(first.base),
+            self.people(newest.people),
+            newest.due,
+            newest.note,
+            None if request.ended is None else request.ended.record.time,
+            self.waits(request),
+            request.reminded(self.view.me),
+        )
+        return replace(found, manages=self.manages(request))
+
+    def counted(self, request: Request) -> ReadRequest:
+        """Describe a request with its tally, if the user manages it."""
+        found = self.described(request)
+        if not found.manages:
+            return found
+        asked = self.asked(request)
+        missing = asked - self.answers(request).keys()
+        shut_out = self.people(self.shut_out(request, missing)) if request.ended is None else ()
+        return replace(found, asked=len(asked), signed=len(asked) - len(missing), shut_out=shut_out)
+
+    def _telling(self, records: Iterable[Record]) -> Signature | None:
+        """Choose the newest signature on the shown text, or else the newest."""
+        found = sorted(map(self.signature, records), key=lambda one: (one.text.is_current, one.time))
+        return found[-1] if found else None
+
+    def standing(self) -> Standing:
+        confirmed = [one for one in marked(self.db, self.state.item, STILL_TRUE, author=self.view.me) if one.shown]
+        self._held |= {one.record.id: one for one in confirmed}
+        own = self._telling(one.record for one in self.own_reads)
+        if own is None or not own.text.is_current:
+            based = [one.record for one in confirmed if getattr(one.record.body, "base", ())]
+            own = self._telling([*(one.record for one in self.own_reads), *based])
+        manages = any(map(self.manages, self.requests))
+        return Standing(
+            tuple(map(self.counted, self.open_requests)),
+            own,
+            self._telling(one.record for one in self.approvals),
+            self.may_ask,
+            self.may_ask and self.is_admin,
+            manages or (self.is_admin and bool(self.approvals or self.marks(READ))),
+        )
+
+    def check_may_see(self) -> None:
+        if self.circle is None:
+            raise DomainError(ErrorCode.CONFLICT, "only the items of your circles have signatures")
+        if not (self.is_admin or any(map(self.manages, self.requests))):
+            raise DomainError(ErrorCode.NOT_YOURS, "only the asker and the admins see who has read it")
+
+    def record(self, typed: str | None) -> SignOffRecord:
+        self.check_may_see()
+        request, reads = self.chosen(typed, self.requests), self.marks(READ)
+        last = {one.record.author: one for one in reads}
+        signed = last if request is None else self.answers(request)
+        missing = set() if request is None else self.asked(request) - signed.keys()
+        shut_out = self.shut_out(request, missing) if request and request.ended is None else set()
+        signers = [
+            Signer(
+                self.person(who),
+                self.public_name(who),
+                SIGNED if who in signed else SHUT_OUT if who in shut_out else WAITING,
+                self.signature(signed[who].record) if who in signed else None,
+                self.signature(last[who].record) if who in last and who not in signed else None,
+                None if request is None else request.reminded(who),
+                who not in self.members,
+            )
+            for who in {*signed, *missing}
+        ]
+        texts = dict.fromkeys(self.text(one.base) for one in sorted(reads + self.approvals, key=age)[::-1])
+        return SignOffRecord(
+            cid_text(self.state.item),
+            self.state.wording.title,
+            "" if self.circle is None else self.circle.name,
+            None if request is None else self.counted(request),
+            tuple(sorted(signers, key=lambda one: (one.person.author_name.casefold(), one.person.author))),
+            tuple(self.described(one) for one in self.requests if self.manages(one)),
+            tuple(self.signature(one.record) for one in reversed(self.approvals)),
+            tuple(texts),
+        )
+
+
+def standing_of(db: sqlite3.Connection, view: PeopleView, item: Cid, shown: Collection[Cid]) -> Standing | None:
+    """Describe the sign-offs for the reader of some versions. None if there is nothing to say or do."""
+    found = Ledger(db, view, item, shown).standing()
+    return None if found == Standing() else found
+
+
+def to_read(db: sqlite3.Connection, view: PeopleView) -> ToRead:
+    """List the requests for the inbox."""
+    found = []
+    for item in asked_items(db):
+        ledger = Ledger(db, view, item)
+        for request in ledger.open_requests:
+            # An admin stands in for an asker who has left.
+            asker = request.first.asker
+            is_own = asker == view.me or (ledger.is_admin and asker not in ledger.members)
+            if is_own and ledger.shut_out(request, ledger.asked(request)):
+                found.append(ledger.counted(request))
+            elif ledger.waits(request):
+                found.append(ledger.described(request))
+    waiting = (one for one in found if one.waits or one.shut_out)
+    return ToRead(tuple(sorted(waiting, key=lambda one: (one.due is None, one.due, -one.time))))

@@ -1,0 +1,412 @@
+"""Asking members to read a text, signing and approving it, and the record of that (SPEC, Sign-offs)."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import replace
+from datetime import date, datetime
+from functools import partial
+from typing import TypeVar
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.references import split_version
+from pkn_protocol.control.sign_offs import (
+    APPROVED,
+    PLEASE_READ,
+    READ,
+    REQUEST_ENDED,
+    AskRequest,
+    ChangesSince,
+    Exported,
+    ProofRequest,
+    RemindRequest,
+    RequestChoice,
+    SignOffRecord,
+    SignOffWritten,
+    SignRequest,
+    SinceRequest,
+    ToRead,
+)
+from pkn_protocol.records import limits
+from pkn_protocol.records.cbor import CidLink, Value
+from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
+from pkn_protocol.records.model import Comment
+from pkn_protocol.sign_offs.marks import MOST_ANSWERS, WORDS, Request, calendar_day
+from pkn_protocol.text.differences import unified_diff
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.library.contents.reader import ContentReader
+from pknd.library.editing.restating import restated
+from pknd.library.links.mentions import without_petnames
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.references import find_item
+from pknd.library.remarks.seen_readers import check_readers
+from pknd.library.remarks.service import check_secret, checked_text
+from pknd.library.remarks.verdicts import base_of_mark, origins_of
+from pknd.library.sign_offs.exports import proof_of, signed_versions, table_of
+from pknd.library.sign_offs.ledger import Ledger, to_read
+from pknd.library.versions.editors import may_edit
+from pknd.library.versions.item_text import current_text, held_versions
+from pknd.library.versions.shown_text import fetch_versions
+from pknd.library.versions.texts import compared
+from pknd.social.trust.references import find_person
+from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.records.drops import dropped_versions
+
+_T = TypeVar("_T")
+_FETCH_SECONDS = 30.0
+_NOTE_CHARS = 1_000
+"""A note stands above the page and in the inbox."""
+_CAUSES = (Topic.REMARKS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE)
+
+
+@value_class
+class _Mark:
+    """A sign-off that is yet to be signed."""
+
+    mark: str
+    base: tuple[Cid, ...]
+    text: str
+    fields: dict[str, Value]
+    people: tuple[AuthorId, ...] = ()
+
+
+class SignOffs:
+    def __init__(
+        self,
+        env: Environment,
+        publisher: Publisher,
+        contents: ContentReader,
+        clock_warning: Callable[[], str | None],
+    ) -> None:
+        self._env = env
+        self._publisher = publisher
+        self._contents = contents
+        self._clock_warning = clock_warning
+        self._to_read = -1, ToRead()
+        # A double click must find the first click's record.
+        self._writing = asyncio.Lock()
+
+    async def to_read(self) -> ToRead:
+        """List the requests for the inbox. Every view counts them, so they are read only after a change."""
+        store = self._env.store
+        if self._to_read[0] != (count := store.changes.count(*_CAUSES)):
+            self._to_read = count, await store.read(partial(to_read, view=self._publisher.people))
+        return self._to_read[1]
+
+    async def record(self, ref: str, choice: RequestChoice) -> SignOffRecord:
+        return await self._read(ref, lambda ledger: ledger.record(choice.request))
+
+    async def table(self, ref: str, choice: RequestChoice) -> Exported:
+        return await self._read(ref, lambda ledger: table_of(ledger.record(choice.request), ledger))
+
+    async def proof(self, ref: str, wanted: ProofRequest) -> Exported:
+        """Export the signatures on one text. `ITEM@3` chooses it too."""
+        named = set((wanted.version or "").split())
+        if not named:
+            named = set(map(cid_text, await self._read(ref, lambda ledger: _named_version(ledger, ref))))
+        versions = await self._read(ref, lambda ledger: signed_versions(ledger, named))
+        for one in versions:
+            if getattr(one.record.body, "payload", None):
+                await self._contents.need(one, _FETCH_SECONDS)
+        return await self._read(ref, lambda ledger: proof_of(self._env, ledger, versions))
+
+    async def changes(self, ref: str, wanted: SinceRequest) -> ChangesSince:
+        """Compare the present text with the one that the user signed or confirmed, or the approved one."""
+        store = self._env.store
+        standing, state = await self._read(ref, lambda ledger: (ledger.standing(), ledger.state))
+        if (signature := standing.approval if wanted.approved else standing.own) is None:
+            nothing = "no admin has approved it" if wanted.approved else "you have not signed or confirmed it"
+            raise DomainError(ErrorCode.CONFLICT, nothing)
+        texts = []
+        for ids in (list(map(parse_cid, signature.text.versions)), state.wording.merged):
+            held = await store.read(partial(held_versions, ids=ids))
+            is_whole = len(held) == len(ids) and all(one.record.item_id == state.item for one in held)
+            text = await fetch_versions(store, self._contents, held, _FETCH_SECONDS) if is_whole else None
+            if text is None:
+                raise DomainError(ErrorCode.NO_PAYLOAD, "a version is no text, or is not on this machine")
+            texts.append(text.text)
+        diff = await compared(partial(unified_diff, texts[0], texts[1], (signature.text.words, "now")))
+        return ChangesSince(cid_text(state.item), signature, diff)
+
+    async def sign(self, ref: str, request: SignRequest) -> SignOffWritten:
+        """Sign that the user has read a text, which answers the requests for it or for an earlier one."""
+
+        def plan(ledger: Ledger) -> _Mark | Cid:
+            base = _base(ledger, ref, request.shown)
+            waiting = [one for one in ledger.open_requests if ledger.waits(one)]
+            answers: list[Value] = [CidLink(one.name) for one in waiting if _answers(ledger, base, one)]
+            same = [one for one in ledger.own_reads if set(one.base) == set(base)]
+            if same and not answers:
+                return same[-1].record.id
+            return _Mark(READ, base, WORDS[READ], {"answers": answers[:MOST_ANSWERS]} if answers else {})
+
+        async with self._writing:
+            written = await self._write(ref, READ, await self._read(ref, plan))
+        if await self._read(ref, lambda ledger: any(map(ledger.waits, ledger.open_requests))):
+            warning = "you are asked to read a later version, so the request stays in your inbox"
+            return replace(written, warnings=(*written.warnings, warning))
+        return written
+
+    async def approve(self, ref: str, request: SignRequest) -> SignOffWritten:
+        def check(ledger: Ledger) -> tuple[Cid, ...]:
+            base = self._settled(ledger, _base(ledger, ref, request.shown))
+            if not ledger.is_admin:
+                raise DomainError(ErrorCode.NOT_YOURS, "only an admin can approve a version")
+            return base
+
+        def plan(ledger: Ledger) -> _Mark | Cid:
+            text = origins_of(ledger.db, base)
+            own = (one for one in ledger.approvals if one.record.author == ledger.view.me)
+            same = next((one.record.id for one in own if origins_of(ledger.db, one.base) == text), None)
+            return same or _Mark(APPROVED, base, WORDS[APPROVED], {})
+
+        async with self._writing:
+            base = await self._as_one(ref, await self._read(ref, check))
+            return await self._write(ref, APPROVED, await self._read(ref, plan))
+
+    async def ask(self, ref: str, request: AskRequest) -> SignOffWritten:
+        """Ask members to read the present text."""
+        due, note = self._checked_day(request.due), self._checked_note(request.note)
+
+        def check(ledger: Ledger) -> tuple[tuple[Cid, ...], tuple[AuthorId, ...]]:
+            base = self._settled(ledger, _base(ledger, ref, request.shown))
+            if not ledger.may_ask:
+                raise DomainError(ErrorCode.NOT_YOURS, "only writers and admins can ask others to read")
+            if not ledger.text(base).is_current:
+                raise DomainError(ErrorCode.CONFLICT, "this is not the present text", "read that, and ask then")
+            check_secret(note, ledger.state.circle or "")
+            return base, _members(ledger, request.people)
+
+        def plan(ledger: Ledger) -> tuple[_Mark | Cid, Cid | None, list[Request]]:
+            covered = [
+                one
+                for one in ledger.open_requests
+                if (one.first.asker == ledger.view.me or (request.again and ledger.is_admin))
+                and (not people or set(one.newest.people or [None]) <= set(people))
+            ]
+            same = next((one for one in covered if ledger.text(one.first.base).is_current), None)
+            if same is None or request.again:
+                return _asking(ledger, base, people, due, note), None, covered
+            said, newest = (people, due or same.newest.due, note or same.newest.note), same.newest
+            if (set(people), *said[1:]) == (set(newest.people), newest.due, newest.note):
+                return newest.record.id, same.name, []
+            return _asking(ledger, same.first.base, *said, repeats=same), same.name, []
+
+        async with self._writing:
+            base, people = await self._read(ref, check)
+            base = await self._as_one(ref, base)
+            mark, name, ended = await self._read(ref, plan)
+            written = await self._write(ref, PLEASE_READ, mark)
+            for one in ended:
+                await self._write(ref, REQUEST_ENDED, _ending(one))
+        return await self._with_people(written, name or parse_cid(written.id), ())
+
+    async def remind(self, ref: str, wanted: RemindRequest) -> SignOffWritten:
+        """Repeat a request, which also brings it to members who have joined without the past."""
+
+        def plan(ledger: Ledger) -> tuple[_Mark, Request, tuple[AuthorId, ...], bool]:
+            request, people = _open_request(ledger, wanted.request), _members(ledger, wanted.people)
+            missing = ledger.asked(request) - ledger.answers(request).keys()
+            if others := set(people) - missing:
+                message = f"the request does not wait for {ledger.view.listed(others)}"
+                raise DomainError(ErrorCode.CONFLICT, message)
+            if not missing:
+                raise DomainError(ErrorCode.CONFLICT, "everybody has signed")
+            newest = request.newest
+            mark = _asking(ledger, request.first.base, newest.people, newest.due, newest.note, repeats=request)
+            mark.fields["reminds"] = list(people) or True
+            return mark, request, people, wanted.share and bool(ledger.without_text(people or missing))
+
+        async with self._writing:
+            mark, request, people, must_share = await self._read(ref, plan)
+            if must_share and await self._restate(ref) is None:
+                raise DomainError(
+                    ErrorCode.CONFLICT,
+                    "this machine cannot publish it again for the members who joined without the past",
+                    "have its owner save a new version, and remind then",
+                )
+            written = await self._write(ref, PLEASE_READ, mark)
+        return await self._with_people(written, request.name, people)
+
+    async def end(self, ref: str, choice: RequestChoice) -> SignOffWritten:
+        """End a request. Its signatures stay on record."""
+        async with self._writing:
+            mark = await self._read(ref, lambda ledger: _ending(_open_request(ledger, choice.request)))
+            return await self._write(ref, REQUEST_ENDED, mark)
+
+    async def _read(self, ref: str, work: Callable[[Ledger], _T]) -> _T:
+        view = self._publisher.people
+
+        def read(db: sqlite3.Connection) -> _T:
+            return work(Ledger(db, view, find_item(db, ref).record.item_id))
+
+        return await self._env.store.read(read)
+
+    async def _write(self, ref: str, kind: str, mark: _Mark | Cid) -> SignOffWritten:
+        """Sign a mark, or tell of the earlier record that says the same."""
+
+        def told(ledger: Ledger) -> SignOffWritten:
+            item, title = cid_text(ledger.state.item), ledger.state.wording.title
+            if isinstance(mark, _Mark):
+                return SignOffWritten("", item, title, kind, ledger.text(mark.base))
+            base = getattr(held_versions(ledger.db, [mark])[0].record.body, "base", ())
+            return SignOffWritten(cid_text(mark), item, title, kind, ledger.text(base), unchanged=True)
+
+        written, state = await self._read(ref, lambda ledger: (told(ledger), ledger.state))
+        if not isinstance(mark, _Mark):
+            return written
+        view = self._publisher.people
+        record, _ = await self._publisher.write_record(
+            "comment",
+            Comment(mark.base[0], mark.text, mark.people, mark.base, mark=mark.mark),
+            audience=state.circle,
+            item=state.item,
+            extra=mark.fields | ({"signer": name} if (name := view.names.get(view.me)) else {}),
+        )
+        return replace(written, id=cid_text(record.id), warnings=tuple(filter(None, [self._clock_warning()])))
+
+    async def _with_people(
+        self, written: SignOffWritten, name: Cid, people: Collection[AuthorId]
+    ) -> SignOffWritten:
+        """Add the number of people that a request waits for, and tell of those who cannot open it."""
+
+        def work(ledger: Ledger) -> SignOffWritten:
+            request = next((one for one in ledger.requests if one.name == name), None)
+            if request is None:
+                return written
+            missing = set(people) or ledger.asked(request) - ledger.answers(request).keys()
+            out = ledger.shut_out(request, missing)
+            warning = f"{ledger.view.listed(out)} joined without the past, and cannot read this text"
+            warnings = (*written.warnings, warning) if out else written.warnings
+            return replace(written, people=len(missing), warnings=warnings, shut_out=ledger.people(out))
+
+        return await self._read(written.item, work)
+
+    async def _as_one(self, ref: str, base: tuple[Cid, ...]) -> tuple[Cid, ...]:
+        """Join merged versions, so that all who sign later sign one version with one text."""
+        joined = await self._restate(ref, base) if len(base) > 1 else None
+        return base if joined is None else (joined,)
+
+    async def _restate(self, ref: str, only: Collection[Cid] = ()) -> Cid | None:
+        """Publish the present text as a version, if the user can, and if it is that of the versions `only`."""
+        files, me = self._env.store.files, self._env.keys.author
+        draft = await self._read(
+            ref,
+            lambda ledger: (
+                restated(ledger.db, files, ledger.state, me)
+                if may_edit(ledger.state, ledger.view) and set(only or ledger.present) == set(ledger.present)
+                else None
+            ),
+        )
+        if draft is None:
+            return None
+        [made] = await self._publisher.publish([replace(draft, is_join=True)])
+        return made.record.id
+
+    def _settled(self, ledger: Ledger, base: tuple[Cid, ...]) -> tuple[Cid, ...]:
+        is_merged = len(base) > 1 and set(base) == set(ledger.present)
+        text = current_text(ledger.db, self._env.store.files, ledger.state.item) if is_merged else None
+        if text is not None and text.conflicts:
+            raise DomainError(ErrorCode.CONFLICT, "the text has places with two wordings", "settle them first")
+        return base
+
+    def _checked_day(self, typed: str | None) -> str | None:
+        if not typed:
+            return None
+        if calendar_day(typed) is None:
+            raise DomainError(ErrorCode.BAD_REQUEST, f"{typed!r} is no date", "write it like 2027-03-19")
+        if date.fromisoformat(typed) < datetime.fromtimestamp(self._env.now() / 1000).date():
+            raise DomainError(ErrorCode.BAD_REQUEST, f"the date {typed} has passed", "choose a later one")
+        return typed
+
+    def _checked_note(self, typed: str) -> str:
+        if len(typed) > _NOTE_CHARS:
+            raise DomainError(ErrorCode.TOO_LARGE, f"the note may have {_NOTE_CHARS} characters", "shorten it")
+        note = without_petnames(self._publisher.people, without_comments(typed))
+        return checked_text(note, "note") if note.strip() else ""
+
+
+def _named_version(ledger: Ledger, ref: str) -> list[Cid]:
+    """List the version that a reference names, unless it names the item."""
+    found = find_item(ledger.db, ref).record.id
+    return [found] if split_version(ref)[1] is not None or not ledger.state.is_current(found) else []
+
+
+def _base(ledger: Ledger, ref: str, shown: Sequence[str]) -> tuple[Cid, ...]:
+    """Find the versions that the user signs. Raises DomainError if they cannot be signed."""
+    db, held = ledger.db, find_item(ledger.db, ref)
+    check_readers(db, ledger.view, ledger.state.item, shown)
+    if ledger.circle is None:
+        raise DomainError(ErrorCode.CONFLICT, "only the items of your circles can be signed")
+    if not ledger.is_open:
+        raise DomainError(ErrorCode.CONFLICT, "it is in the trash", "restore it first")
+    named = shown or [cid_text(one) for one in _named_version(ledger, ref) or ledger.present]
+    base = base_of_mark(db, held, held.record.id, READ, named[: limits.REPLACES + 1], ledger.view.me)
+    for one in held_versions(db, base):
+        if getattr(one.record.body, "payload", None) and not is_complete(db, one.rowid):
+            raise DomainError(ErrorCode.NO_PAYLOAD, "its content is not on this machine", "open it first")
+    if len(base) > limits.REPLACES:
+        raise DomainError(ErrorCode.TOO_MANY, f"a text has at most {limits.REPLACES} versions")
+    return base
+
+
+def _answers(ledger: Ledger, base: Collection[Cid], request: Request) -> bool:
+    """Tell whether some versions are the text that a request asks for, or a later one."""
+    db, asked = ledger.db, request.first.base
+    if origins_of(db, base) == origins_of(db, asked):
+        return True
+    is_present = ledger.text(base).is_current
+    if not (numbers := ledger.text(asked).numbers):
+        # The asked version may be on its way, unless it was erased or lies in a past that the user lacks.
+        is_erased = not dropped_versions(db, ledger.state.item).isdisjoint(asked)
+        has_past = ledger.circle is not None and ledger.circle.has_past(ledger.view.me)
+        return is_present and (is_erased or not has_past)
+    is_later = max(ledger.text(base).numbers, default=0) > max(numbers)
+    # A version that was written at the same time as the asked one lacks its changes.
+    return is_later and (is_present or set(asked).isdisjoint(ledger.state.heads))
+
+
+def _members(ledger: Ledger, typed: Sequence[str]) -> tuple[AuthorId, ...]:
+    if len(typed) > limits.MENTIONS:
+        raise DomainError(ErrorCode.TOO_MANY, f"you can name {limits.MENTIONS} people", "or name nobody, for all")
+    people = tuple(dict.fromkeys(find_person(ledger.db, ledger.view, one.removeprefix("@")) for one in typed))
+    if others := set(people) - ledger.members:
+        raise DomainError(ErrorCode.CONFLICT, f"the item's circle does not have {ledger.view.listed(others)}")
+    return people
+
+
+def _open_request(ledger: Ledger, typed: str | None) -> Request:
+    if not ledger.open_requests:
+        raise DomainError(ErrorCode.CONFLICT, "it has no open request to read it")
+    if (request := ledger.chosen(typed, ledger.open_requests)) is None:
+        raise DomainError(ErrorCode.NOT_YOURS, "only the asker and the admins can remind, or end a request")
+    return request
+
+
+def _naming(request: Request) -> dict[str, Value]:
+    return {"request": CidLink(request.name), "asker": request.first.asker}
+
+
+def _ending(request: Request) -> _Mark:
+    return _Mark(REQUEST_ENDED, request.first.base, WORDS[REQUEST_ENDED], _naming(request))
+
+
+def _asking(
+    ledger: Ledger,
+    base: tuple[Cid, ...],
+    people: tuple[AuthorId, ...],
+    due: str | None,
+    note: str,
+    *,
+    repeats: Request | None = None,
+) -> _Mark:
+    names = "".join(f" @{' '.join(ledger.public_name(one).split())[:32]}" for one in people)
+    text = f"{WORDS[PLEASE_READ]}{f' by {due}' if due else ''}.{names}\n\n{note}".strip()
+    fields: dict[str, Value] = {"due": due} if due else {}
+    return _Mark(PLEASE_READ, base, text, fields | (_naming(repeats) if repeats else {}), people)

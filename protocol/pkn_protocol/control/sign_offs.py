@@ -1,0 +1,283 @@
+"""Shapes of sign-offs: requests to read a text, signatures, approvals, and their exports.
+
+Each `time` is the claim of the person who signed, in ms since 1970.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from pkn_protocol.control.routes import NOTHING, Route
+from pkn_protocol.control.summaries import Contributor
+
+PLEASE_READ, REQUEST_ENDED, READ, APPROVED = "please-read", "request-ended", "read", "approved"
+SIGNED, WAITING, SHUT_OUT = "signed", "waiting", "shut-out"
+CLAIMED_TIMES = "Each time is its signer's claim: it comes from the clock of their own machine."
+TABLE_REVEALS = "The table shows the title, and each asked member's name and key, and if and when they signed."
+FILE_REVEALS = (
+    "The file shows this version's text, title, tags, folder and author, the team's name and its founder's "
+    "key, each request with its note, and each signer's name, key, machine name and time. It has no key of "
+    "the team, no other version or page, and no picture or file that the text embeds."
+)
+CHECK_PROVES = (
+    "The check proves that these keys signed this text under these names. Only the exporter vouches that "
+    "each key is that member's, that an approver was an admin, and that no signature is left out. So compare "
+    "the exporter's key with one that you got from them in another way."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class SignedText:
+    """The `versions` that were read as one text. `numbers` is empty if this machine lacks one of them.
+
+    `is_current`: it is the text of the reply, or else the item's present one.
+    """
+
+    versions: tuple[str, ...]
+    numbers: tuple[int, ...]
+    is_current: bool
+
+    @property
+    def words(self) -> str:
+        if len(self.numbers) > 1:
+            return f"versions {' and '.join(map(str, self.numbers))}"
+        return f"version {self.numbers[0]}" if self.numbers else "a version that is not on this machine"
+
+
+@dataclass(frozen=True, slots=True)
+class Signature:
+    """A `mark` on a text: read, approved or still-true. `received` is when it reached this machine."""
+
+    id: str
+    by: Contributor
+    mark: str
+    time: int
+    received: int
+    text: SignedText
+
+
+@dataclass(frozen=True, slots=True)
+class ReadRequest:
+    """A request to read an item. It asks `people`, or without any the whole circle, by the day `due`.
+
+    `waits`: the user is asked, and has not signed. `reminded` is when the user was last reminded.
+    `manages`: the user is the asker or an admin. Only then are `asked`, `signed` and `shut_out` filled in.
+    `shut_out` are the asked members who joined without the past, and cannot open the request or the text.
+    """
+
+    id: str
+    item: str
+    title: str
+    circle: str
+    asker: Contributor
+    time: int
+    text: SignedText
+    people: tuple[Contributor, ...] = ()
+    due: str | None = None
+    note: str = ""
+    ended: int | None = None
+    waits: bool = False
+    reminded: int | None = None
+    manages: bool = False
+    asked: int = 0
+    signed: int = 0
+    shut_out: tuple[Contributor, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Standing:
+    """The sign-offs that concern the reader of an item.
+
+    `requests` are the open ones. `own` is the user's signature or confirmation, and `approval` an admin's:
+    that of the shown text, or else the newest. `has_record`: `sign_offs.RECORD` has something for the user.
+    """
+
+    requests: tuple[ReadRequest, ...] = ()
+    own: Signature | None = None
+    approval: Signature | None = None
+    may_ask: bool = False
+    may_approve: bool = False
+    has_record: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class ToRead:
+    """The requests that wait for the user, and the user's own that a member cannot open. The due come first."""
+
+    requests: tuple[ReadRequest, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Signer:
+    """A person in the record. `state` is signed, waiting or shut-out; releases may add others.
+
+    `name` is theirs in the circle. `earlier` is the last signature of a person who has not signed now.
+    """
+
+    person: Contributor
+    name: str
+    state: str
+    signature: Signature | None = None
+    earlier: Signature | None = None
+    reminded: int | None = None
+    has_left: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class SignOffRecord:
+    """The people who have and have not signed `request`. Without any request, all who have signed.
+
+    `requests` are all that the user manages, newest first. `texts` are those that have signatures.
+    """
+
+    item: str
+    title: str
+    circle: str
+    request: ReadRequest | None
+    signers: tuple[Signer, ...]
+    requests: tuple[ReadRequest, ...]
+    approvals: tuple[Signature, ...]
+    texts: tuple[SignedText, ...]
+
+
+@dataclass(frozen=True, slots=True)
+class AskRequest:
+    """Ask `people`, or the whole circle, to read the present text by the day `due`, as YYYY-MM-DD.
+
+    An open request of the user on the same text is changed, and keeps its signatures. With `again`, or after
+    an edit, a new request takes its place. `shown` is as in `SignRequest`.
+    """
+
+    people: tuple[str, ...] = ()
+    due: str | None = None
+    note: str = ""
+    again: bool = False
+    shown: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class SignRequest:
+    """`shown` are the versions that were read, from the item's `shown`. By default, the present text."""
+
+    shown: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class RemindRequest:
+    """Remind `people`, or all who have not signed. `request` is as in `RequestChoice`.
+
+    `share`: publish the present text again, if a member who joined without the past cannot read it.
+    """
+
+    request: str | None = None
+    people: tuple[str, ...] = ()
+    share: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class RequestChoice:
+    """`request` is the beginning of a request's id. By default it is the newest that the user manages."""
+
+    request: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class SignOffWritten:
+    """The comment that carries a `mark`. `people` counts those who are asked or reminded.
+
+    `unchanged`: the same was said before, so nothing was written. `shut_out` is as in `ReadRequest`.
+    """
+
+    id: str
+    item: str
+    title: str
+    mark: str
+    text: SignedText
+    people: int = 0
+    unchanged: bool = False
+    warnings: tuple[str, ...] = ()
+    shut_out: tuple[Contributor, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class SinceRequest:
+    """`approved`: compare with the approved text, instead of the one that the user signed or confirmed."""
+
+    approved: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class ChangesSince:
+    """A unified diff from the text of a `signature` to the present one."""
+
+    item: str
+    signature: Signature
+    diff: str
+
+
+@dataclass(frozen=True, slots=True)
+class ProofRequest:
+    """`version` is the id of a version, or several with spaces. By default, the last text that was signed."""
+
+    version: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Exported:
+    """A file's `name` and `content`, to be saved as UTF-8 with its line ends. `reveals` says what it shows."""
+
+    name: str
+    content: str
+    reveals: str
+    signatures: int
+    text: SignedText | None = None
+    warnings: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class CheckedMark:
+    """A valid signature in a file. `signer` is the name in it, and `name` the one that the exporter states."""
+
+    mark: str
+    key: str
+    signer: str
+    name: str
+    time: int
+    due: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class CheckedVersion:
+    """A version in a file, with the SHA-256 of its content."""
+
+    id: str
+    title: str
+    author: str
+    time: int
+    size: int
+    sha256: str
+
+
+@dataclass(frozen=True, slots=True)
+class CheckedFile:
+    """A file of signatures that has passed the check. Several `versions` were read as one merged text."""
+
+    circle: str
+    versions: tuple[CheckedVersion, ...]
+    marks: tuple[CheckedMark, ...]
+    exporter: str
+    exporter_name: str
+    exported: int
+
+
+_OF = "/v1/items/{item}/sign-offs"
+RECORD = Route(f"GET {_OF}", RequestChoice, SignOffRecord, "List who has and has not read an item")
+ASK = Route(f"POST {_OF}/requests", AskRequest, SignOffWritten, "Ask members to read", status=201)
+REMIND = Route(f"POST {_OF}/reminders", RemindRequest, SignOffWritten, "Remind members", status=201)
+END_REQUEST = Route(f"POST {_OF}/end", RequestChoice, SignOffWritten, "End a request to read", status=201)
+SIGN = Route(f"POST {_OF}/signatures", SignRequest, SignOffWritten, "Sign as read", status=201)
+APPROVE = Route(f"POST {_OF}/approvals", SignRequest, SignOffWritten, "Approve a version", status=201)
+CHANGES_SINCE = Route(f"GET {_OF}/changes", SinceRequest, ChangesSince, "Show changes since a signature")
+TABLE = Route(f"GET {_OF}/table", RequestChoice, Exported, "Export the record as CSV")
+PROOF = Route(f"GET {_OF}/proof", ProofRequest, Exported, "Export signatures for checking", slow=True)
+TO_READ = Route("GET /v1/to-read", NOTHING, ToRead, "List the requests that wait for the user")
