@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Generator, Sequence
+from datetime import date
 
 from pkn_client.calls import Caller
 from pkn_client.errors import Error
@@ -29,6 +30,18 @@ from pkn_protocol.control.news import (
 from pkn_protocol.control.people import PEERS, Peers
 from pkn_protocol.control.query import DEFAULT_HITS, QUERY, QueryRequest, QueryResult, Scope
 from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest, Remark
+from pkn_protocol.control.sign_offs import (
+    APPROVE,
+    ASK,
+    RECORD,
+    SIGN,
+    TO_READ,
+    AskRequest,
+    ReadRequest,
+    SignOffRecord,
+    SignOffWritten,
+    SignRequest,
+)
 
 
 class Client(Caller):
@@ -74,6 +87,28 @@ class Client(Caller):
     def reopen(self, comment: str, text: str = "") -> Remark:
         """Open a resolved thread again."""
         return self.call(ADD_COMMENT.of(comment), CommentRequest(text, mark=REOPENED))
+    def ask_to_read(
+        self, item: str, *, people: Sequence[str] = (), due: date | str | None = None, note: str = ""
+    ) -> SignOffWritten:
+        """Ask some members, or the item's whole circle, to read its present text by the day `due`."""
+        people = (people,) if isinstance(people, str) else tuple(people)
+        return self.call(ASK.of(item), AskRequest(people, None if due is None else str(due)[:10], note))
+
+    def to_read(self) -> tuple[ReadRequest, ...]:
+        """List the requests that wait for the user's signature."""
+        return tuple(one for one in self.call(TO_READ).requests if one.waits)
+
+    def sign(self, item: str, *, shown: Sequence[str] = ()) -> SignOffWritten:
+        """Sign "I have read this". `shown` is that of the `ItemDetail` that was read."""
+        return self.call(SIGN.of(item), SignRequest(tuple(shown)))
+
+    def approve(self, item: str, *, shown: Sequence[str] = ()) -> SignOffWritten:
+        """Approve a version, as an admin."""
+        return self.call(APPROVE.of(item), SignRequest(tuple(shown)))
+
+    def signatures(self, item: str) -> SignOffRecord:
+        """List who has and has not signed, as the asker or an admin."""
+        return self.call(RECORD.of(item))
 
     def peers(self) -> Peers:
         """List the known devices."""

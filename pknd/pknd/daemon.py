@@ -101,6 +101,7 @@ class Daemon:
             live=library.live,
             readers=library.readers,
             remarks=library.remarks,
+            sign_offs=library.sign_offs,
             work=transfer.work,
             folders=transfer.folders,
             exports=transfer.exports,

@@ -22,6 +22,7 @@ from pkn_cli.output.unshown import unshown_lines
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.items import ITEM, ShowOptions, Version
 from pkn_protocol.control.pages import CHANGES, Comparison
+from pkn_protocol.control.sign_offs import CHANGES_SINCE, SinceRequest
 
 
 @command(
@@ -32,12 +33,19 @@ from pkn_protocol.control.pages import CHANGES, Comparison
 @click.argument("item")
 @click.argument("before", metavar="[A", required=False)
 @click.argument("after", metavar="[B]]", required=False)
-def diff(app: App, item: str, before: str | None, after: str | None) -> None:
+@click.option("--signed", is_flag=True, help="Show the changes since you signed or confirmed it.")
+@click.option("--approved", is_flag=True, help="Show the changes since an admin approved it.")
+def diff(app: App, item: str, before: str | None, after: str | None, signed: bool, approved: bool) -> None:
     """Show the changes between two versions.
 
     A and B are version numbers or references from pkn history. Without B the command compares A with the
     current version. Without both it shows the last change. For a suggestion it shows the suggested change.
     """
+    if signed or approved:
+        if before or (signed and approved):
+            raise click.UsageError("give only one of A, --signed and --approved")
+        _since(app, item, approved=approved)
+        return
     try:
         with StatusLine("fetching", enabled=not app.json):
             changes = app.answer(CHANGES.of(item), Comparison(before=before, after=after))
@@ -65,6 +73,14 @@ def diff(app: App, item: str, before: str | None, after: str | None) -> None:
     with suppress(Failure):
         for line in unshown_lines(app.client.call(ITEM.of(changes.item), ShowOptions(fetch=False))):
             app.note(line)
+
+
+def _since(app: App, item: str, *, approved: bool) -> None:
+    with StatusLine("fetching", enabled=not app.json):
+        changes = app.answer(CHANGES_SINCE.of(item), SinceRequest(approved))
+    print_lines([f"{bold(changes.signature.text.words)} → the present text", *diff_lines(changes.diff)])
+    if not changes.diff:
+        app.note("the text is the same")
 
 
 def _called(version: Version) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -18,7 +19,11 @@ from pkn_cli.feed_choice import choice_of, choice_options
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.paths import short_path
+from pkn_cli.output.progress import StatusLine
+from pkn_cli.saving import save
 from pkn_cli.work import run_work
+from pkn_protocol.control import sign_offs
+from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.exporting import (
     EXPORT_BUNDLE,
     EXPORT_MARKDOWN,
@@ -177,6 +182,43 @@ def export_feed(app: App, file: str, base: str, **chosen: Any) -> None:
         app.note(f"the content of '{title}' is missing: no connected machine has it")
 
 
+@command(
+    "signatures",
+    prints="the file's name and its number of signatures, and what the file reveals.",
+    examples=[
+        "pkn export signatures h2kq7xmv3a read.csv",
+        "pkn export signatures h2kq7xmv3a@3 signatures.jsonl",
+    ],
+)
+@click.argument("item")
+@click.argument("file", type=click.Path())
+@click.option("--request", metavar="REF", help="For a table: this request instead of the newest.")
+def export_signatures(app: App, item: str, file: str, request: str | None) -> None:
+    """Export who has read an item, as its asker or an admin.
+
+    A FILE that ends in .csv is a table for a spreadsheet, with those who have not signed too.
+
+    Any other FILE has one version's text and its signatures: the last version that was signed, or ITEM@3.
+    pkn verify FILE checks it on any machine, with no daemon and no key of the circle.
+    """
+    is_table = file.lower().endswith(".csv")
+    if request and not is_table:
+        raise click.UsageError("--request needs a FILE that ends in .csv")
+    with StatusLine("exporting", enabled=not app.json):
+        if is_table:
+            made = app.client.call(sign_offs.TABLE.of(item), sign_offs.RequestChoice(request))
+        else:
+            made = app.client.call(sign_offs.PROOF.of(item))
+    save(file, [made.content.encode()])
+    if app.json:
+        app.print_json(to_json(replace(made, name=file, content="")))
+        return
+    text = "" if made.text is None else f" on {made.text.words}"
+    app.say(f"{harmless(file)}  {count(made.signatures, 'signature')}{text}")
+    for note in (*(f"pkn: {one}" for one in made.warnings), made.reveals, sign_offs.CLAIMED_TIMES):
+        app.note(note)
+
+
 def _export_folder(
     app: App,
     route: Work[Any, ExportSummary],
@@ -235,5 +277,5 @@ def _name(app: App, files: Sequence[FileNote]) -> None:
         app.note(f"pkn: and {len(files) - _MOST_SAID} more like this")
 
 
-for _subcommand in (export_markdown, export_site, export_bundle, export_feed):
+for _subcommand in (export_markdown, export_site, export_bundle, export_feed, export_signatures):
     export.add_command(_subcommand)

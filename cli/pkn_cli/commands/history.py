@@ -12,11 +12,13 @@ from pkn_cli.output.amounts import count, moment, size
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import author_name, item_ref, name_of, version_ref
+from pkn_cli.output.sign_offs import print_record
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask, columns
 from pkn_protocol.control.items import HISTORY, MOST_PAGES, PAGE_LENGTH, HistoryOptions
 from pkn_protocol.control.pages import DROP_HISTORY
 from pkn_protocol.control.references import VERSION_MARK
+from pkn_protocol.control.sign_offs import RECORD, RequestChoice
 
 _HIDDEN = {
     "stranger": "hidden: by a stranger",
@@ -28,15 +30,23 @@ _HIDDEN = {
 @command(
     "history",
     prints="a table of versions, newest first: reference, number, time, author, title, size and state.",
-    examples=["pkn history h2kq7xmv3a", "pkn history h2kq7xmv3a --drop-old"],
+    examples=[
+        "pkn history h2kq7xmv3a",
+        "pkn history h2kq7xmv3a --signed",
+        "pkn history h2kq7xmv3a --drop-old",
+    ],
 )
 @click.argument("item")
 @click.option(
     "--page", type=click.IntRange(0, MOST_PAGES), metavar="N", help="List the Nth 50 versions; 0 lists all."
 )
+@click.option("--signed", is_flag=True, help="List who has and has not signed it as read.")
+@click.option("--request", metavar="REF", help="With --signed: for this request instead of the newest.")
 @click.option("--drop-old", is_flag=True, help="Delete your old versions, here and for all readers.")
 @options.yes("Do not ask before dropping.")
-def history(app: App, item: str, page: int | None, drop_old: bool, yes: bool) -> None:
+def history(
+    app: App, item: str, page: int | None, signed: bool, request: str | None, drop_old: bool, yes: bool
+) -> None:
     """List the versions of an item.
 
     ITEM@3 means version 3 in pkn show, get, diff and edit. So does its reference in the first column. The
@@ -48,6 +58,11 @@ def history(app: App, item: str, page: int | None, drop_old: bool, yes: bool) ->
     All readers of an item can read its old versions, until you drop them. That cannot be undone. The current
     text, links, comments and other people's versions stay.
     """
+    if signed or request:
+        if drop_old:
+            raise click.UsageError("--signed and --drop-old cannot be used together")
+        print_record(app, app.answer(RECORD.of(item), RequestChoice(request)))
+        return
     if drop_old:
         _drop_old(app, item, ask=not yes and can_ask())
         return

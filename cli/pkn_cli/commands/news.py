@@ -20,6 +20,7 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import id_of
 from pkn_cli.output.news import print_news
 from pkn_cli.output.references import claimed_name, key_ref
+from pkn_cli.output.sign_offs import print_to_read
 from pkn_cli.output.tables import line_number
 from pkn_protocol.control.news import (
     DEFAULT_LINES,
@@ -100,7 +101,10 @@ def news(
     elif history:
         app.note("the history is empty")
     else:
-        app.note("nothing new" + ("" if found.looked is None else f"; you looked {ago(found.looked)}"))
+        app.note(
+            f"nothing {'else ' * bool(found.to_read)}new"
+            + ("" if found.looked is None else f"; you looked {ago(found.looked)}")
+        )
         if not peek:
             _mark_seen(app, found, circle)
 
@@ -125,6 +129,7 @@ def _follow(app: App, wanted: NewsFilter, *, peek: bool, ready: bool) -> None:
 
 
 def _print(app: App, found: News, *, following: bool) -> None:
+    print_to_read(app, found.to_read)
     for friend in found.joined:
         name = harmless(friend.name) or key_ref(friend.id)
         event = (

@@ -2,30 +2,41 @@
 
 from __future__ import annotations
 
+import os
+import sys
+from pathlib import Path
+
 import click
 
 from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.failures import AlreadyTold
-from pkn_cli.output.amounts import count
+from pkn_cli.failures import AlreadyTold, as_failures, no_file
+from pkn_cli.output.amounts import count, moment
+from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
+from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import clip
 from pkn_cli.work import run_work
+from pkn_protocol.control.codec import to_json
+from pkn_protocol.control.sign_offs import APPROVED, CHECK_PROVES, CLAIMED_TIMES, READ, CheckedMark
 from pkn_protocol.control.work import VERIFY, BadThing, VerifyRequest, VerifySummary
 
 _TITLE_COLUMNS = 30
+_START_BYTES = 64
+_ACTS = {READ: "read it", APPROVED: "approved"}
 
 
 @command(
     "verify",
     prints="how many records and contents were checked, and a table of problems.",
-    examples=["pkn verify", "pkn verify h2kq7xmv3a"],
+    examples=["pkn verify", "pkn verify h2kq7xmv3a", "pkn verify signatures.jsonl"],
 )
-@click.argument("item", required=False)
-def verify(app: App, item: str | None) -> None:
+@click.argument("item", metavar="[ITEM|FILE]", required=False)
+@click.option("--text", is_flag=True, help="Print the signed content of FILE instead of its signatures.")
+def verify(app: App, item: str | None, text: bool) -> None:
     """Check signatures and contents.
 
     Without ITEM the command checks everything on this machine, including large files outside the home. Exit
@@ -33,7 +44,15 @@ def verify(app: App, item: str | None) -> None:
 
     The earlier content of a large file is gone once the file has changed. The command reports that, but does
     not count it as a problem.
+
+    FILE is from pkn export signatures. Its check needs no daemon, no home and no key, and names the line
+    that was changed.
     """
+    if item is not None and (text or _is_file_of_signatures(item)):
+        _verify_file(app, item, text=text)
+        return
+    if text:
+        raise click.UsageError("--text needs a FILE")
     reply = run_work(app, VERIFY, VerifyRequest(item), "verifying")
     summary = read(VerifySummary, reply)
     if app.json:
@@ -53,6 +72,53 @@ def verify(app: App, item: str | None) -> None:
     if summary.bad:
         number = len(summary.bad)
         raise AlreadyTold(f"{count(number, 'problem')} found")
+
+
+def _is_file_of_signatures(typed: str) -> bool:
+    """Tell a file from an item. An item's title may be the name of another file in the folder."""
+    if not os.path.isfile(typed):  # noqa: PTH113 - a long title is no error
+        return typed.endswith(".jsonl")
+    with Path(typed).open("rb") as file:
+        start = file.read(_START_BYTES)
+    # Either sign is enough, so a changed byte hides neither.
+    return typed.endswith(".jsonl") or b"pkn signatures" in start or b'{"version": "' in start
+
+
+def _verify_file(app: App, path: str, *, text: bool) -> None:
+    # Only this use of the command pays for loading the cryptography.
+    from pkn_client.signatures import check_signatures
+
+    if not Path(path).is_file():
+        raise no_file(path)
+    with as_failures(), StatusLine("verifying", enabled=not app.json):
+        found, contents = check_signatures(path)
+    if app.json:
+        app.print_json(to_json(found))
+        return
+    for version, content in zip(found.versions, contents, strict=True):
+        said = f"{title_of(version.title)}, version {item_ref(version.id)} of {moment(version.time)}"
+        if not text:
+            app.say(f"{said}, in {harmless(found.circle)}; its content has the SHA-256 {version.sha256}")
+            continue
+        app.note(said)
+        shown = harmless(content.decode(errors="replace"), lines=True) if sys.stdout.isatty() else content
+        click.echo(shown, nl=False)
+    if len(found.versions) > 1:
+        app.note("These versions were written at the same time. The signers saw them merged into one text.")
+    if text:
+        return
+    rows = [[_signer(one), _ACTS.get(one.mark, "asked"), moment(one.time), one.key] for one in found.marks]
+    print_table(["name", "has", "when", "key"], rows, flexible=0)
+    signatures = count(sum(one.mark in _ACTS for one in found.marks), "signature")
+    exporter = f"{harmless(found.exporter_name)} ({found.exporter})"
+    app.advise(f"The file is intact, with {signatures}. {exporter} exported it, {moment(found.exported)}.")
+    app.note(f"{CLAIMED_TIMES} {CHECK_PROVES}")
+
+
+def _signer(one: CheckedMark) -> str:
+    """Show the name in a signature, and the circle's name for its key if that is another."""
+    is_same = one.name in ("", one.signer)
+    return harmless(one.signer if is_same else f"{one.name} (signed as '{one.signer}')")
 
 
 def _problem(bad: BadThing) -> str:

@@ -21,6 +21,7 @@ from pkn_cli.output.references import (
     place_of_item,
     version_ref,
 )
+from pkn_cli.output.sign_offs import standing_lines
 from pkn_cli.output.tables import field_lines
 from pkn_cli.output.terminal import accent, bold, clip, columns, dim, display_width
 from pkn_cli.output.texts import text_lines
@@ -116,6 +117,8 @@ def _about(item: ItemDetail) -> Iterator[str]:
     yield from map(dim, others)
     for verdict in item.verdicts:
         yield from _wrapped(verdict_words(verdict) + (f" · {item_ref(verdict.id)}" if verdict.own else ""))
+    for line in standing_lines(item):
+        yield from _wrapped(line)
     if item.url:
         yield harmless(item.url)
     heads = ", ".join(map(item_ref, item.heads))

@@ -54,6 +54,7 @@ from pknd.library.reading.shelf import Shelf
 from pknd.library.remarks.service import Remarks
 from pknd.library.search.discovering import Discovering
 from pknd.library.search.service import Queries
+from pknd.library.sign_offs.service import SignOffs
 from pknd.library.sources.duplicates import DuplicateItems
 from pknd.network.devices.inviting import DeviceInvitations
 from pknd.network.invitations.accepting import Joins
@@ -204,6 +205,7 @@ class Services:
     live: Live
     readers: ItemReaders
     remarks: Remarks
+    sign_offs: SignOffs
     work: WorkService
     folders: FoldersService
     exports: ExportService

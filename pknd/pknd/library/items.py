@@ -73,6 +73,7 @@ from pknd.library.remarks.comment_pages import page_with
 from pknd.library.remarks.service import Remarks
 from pknd.library.remarks.verdicts import unconfirmed
 from pknd.library.remarks.views import comments_of, with_marks
+from pknd.library.sign_offs.ledger import standing_of
 from pknd.library.sources.files import file_of, note_on_edit
 from pknd.library.sources.publish import Unchanged, prepare
 from pknd.library.versions.author_view import own_payload, with_hidden
@@ -401,6 +402,9 @@ class Items:
             return replace(
                 detail,
                 related=self._similar(db, held) if related else (),
+                sign_offs=standing_of(
+                    db, view, held.record.item_id, joined.ids if joined else [held.record.id]
+                ),
                 source_file=None if path is None else shown_path(path),
             )
 

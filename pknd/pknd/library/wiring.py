@@ -35,6 +35,7 @@ from pknd.library.search.reading import TextReader
 from pknd.library.search.responder import Responder
 from pknd.library.search.service import Queries
 from pknd.library.search.shared_items import SharedItems
+from pknd.library.sign_offs.service import SignOffs
 from pknd.library.sources.duplicates import DuplicateItems
 from pknd.network.channel.peer_connection import PeerConnection
 from pknd.network.handlers import PeerHandlers
@@ -85,7 +86,7 @@ class LibraryWing:
         self.queries = Queries(env, config, people, channel, sync, fetcher, holders, meaning)
         self.discovering = discovering = Discovering(env, config, people, holders, meaning)
         self.gatherer = gatherer = Gatherer(env, config, people, holders, discovering.may_know)
-        self.news = NewsFeed(env, config, people, gatherer, holders)
+        self.news = NewsFeed(env, config, people, gatherer, holders, lambda: self.sign_offs.to_read())
         self.watching = Watching(env, people)
         self.identity = Identity(env, storage.home.keys, publisher, people)
         quotes = Quotes(lambda versions: self.items.show_versions(versions, timeout_s=_QUOTE_FETCH_SECONDS))
@@ -110,6 +111,7 @@ class LibraryWing:
         self.peer_handlers = PeerHandlers(
             env, people, network, responder.answer, responder.forwarder.passed_on, self.shared.met, self.live
         )
+        self.sign_offs = SignOffs(env, publisher, items.contents, network.clocks.warning)
         self.readers = ItemReaders(env, publisher, items)
         self.repeated_audience_changes = repeated = RepeatedAudienceChanges(env, self.readers)
         sync.received.add(self._fetch_shared)

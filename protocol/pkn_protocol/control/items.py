@@ -9,6 +9,7 @@ from pkn_protocol.control.comments import Comment as Comment
 from pkn_protocol.control.comments import Mention
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.routes import Route, between
+from pkn_protocol.control.sign_offs import Standing
 from pkn_protocol.control.summaries import Contributor as Contributor
 from pkn_protocol.control.summaries import ParentNote
 from pkn_protocol.control.verdicts import Verdict
@@ -358,6 +359,8 @@ class ItemDetail:
     """The comments of all pages."""
     backlink_count: int = 0
     """The backlinks of all pages."""
+    sign_offs: Standing | None = None
+    """Requests to read it, the user's signature, and its approval."""
 
     def for_editor(self) -> ItemDetail:
         if (waiting := self.waiting) is None:

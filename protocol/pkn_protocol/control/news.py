@@ -8,6 +8,7 @@ from enum import StrEnum
 from pkn_protocol.control.items import Comment, ShareBy
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.routes import NOTHING, Route, Stream, between
+from pkn_protocol.control.sign_offs import ReadRequest
 from pkn_protocol.control.stream import StreamEvent
 from pkn_protocol.control.summaries import Contributor, ItemSummary
 from pkn_protocol.control.verdicts import mark_note
@@ -228,6 +229,8 @@ class News:
     members: tuple[MemberChange, ...] = ()
     refused: tuple[RefusedRemoval, ...] = ()
     roles: tuple[RoleChange, ...] = ()
+    to_read: tuple[ReadRequest, ...] = ()
+    """As in `sign_offs.ToRead`. They stay until the user signs, also when the news are marked as seen."""
 
     @property
     def has_people(self) -> bool:

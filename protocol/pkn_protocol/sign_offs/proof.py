@@ -77,11 +77,6 @@ def sealed_proof(
     return b"".join((*written, seal, _line({"signature": _text(key.sign(_DOMAIN + seal))})))
 
 
-def looks_like_proof(start: bytes) -> bool:
-    """Recognize the file by its first bytes, even if one of them was changed."""
-    return FORMAT.encode() in start or b'{"version": "' in start
-
-
 def check_proof(data: bytes) -> Proven:
     """Check a file of signatures. Raises BadProof with the first line that is wrong."""
     *lines, rest = data.split(b"\n")
@@ -201,7 +196,9 @@ def _checked_version(number: int, version: Record, fields: Mapping[str, Any]) ->
     if not fits or {"text", "content"} <= fields.keys():
         raise BadProof(number, "the text is not the one that its author signed")
     digest, author = sha256(content).hexdigest(), did_key(version.author)
-    return CheckedVersion(cid_text(version.id), item.title, author, version.time, len(content), digest), content
+    return CheckedVersion(
+        cid_text(version.id), item.title, author, version.time, len(content), digest
+    ), content
 
 
 @contextmanager

@@ -30,6 +30,7 @@ from pkn_protocol.control import (
     remarks,
     review,
     roles,
+    sign_offs,
     status,
     summaries,
     work,
@@ -68,7 +69,7 @@ class EditBases:
 
 def bind_all(router: Router, services: Services) -> None:
     """Bind every route of the control API."""
-    for part in (_daemon, _items, _finding, _transfer, _people, _network):
+    for part in (_daemon, _items, _signing, _finding, _transfer, _people, _network):
         part(router, services)
 
 
@@ -174,6 +175,20 @@ def _items(router: Router, to: Services) -> None:
     bind(remarks.UNRATE, lambda ref: to.remarks.rate(ref, None))
     bind(remarks.TAG, to.remarks.tag)
     bind(remarks.SHARE, to.remarks.share)
+
+
+def _signing(router: Router, to: Services) -> None:
+    bind = router.bind
+    bind(sign_offs.TO_READ, to.sign_offs.to_read)
+    bind(sign_offs.RECORD, to.sign_offs.record)
+    bind(sign_offs.ASK, to.sign_offs.ask)
+    bind(sign_offs.REMIND, to.sign_offs.remind)
+    bind(sign_offs.END_REQUEST, to.sign_offs.end)
+    bind(sign_offs.SIGN, to.sign_offs.sign)
+    bind(sign_offs.APPROVE, to.sign_offs.approve)
+    bind(sign_offs.CHANGES_SINCE, to.sign_offs.changes)
+    bind(sign_offs.TABLE, to.sign_offs.table)
+    bind(sign_offs.PROOF, to.sign_offs.proof)
 
 
 def _finding(router: Router, to: Services) -> None:

@@ -8,6 +8,7 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 
 from pkn_protocol.control.news import MOST_LINES, NewsLine
+from pkn_protocol.control.sign_offs import ReadRequest
 from pknd.faces.web.events import send_changes
 from pknd.faces.web.face import COOKIE, FACE, UNREAD, digest, number
 from pknd.faces.web.words import entry, worded
@@ -25,7 +26,7 @@ def routes() -> list[web.RouteDef]:
 async def counted(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Count the unread entries for the menu of a whole view."""
     if COOKIE in request and _is_navigation(request):
-        request[UNREAD] = await request.app[FACE].services.news.unread()
+        request[UNREAD] = await _count(request)
     return await handler(request)
 
 
@@ -33,7 +34,12 @@ async def read_entries(request: web.Request, item: str) -> None:
     """Mark the news about an item as read."""
     news = request.app[FACE].services.news
     if is_read(request) and await news.opened(item):
-        request[UNREAD] = await news.unread()
+        request[UNREAD] = await _count(request)
+
+
+async def _count(request: web.Request) -> int:
+    news = request.app[FACE].services.news
+    return await news.unread() + len(await news.to_read())
 
 
 def is_read(request: web.Request) -> bool:
@@ -63,14 +69,15 @@ async def _inbox(request: web.Request) -> web.StreamResponse:
         upto=news.upto,
         earlier=await feed.news(limit=shown, bundled=not every, seen=True),
         every=every,
-        digest=digest((news.upto, news.total)),
+        to_read=news.to_read,
+        digest=digest((news.upto, news.total, news.to_read)),
     )
 
 
 async def _events(request: web.Request) -> web.StreamResponse:
     async def current() -> str:
         news = await request.app[FACE].services.news.news(limit=MOST_LINES, bundled=True)
-        return digest((news.upto, news.total))
+        return digest((news.upto, news.total, news.to_read))
 
     return await send_changes(request, current)
 
@@ -82,12 +89,26 @@ async def _unread(request: web.Request) -> web.StreamResponse:
     async def current() -> str:
         unread = await face.services.news.unread()
         lines = await face.services.news.personal(limit=_NOTICES, bundled=True) if unread else ()
-        notices = [_notice(line) for line in lines]
+        to_read = await face.services.news.to_read()
+        notices = [_request_notice(one) for one in to_read[:_NOTICES] if one.shut_out or not one.asker.own]
+        notices += map(_notice, lines)
+        unread += len(to_read)
         return json.dumps(
             {"commits": face.changes.count(Topic.COMMITS), "unread": unread, "notices": notices}
         )
 
     return await send_changes(request, current)
+
+
+def _request_notice(one: ReadRequest) -> dict[str, str]:
+    act = "reminds" if one.reminded else "asks"
+    title = f"{one.asker.author_name} {act} you to read" if not one.shut_out else "A new member cannot open"
+    return {
+        "tag": digest((one.id, one.reminded, one.shut_out)),
+        "title": f"{title} {one.title}",
+        "body": one.note[:_NOTICE_CHARS],
+        "address": f"/items/{one.item}" + ("/signed" if one.shut_out else ""),
+    }
 
 
 def _notice(line: NewsLine) -> dict[str, str]:

@@ -149,7 +149,7 @@ def _digests(item: ItemDetail) -> tuple[str, str, str]:
     """Digest the links, the comments and the rest of what a view shows."""
     return (
         digest(" ".join(f"{href} {target}" for href, target in item.targets.items())),
-        digest((item.comments, item.comment_count, item.verdicts)),
+        digest((item.comments, item.comment_count, item.verdicts, item.sign_offs)),
         digest((item.id, item.heads, item.shown, item.awaited, item.text_state, item.ratings, item.tags_by)),
     )
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta
 
 from pkn_protocol import amounts
 from pkn_protocol.control.items import ItemDetail
@@ -179,6 +179,21 @@ def day(time_ms: int) -> str:
     except (OverflowError, OSError, ValueError):
         return "some day"
     return f"{then.day} {_MONTHS[then.month - 1]} {then.year}"
+
+
+def calendar_day(text: str) -> str:
+    """Say a day that is given as YYYY-MM-DD."""
+    then = date.fromisoformat(text)
+    return f"{_DAYS[then.weekday()]}, {then.day} {_MONTHS[then.month - 1]} {then.year}"
+
+
+def moment(time_ms: int) -> str:
+    """Say a time to the minute, in the machine's own time zone."""
+    try:
+        then = datetime.fromtimestamp(time_ms / 1000)
+    except (OverflowError, OSError, ValueError):
+        return "at some time"
+    return f"{then.day} {_MONTHS[then.month - 1]} {then.year}, {then:%H:%M}"
 
 
 def worded(message: str, names: Iterable[str] = ()) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import Counter
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator, Awaitable, Callable
 from dataclasses import replace
 from itertools import groupby
 
@@ -22,10 +22,12 @@ from pkn_protocol.control.news import (
     WatchMatch,
     WatchRequest,
 )
+from pkn_protocol.control.sign_offs import ReadRequest, ToRead
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import did_key, parse_cid
+from pkn_protocol.records.rosters import name_in
 from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, count_lines, lines_of
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -80,7 +82,9 @@ class NewsFeed:
         people: CurrentView,
         gatherer: Gatherer,
         holders: Callable[[], Holders],
+        to_read: Callable[[], Awaitable[ToRead]] | None = None,
     ) -> None:
+        self._to_read = to_read
         self._env = env
         self._gatherer = gatherer
         self._people = people
@@ -93,7 +97,13 @@ class NewsFeed:
         if seen:
             return await self._history(limit, bundled, circle)
         await self._gatherer.caught_up(seconds=_PATIENCE_SECONDS)
-        return await self._told(limit, bundled, circle, after=0)
+        return replace(await self._told(limit, bundled, circle, after=0), to_read=await self.to_read(circle))
+
+    async def to_read(self, circle: str | None = None) -> tuple[ReadRequest, ...]:
+        """List the requests to read, which stay in the inbox until the user signs."""
+        found = () if self._to_read is None else (await self._to_read()).requests
+        name = None if circle is None else name_in(self._audience(circle) or "") or ""
+        return tuple(one for one in found if name in (None, one.circle))
 
     async def personal(self, *, limit: int, bundled: bool, skip: int = 0) -> list[NewsLine]:
         """List the unread entries of the inbox, the most personal first."""
@@ -136,16 +146,20 @@ class NewsFeed:
     ) -> AsyncGenerator[News, None]:
         """Give the news, even if there are none, and then each new one."""
         # It is also news that somebody joined by an invitation, or joined or left a circle.
-        something = self._env.store.changes.wakeup(Topic.NEWS, Topic.PEOPLE)
+        something = self._env.store.changes.wakeup(Topic.NEWS, Topic.PEOPLE, Topic.REMARKS, Topic.STATES)
         news = await self.news(limit=limit, bundled=bundled, circle=circle)
         yield news
         after = news.upto
         people_after = _latest(news, 0)
+        asked = {(one.id, one.reminded) for one in news.to_read}
         while True:
             if not news.left:
                 await something.wait(gather=_GATHER_SECONDS)
             news = await self._told(limit, bundled, circle, after=after, people_after=people_after)
-            if news.lines or news.has_people:
+            new = [one for one in await self.to_read(circle) if (one.id, one.reminded) not in asked]
+            asked.update((one.id, one.reminded) for one in new)
+            news = replace(news, to_read=tuple(new))
+            if news.lines or news.has_people or new:
                 after = news.upto if news.lines else after
                 people_after = _latest(news, people_after)
                 yield news

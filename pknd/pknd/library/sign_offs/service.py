@@ -29,6 +29,7 @@ from pkn_protocol.control.sign_offs import (
     SinceRequest,
     ToRead,
 )
+from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.records import limits
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, parse_cid
@@ -44,7 +45,7 @@ from pknd.library.links.mentions import without_petnames
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_item
 from pknd.library.remarks.seen_readers import check_readers
-from pknd.library.remarks.service import check_secret, checked_text
+from pknd.library.remarks.service import _check_secret, _checked_text
 from pknd.library.remarks.verdicts import base_of_mark, origins_of
 from pknd.library.sign_offs.exports import proof_of, signed_versions, table_of
 from pknd.library.sign_offs.ledger import Ledger, to_read
@@ -98,6 +99,10 @@ class SignOffs:
         if self._to_read[0] != (count := store.changes.count(*_CAUSES)):
             self._to_read = count, await store.read(partial(to_read, view=self._publisher.people))
         return self._to_read[1]
+
+    async def members(self, ref: str) -> tuple[Contributor, ...]:
+        """List the people who can be asked to read an item."""
+        return await self._read(ref, lambda ledger: ledger.people(ledger.members))
 
     async def record(self, ref: str, choice: RequestChoice) -> SignOffRecord:
         return await self._read(ref, lambda ledger: ledger.record(choice.request))
@@ -179,8 +184,10 @@ class SignOffs:
             if not ledger.may_ask:
                 raise DomainError(ErrorCode.NOT_YOURS, "only writers and admins can ask others to read")
             if not ledger.text(base).is_current:
-                raise DomainError(ErrorCode.CONFLICT, "this is not the present text", "read that, and ask then")
-            check_secret(note, ledger.state.circle or "")
+                raise DomainError(
+                    ErrorCode.CONFLICT, "this is not the present text", "read that, and ask then"
+                )
+            _check_secret(note, ledger.state.circle or "")
             return base, _members(ledger, request.people)
 
         def plan(ledger: Ledger) -> tuple[_Mark | Cid, Cid | None, list[Request]]:
@@ -219,7 +226,9 @@ class SignOffs:
             if not missing:
                 raise DomainError(ErrorCode.CONFLICT, "everybody has signed")
             newest = request.newest
-            mark = _asking(ledger, request.first.base, newest.people, newest.due, newest.note, repeats=request)
+            mark = _asking(
+                ledger, request.first.base, newest.people, newest.due, newest.note, repeats=request
+            )
             mark.fields["reminds"] = list(people) or True
             return mark, request, people, wanted.share and bool(ledger.without_text(people or missing))
 
@@ -313,7 +322,9 @@ class SignOffs:
         is_merged = len(base) > 1 and set(base) == set(ledger.present)
         text = current_text(ledger.db, self._env.store.files, ledger.state.item) if is_merged else None
         if text is not None and text.conflicts:
-            raise DomainError(ErrorCode.CONFLICT, "the text has places with two wordings", "settle them first")
+            raise DomainError(
+                ErrorCode.CONFLICT, "the text has places with two wordings", "settle them first"
+            )
         return base
 
     def _checked_day(self, typed: str | None) -> str | None:
@@ -327,9 +338,11 @@ class SignOffs:
 
     def _checked_note(self, typed: str) -> str:
         if len(typed) > _NOTE_CHARS:
-            raise DomainError(ErrorCode.TOO_LARGE, f"the note may have {_NOTE_CHARS} characters", "shorten it")
+            raise DomainError(
+                ErrorCode.TOO_LARGE, f"the note may have {_NOTE_CHARS} characters", "shorten it"
+            )
         note = without_petnames(self._publisher.people, without_comments(typed))
-        return checked_text(note, "note") if note.strip() else ""
+        return _checked_text(note, "note") if note.strip() else ""
 
 
 def _named_version(ledger: Ledger, ref: str) -> list[Cid]:
@@ -374,7 +387,9 @@ def _answers(ledger: Ledger, base: Collection[Cid], request: Request) -> bool:
 
 def _members(ledger: Ledger, typed: Sequence[str]) -> tuple[AuthorId, ...]:
     if len(typed) > limits.MENTIONS:
-        raise DomainError(ErrorCode.TOO_MANY, f"you can name {limits.MENTIONS} people", "or name nobody, for all")
+        raise DomainError(
+            ErrorCode.TOO_MANY, f"you can name {limits.MENTIONS} people", "or name nobody, for all"
+        )
     people = tuple(dict.fromkeys(find_person(ledger.db, ledger.view, one.removeprefix("@")) for one in typed))
     if others := set(people) - ledger.members:
         raise DomainError(ErrorCode.CONFLICT, f"the item's circle does not have {ledger.view.listed(others)}")

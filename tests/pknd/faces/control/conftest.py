@@ -214,6 +214,7 @@ def services(script: Script, home: Home) -> Services:
         editing=every,
         readers=every,
         remarks=every,
+        sign_offs=every,
         work=every,
         folders=every,
         exports=every,

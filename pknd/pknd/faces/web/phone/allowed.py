@@ -17,15 +17,16 @@ _READ = (
     "/items/{item}/pictures/{number}",
     *("/complete/titles", "/complete/people", "/complete/question", "/pending/{key}/content"),
     *("/items/{item}" + part for part in ("", "/events", "/content", "/small", "/changes")),
-    *("/items/{item}/" + part for part in ("history", "links", "similar")),
+    *("/items/{item}/" + part for part in ("history", "links", "similar", "signed", "since")),
 )
 _FORMS = (
     "/write",
     "/watched",
     "/move",
-    *("/items/{item}/" + part for part in ("edit", "suggest", "merge", "cut")),
+    *("/items/{item}/" + part for part in ("edit", "suggest", "merge", "cut", "ask")),
 )
 _ACTS = (
+    *("/items/{item}/" + part for part in ("sign", "approve", "remind", "end-request")),
     *("/preview", "/news/seen", "/searches", "/searches/{name}/remove"),
     *("/items/{item}/" + part for part in ("comments", "rating", "tags", "tasks", "verdict")),
     *("/items/{item}/" + part for part in ("decline", "restore", "retract", "favourite", "pin", "template")),

@@ -28,6 +28,7 @@ from pknd.storage.store.migrations.records import (
     item_names,
     remarks,
 )
+from pknd.storage.store.migrations.sign_offs import sign_offs
 from pknd.storage.store.migrations.texts import (
     document_texts,
     office_texts,
@@ -343,3 +344,4 @@ MIGRATIONS(name="0039_change_marks")(change_marks)
 _add_sql("0040_threads", sql_only.THREADS)
 MIGRATIONS(name="0041_watching")(watching)
 _add_sql("0042_live_drafts", sql_only.LIVE_DRAFTS)
+MIGRATIONS(name="0043_sign_offs")(sign_offs)

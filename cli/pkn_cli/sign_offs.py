@@ -1,0 +1,83 @@
+"""The options of `pkn comment` that ask for, give and end signatures."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import click
+
+from pkn_cli.context import App
+from pkn_cli.output.amounts import count
+from pkn_cli.output.items import title_of
+from pkn_cli.output.references import item_ref
+from pkn_cli.output.sign_offs import shut_out_words
+from pkn_cli.writing import text_given
+from pkn_protocol.control import sign_offs
+
+_ACTS = {
+    "read": ("Sign that you have read this version.", ()),
+    "approve": ("Approve this version, as an admin.", ()),
+    "please-read": ("Ask the circle to read this version.", ("by", "person", "again")),
+    "remind": ("Remind those who have not signed.", ("person", "request", "share")),
+    "end-request": ("End a request to read.", ("request",)),
+}
+"""The help of each act, and the options that go with it."""
+_OPTIONS = (
+    *(click.option(f"--{act}", is_flag=True, help=words) for act, (words, _) in _ACTS.items()),
+    click.option("--by", metavar="YYYY-MM-DD", help="Ask them to read it by this day."),
+    click.option(
+        "--person", multiple=True, metavar="NAME", help="Ask or remind only this member; repeatable."
+    ),
+    click.option("--again", is_flag=True, help="Ask those who have signed the same text, too."),
+    click.option("--share", is_flag=True, help="Give the present text to members without the past."),
+    click.option("--request", metavar="REF", help="Remind of, or end, this request instead of your newest."),
+)
+
+
+def sign_off_options(function: Callable[..., None]) -> Callable[..., None]:
+    for option in reversed(_OPTIONS):
+        function = option(function)
+    return function
+
+
+def write_sign_off(
+    app: App, item: str, text: tuple[str, ...], given: Mapping[str, Any], *, has_others: bool
+) -> bool:
+    """Do the act that the options name, and print the result. False if they name none."""
+    named = [name.replace("_", "-") for name, value in given.items() if value]
+    if not named:
+        return False
+    act = next((one for one in named if one in _ACTS), None)
+    if act is None:
+        fitting = " or ".join(f"--{one}" for one, (_, options) in _ACTS.items() if named[0] in options)
+        raise click.UsageError(f"--{named[0]} needs {fitting}")
+    if other := next((one for one in named if one not in (act, *_ACTS[act][1])), None):
+        raise click.UsageError(f"--{act} and --{other} cannot be used together")
+    if has_others or (text and act != "please-read"):
+        raise click.UsageError(
+            f"--{act} is no comment, and takes {'no other mark' if has_others else 'no TEXT'}"
+        )
+    if act == "please-read":
+        note = text_given(text, "text") if text else ""
+        asking = sign_offs.AskRequest(given["person"], given["by"], note, given["again"])
+        written = app.answer(sign_offs.ASK.of(item), asking)
+        said = f"waiting for {count(written.people, 'person', 'people')} to read {written.text.words}"
+    elif act == "remind":
+        reminding = sign_offs.RemindRequest(given["request"], given["person"], given["share"])
+        written = app.answer(sign_offs.REMIND.of(item), reminding)
+        said = f"reminded {count(written.people - len(written.shut_out), 'person', 'people')}"
+    elif act == "end-request":
+        written = app.answer(sign_offs.END_REQUEST.of(item), sign_offs.RequestChoice(given["request"]))
+        said = "request ended"
+    else:
+        route = sign_offs.SIGN if act == "read" else sign_offs.APPROVE
+        written = app.answer(route.of(item), sign_offs.SignRequest())
+        said = f"{'signed as read:' if act == 'read' else 'approved'} {written.text.words}"
+    app.say(f"{item_ref(written.id)}  {title_of(written.title)}  ({said}{', unchanged' * written.unchanged})")
+    # The last warning is that about the people who are shut out.
+    for warning in written.warnings[: -1 if written.shut_out else None]:
+        app.note(f"pkn: {warning}")
+    if written.shut_out:
+        app.note(f"pkn: {shut_out_words(app, written.item, written.shut_out)}")
+    return True

@@ -1,0 +1,26 @@
+"""The check of a file of signatures. It needs no daemon, no home and no key."""
+
+from __future__ import annotations
+
+from os import PathLike
+from pathlib import Path
+
+from pkn_client.errors import Error
+from pkn_protocol.control.sign_offs import CheckedFile
+from pkn_protocol.sign_offs.proof import MOST_FILE_BYTES, BadProof, check_proof
+
+
+def check_signatures(path: str | PathLike[str]) -> tuple[CheckedFile, tuple[bytes, ...]]:
+    """Check a file from `pkn export signatures`. Return what it proves, and the content of each version.
+
+    Raises:
+        Error: with the code `bad-signatures`, and the line that is wrong.
+        OSError: the file cannot be read.
+    """
+    if Path(path).stat().st_size > MOST_FILE_BYTES:
+        raise Error("bad-signatures", "the file is larger than any file of signatures")
+    try:
+        proven = check_proof(Path(path).read_bytes())
+    except BadProof as error:
+        raise Error("bad-signatures", f"the check failed at {error}", "ask for the file again") from None
+    return proven.file, proven.contents
