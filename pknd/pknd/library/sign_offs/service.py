@@ -303,7 +303,7 @@ class SignOffs:
         return base if joined is None else (joined,)
 
     async def _restate(self, ref: str, only: Collection[Cid] = ()) -> Cid | None:
-        """Publish the present text as a version, if the user can, and if it is that of the versions `only`."""
+        """Publish the present text as a version, if the user can and its versions are `only`."""
         files, me = self._env.store.files, self._env.keys.author
         draft = await self._read(
             ref,
