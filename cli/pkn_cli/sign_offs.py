@@ -27,7 +27,11 @@ _OPTIONS = (
     *(click.option(f"--{act}", is_flag=True, help=words) for act, (words, _) in _ACTS.items()),
     click.option("--by", metavar="YYYY-MM-DD", help="Ask them to read it by this day."),
     click.option(
-        "--person", multiple=True, metavar="NAME", help="Ask or remind only this member; repeatable."
+        "--person",
+        "people",
+        multiple=True,
+        metavar="NAME",
+        help="Ask or remind only this member; repeatable.",
     ),
     click.option("--again", is_flag=True, help="Ask those who have signed the same text, too."),
     click.option("--share", is_flag=True, help="Give the present text to members without the past."),
@@ -45,7 +49,7 @@ def write_sign_off(
     app: App, item: str, text: tuple[str, ...], given: Mapping[str, Any], *, has_others: bool
 ) -> bool:
     """Do the act that the options name, and print the result. False if they name none."""
-    named = [name.replace("_", "-") for name, value in given.items() if value]
+    named = [name.replace("_", "-").replace("people", "person") for name, value in given.items() if value]
     if not named:
         return False
     act = next((one for one in named if one in _ACTS), None)
@@ -60,11 +64,11 @@ def write_sign_off(
         )
     if act == "please-read":
         note = text_given(text, "text") if text else ""
-        asking = sign_offs.AskRequest(given["person"], given["by"], note, given["again"])
+        asking = sign_offs.AskRequest(given["people"], given["by"], note, given["again"])
         written = app.answer(sign_offs.ASK.of(item), asking)
         said = f"waiting for {count(written.people, 'person', 'people')} to read {written.text.words}"
     elif act == "remind":
-        reminding = sign_offs.RemindRequest(given["request"], given["person"], given["share"])
+        reminding = sign_offs.RemindRequest(given["request"], given["people"], given["share"])
         written = app.answer(sign_offs.REMIND.of(item), reminding)
         said = f"reminded {count(written.people - len(written.shut_out), 'person', 'people')}"
     elif act == "end-request":

@@ -20,12 +20,16 @@ from pkn_protocol.control.items import (
     ShowOptions,
 )
 from pkn_protocol.control.news import (
+    BEGIN_WATCHING,
+    END_WATCHING,
     FOLLOW_NEWS,
     MARK_SEEN,
     MOST_LINES,
     NewsFilter,
     NewsLine,
     SeenRequest,
+    Watched,
+    WatchedRequest,
 )
 from pkn_protocol.control.people import PEERS, Peers
 from pkn_protocol.control.query import DEFAULT_HITS, QUERY, QueryRequest, QueryResult, Scope
@@ -113,6 +117,18 @@ class Client(Caller):
     def peers(self) -> Peers:
         """List the known devices."""
         return self.call(PEERS)
+
+    def watch(
+        self, item: str | None = None, *, folder: str | None = None, circle: str | None = None
+    ) -> Watched:
+        """Watch an item or a folder. Other people's changes there become `news`."""
+        return self.call(BEGIN_WATCHING, WatchedRequest(item, folder, circle))
+
+    def unwatch(
+        self, item: str | None = None, *, folder: str | None = None, circle: str | None = None
+    ) -> Watched:
+        """Stop watching an item or a folder."""
+        return self.call(END_WATCHING, WatchedRequest(item, folder, circle))
 
     def news(
         self,

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import click
 
 from pkn_cli.command import command
 from pkn_cli.commenting import write_comment, write_mark
 from pkn_cli.context import App
 from pkn_protocol.control.comments import REOPENED, RESOLVED
+from pkn_cli.sign_offs import sign_off_options, write_sign_off
 from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
 
 
@@ -21,6 +24,7 @@ from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
         "pkn comment h2kq7xmv3a --quote 'at 20 °C or more' 'The air or the mould?'",
         "pkn comment k5wd3nqz7e --resolve",
         "pkn comment k5wd3nqz7e --solved",
+        "pkn comment h2kq7xmv3a --please-read --by 2027-03-19",
     ],
 )
 @click.argument("item")
@@ -35,6 +39,7 @@ from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
 @click.option("--still-true", is_flag=True, help="Confirm this version of the item.")
 @click.option("--out-of-date", is_flag=True, help="Mark this version of the item as out of date.")
 @click.option("--solved", is_flag=True, help="Mark the answer ITEM as the one that solved your question.")
+@sign_off_options
 def comment(
     app: App,
     item: str,
@@ -47,6 +52,7 @@ def comment(
     still_true: bool,
     out_of_date: bool,
     solved: bool,
+    **signing: Any,
 ) -> None:
     """Comment on an item, or reply to a comment.
 
@@ -62,6 +68,9 @@ def comment(
     WORDS may differ from the text.
 
     @Name tells that person. A mark needs no TEXT, and does not pass to a later version.
+
+    A request to read stays in each member's pkn news until they sign with --read. pkn history ITEM --signed
+    lists who has.
     """
     given = {STILL_TRUE: still_true, OUT_OF_DATE: out_of_date, SOLVED: solved}
     given |= {"resolve": resolve, "reopen": reopen, "quote": quote is not None}
@@ -70,6 +79,8 @@ def comment(
         raise click.UsageError(f"--{marks[0]} and --{marks[1]} cannot be used together")
     if occurrence is not None and quote is None:
         raise click.UsageError("--occurrence needs --quote")
+    if write_sign_off(app, item, text, signing, has_others=bool(marks or reply_to)):
+        return
     if marks and quote is None:
         mark = RESOLVED if resolve else REOPENED if reopen else marks[0]
         write_mark(app, item, text, mark, reply_to=reply_to)

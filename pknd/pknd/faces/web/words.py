@@ -193,7 +193,7 @@ def moment(time_ms: int) -> str:
         then = datetime.fromtimestamp(time_ms / 1000)
     except (OverflowError, OSError, ValueError):
         return "at some time"
-    return f"{then.day} {_MONTHS[then.month - 1]} {then.year}, {then:%H:%M}"
+    return f"{then.day} {_MONTHS[then.month - 1][:3]} {then.year}, {then:%H:%M}"
 
 
 def worded(message: str, names: Iterable[str] = ()) -> str:

@@ -1,0 +1,239 @@
+"""A team puts on record who has read its rules: in the terminal, the library and the browser."""
+
+from __future__ import annotations
+
+import csv
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from axe_playwright_python.sync_playwright import Axe
+from playwright.sync_api import Browser, expect
+
+import pkn_client
+from pkn_client.signatures import check_signatures
+from tests.support.chromium import Visit
+from tests.support.chromium import chromium as chromium
+from tests.support.harness import AnyNode, running, wait_for
+from tests.support.inside_node import InsideNode, settle
+from tests.support.released import ReleasedNode
+
+RULES = "# Safety rules\n\nWear a mask.\n\nClose the door.\n"
+AS_PAGE = ("--to", "aero", "--kind", "page")
+DAY = "2099-03-19"
+
+
+def befriend(admin: AnyNode, *others: AnyNode) -> None:
+    for one in others:
+        one.trust(admin)
+        admin.trust(one)
+        one.connect(admin)
+
+
+def do(node: AnyNode, *words: str, text: str | None = None) -> str:
+    done = node.run(*words, text=text)
+    assert done.returncode == 0, done.stderr
+    settle()
+    return " ".join((done.stdout + done.stderr).split())
+
+
+def waiting(node: AnyNode) -> list[str]:
+    return [one.title for one in pkn_client.connect(node.home).to_read()]
+
+
+def states(node: AnyNode, item: str) -> dict[str, str]:
+    return {one.name: one.state for one in pkn_client.connect(node.home).signatures(item).signers}
+
+
+@pytest.fixture
+def team(tmp_path: Path) -> Iterator[tuple[InsideNode, InsideNode, InsideNode, str]]:
+    anna, bruno, chiara = (InsideNode(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
+    with running(anna, bruno, chiara):
+        befriend(anna, bruno, chiara)
+        settle()
+        do(anna, "circle", "new", "aero", "Bruno", "Chiara")
+        item = anna.publish(RULES, *AS_PAGE)
+        settle()
+        yield anna, bruno, chiara, item
+
+
+Team = tuple[InsideNode, InsideNode, InsideNode, str]
+
+
+def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
+    team: Team, tmp_path: Path
+) -> None:
+    anna, bruno, chiara, item = team
+    anna.publish("# Salaries\n\nqqother.\n", *AS_PAGE)
+    do(anna, "circle", "role", "aero", "Chiara", "reader", "--yes")
+    assert "only writers and admins" in chiara.run("comment", item, "--please-read").stderr
+    assert "is no date" in bruno.run("comment", item, "--please-read", "--by", "Friday").stderr
+    assert "waiting for 3 people" in do(bruno, "comment", item, "--please-read", "--by", DAY, "New masks.")
+    assert "unchanged" in do(bruno, "comment", item, "--please-read")
+    for _ in range(2):
+        assert f"Bruno asks you to read Safety rules by {DAY}: New masks." in do(chiara, "news")
+    assert "@1 --read" in do(chiara, "show", item)
+    assert "signed as read: version 1" in do(chiara, "comment", item, "--read")
+    assert waiting(chiara) == [] and "unchanged" in do(chiara, "comment", item, "--read")
+    assert "only the asker and the admins" in chiara.run("history", item, "--signed").stderr
+    assert "reminded 1 person" in do(bruno, "comment", item, "--remind", "--person", "Anna")
+    assert "(reminded" in do(anna, "news")
+    assert "only an admin" in bruno.run("comment", item, "--approve").stderr
+    do(anna, "comment", item, "--approve")
+
+    # The marks are no comments, no words to find, and no news.
+    assert anna.pkn("show", item)["comment_count"] == 0
+    assert not anna.titles("please") and not [one for one in bruno.pkn("news")["lines"] if one["comment"]]
+
+    # An edit asks nobody again, and a later text answers the request.
+    do(bruno, "edit", item, "-", text=RULES.replace("mask", "hood"))
+    assert waiting(chiara) == [] and "+Wear a hood." in do(chiara, "diff", item, "--signed")
+    assert "-Wear a mask." in do(bruno, "diff", item, "--approved")
+    do(anna, "comment", item, "--read")
+    assert states(anna, item) == {"Anna": "signed", "Bruno": "waiting", "Chiara": "signed"}
+    assert "2 of 3 signed" in do(bruno, "history", item, "--signed")
+
+    file, table = tmp_path / "proof.jsonl", tmp_path / "read.csv"
+    said = do(bruno, "export", "signatures", f"{item}@1", str(file))
+    assert "2 signatures on version 1" in said and "not in this file: version 2" in said and "claim" in said
+    assert not {"hood", "qqother"} & set(file.read_text("utf-8").replace(".", " ").split())
+    auditor = InsideNode("Auditor", tmp_path / "elsewhere")
+    checked = do(auditor, "verify", str(file))
+    assert "Chiara read it" in checked and "Anna approved" in checked and "intact" in checked
+    assert auditor.run("verify", str(file), "--text").stdout == RULES and not auditor.home.exists()
+    file.write_bytes(file.read_bytes().replace(b'"Chiara"', b'"Dario"'))
+    failed = auditor.run("verify", str(file))
+    assert failed.returncode == 1 and "line 4: the name or signature of 'Dario'" in failed.stderr
+
+    do(bruno, "edit", item, "--title", '=1+1;=2 "Grüße"')
+    do(anna, "export", "signatures", item, str(table))
+    assert table.read_bytes().startswith(b"\xef\xbb\xbf")
+    rows = list(csv.DictReader(table.read_text("utf-8-sig").splitlines()))
+    assert [(one["Name"], one["State"], one["Version"]) for one in rows] == [
+        ("Anna", "signed", "version 2"),
+        ("Bruno", "not signed", ""),
+        ("Chiara", "signed", "version 1"),
+        ("Anna", "approved", "version 1"),
+    ]
+    assert rows[0]["Page"] == "'=1+1;'=2 \"Grüße\""
+
+    # Asking again begins anew. The trash rests a request, and erasure ends it.
+    do(bruno, "comment", item, "--please-read")
+    assert set(states(anna, item).values()) == {"waiting"} and len(waiting(chiara)) == 1
+    assert "later version" in do(chiara, "comment", f"{item}@1", "--read") and waiting(chiara)
+    do(anna, "retract", item, "--trash", "--yes")
+    assert waiting(chiara) == [] and "trash" in chiara.run("comment", item, "--read").stderr
+    do(anna, "retract", item, "--undo")
+    assert len(waiting(chiara)) == 1
+    do(anna, "comment", item, "--end-request")
+    assert waiting(chiara) == []
+    do(anna, "comment", item, "--please-read", "--person", "Chiara", "qqnote")
+    assert waiting(bruno) == [] and len(waiting(chiara)) == 1
+    do(anna, "retract", item, "--erase", "--others", "--yes")
+    assert waiting(chiara) == [] and not chiara.asked_of_disk("SELECT 1 FROM record WHERE kind = 'comment'")
+
+
+def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path: Path) -> None:
+    anna, bruno, chiara, item = team
+    do(anna, "circle", "role", "aero", "Bruno", "admin", "--yes")
+    do(anna, "comment", item, "--please-read")
+    do(bruno, "comment", item, "--approve")
+    do(anna, "circle", "role", "aero", "Bruno", "writer", "--yes")
+    assert chiara.pkn("show", item)["sign_offs"]["approval"]["by"]["author_name"] == "Bruno"
+
+    # Chiara signs a text that two versions make together, and leaves.
+    do(anna, "edit", item, "-", text=RULES.replace("mask", "hood"))
+    anna.stop()
+    chiara.stop()
+    bruno.pkn("edit", item, "-", text=RULES.replace("mask", "hood").replace("door", "gate"))
+    bruno.stop()
+    anna.start()
+    anna.pkn("edit", item, "-", text=RULES.replace("a mask", "a hood and gloves"))
+    bruno.start()
+    chiara.start()
+    bruno.connect(anna)
+    chiara.connect(anna)
+    settle()
+    assert len(chiara.pkn("show", item)["shown"]) == 2
+    assert "versions 3 and 4" in do(chiara, "comment", item, "--read")
+    do(anna, "circle", "remove", "aero", "Chiara", "--yes")
+    assert "Chiara (has left) signed" in do(anna, "history", item, "--signed")
+    do(anna, "export", "signatures", item, str(file := tmp_path / "merged"))
+    found, contents = check_signatures(file)
+    assert [one.signer for one in found.marks] == ["Chiara"] and len(contents) == 2
+
+    with running(dario := InsideNode("Dario", tmp_path), elif_ := InsideNode("Elif", tmp_path)):
+        befriend(anna, dario, elif_)
+        settle()
+        do(anna, "circle", "add", "aero", "Dario", "--past")
+        do(anna, "circle", "add", "aero", "Elif", "--no-past")
+        assert (waiting(dario), waiting(elif_)) == (["Safety rules"], [])
+        assert "Elif joined without the past" in do(anna, "news")
+        assert "--remind --share" in do(anna, "comment", item, "--remind") and not elif_.titles("gloves")
+        do(anna, "comment", item, "--remind", "--share")
+        assert waiting(elif_) == ["Safety rules"] and "gate" in elif_.pkn("show", item)["text"]
+        do(elif_, "comment", item, "--read")
+        assert waiting(elif_) == [] and states(anna, item)["Elif"] == "signed"
+        assert "without the past" not in do(anna, "news")
+
+
+@pytest.mark.needs("chromium")
+def test_a_page_is_asked_signed_and_approved_in_the_browser(team: Team, chromium: Browser) -> None:
+    anna, bruno, chiara, item = team
+    with closing(Visit(chromium, anna)) as asking, closing(Visit(chromium, bruno)) as reading:
+        asker, reader = asking.page, reading.page
+        home = reader.url
+        asker.goto(f"{asker.url}items/{item}")
+        asker.get_by_label("More").click()
+        asker.get_by_role("button", name="Approve this version").click()
+        asker.get_by_label("More").click()
+        asker.get_by_role("link", name="Ask people to read this").click()
+        asker.get_by_label("By (optional)").fill(DAY)
+        asker.get_by_label("A word with it").fill("<b>New</b> masks.")
+        asker.get_by_role("button", name="Ask to read").click()
+        settle()
+
+        reader.goto(f"{home}inbox")
+        reader.get_by_role("region", name="To read and sign").get_by_role("link").click()
+        expect(reader.locator(".asked")).to_contain_text("Anna asks you to read this by Thursday, 19 March")
+        expect(reader).to_have_title("(1) Safety rules – pkn")
+        reader.get_by_role("button", name="I have read this").click()
+        expect(reader.locator(".byline")).to_contain_text("You signed this as read")
+        do(chiara, "edit", item, "-", text=RULES.replace("mask", "hood"))
+        expect(reader.locator(".byline")).to_contain_text("Not the approved text")
+        reader.get_by_role("link", name="See what changed since you signed").click()
+        expect(reader.locator(".prose ins")).to_contain_text("hood")
+
+        asker.reload()
+        asker.get_by_role("button", name="Remind Chiara").click()
+        expect(asker.locator(".tally")).to_contain_text("1 of 3 has signed")
+        assert Axe().run(asker).response["violations"] == []
+        with asker.expect_download() as download:
+            asker.get_by_role("link", name="Signatures on version 1").click()
+        assert len(check_signatures(download.value.path())[0].marks) == 3
+        asker.get_by_role("link", name="ask everyone again").click()
+        asker.get_by_role("button", name="Ask to read").click()
+        expect(asker.locator(".tally")).to_contain_text("0 of 3 have signed")
+
+
+@pytest.mark.long
+@pytest.mark.needs("release")
+def test_the_last_release_sees_plain_comments_and_upgrades(tmp_path: Path) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), ReleasedNode("Bruno", tmp_path)
+    with running(anna):
+        with running(bruno):
+            befriend(anna, bruno)
+            anna.pkn("circle", "new", "aero", "Bruno")
+            item = anna.publish(RULES, *AS_PAGE)
+            anna.pkn("comment", item, "--please-read", "--by", DAY)
+            anna.pkn("comment", item, "--approve")
+            wait_for(
+                "both comments", lambda: bruno.run("show", item, "--json").stdout.count('"reply_to"') == 2
+            )
+            texts = [one["text"] for one in bruno.pkn("show", item)["comments"]]
+            assert texts == [f"Please read this by {DAY}.", "Approved."]
+            old_command = ReleasedNode("Anna", tmp_path)
+            assert [old_command.run(*words).returncode for words in (("show", item), ("news",))] == [0, 0]
+        with running(upgraded := InsideNode("Bruno", tmp_path)):
+            assert waiting(upgraded) == ["Safety rules"] and upgraded.pkn("show", item)["comments"] == []
