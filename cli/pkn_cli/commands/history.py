@@ -15,7 +15,7 @@ from pkn_cli.output.references import author_name, item_ref, name_of, version_re
 from pkn_cli.output.sign_offs import print_record
 from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import can_ask, columns
-from pkn_protocol.control.items import HISTORY, MOST_PAGES, PAGE_LENGTH, HistoryOptions
+from pkn_protocol.control.items import HISTORY, ITEM, MOST_PAGES, PAGE_LENGTH, HistoryOptions, ShowOptions
 from pkn_protocol.control.pages import DROP_HISTORY
 from pkn_protocol.control.references import VERSION_MARK
 from pkn_protocol.control.sign_offs import RECORD, RequestChoice
@@ -101,6 +101,10 @@ def history(
 def _drop_old(app: App, item: str, *, ask: bool) -> None:
     if ask:
         title = title_of(app.client.call(HISTORY.of(item), HistoryOptions(1)).versions[0].title)
+        standing = app.client.call(ITEM.of(item), ShowOptions(fetch=False, page=1)).sign_offs
+        if standing is not None and standing.is_on_record:
+            export = app.typed("export signatures ITEM@N FILE")
+            app.note(f"signatures on these versions can no longer be proven; to keep the proof: {export}")
         confirm(f"Delete your old versions of {title} for everybody?", otherwise="nothing was dropped")
     with StatusLine("dropping", enabled=not app.json):
         dropped = app.answer(DROP_HISTORY.of(item))

@@ -13,7 +13,7 @@ from pkn_protocol.control.summaries import Contributor
 PLEASE_READ, REQUEST_ENDED, READ, APPROVED = "please-read", "request-ended", "read", "approved"
 SIGNED, WAITING, SHUT_OUT = "signed", "waiting", "shut-out"
 CLAIMED_TIMES = "Each time is its signer's claim: it comes from the clock of their own machine."
-TABLE_REVEALS = "The table shows the title, and each asked member's name and key, and if and when they signed."
+TABLE_REVEALS = "The table shows the title, and each asked member's name and key, and when they signed."
 FILE_REVEALS = (
     "The file shows this version's text, title, tags, folder and author, the team's name and its founder's "
     "key, each request with its note, and each signer's name, key, machine name and time. It has no key of "
@@ -99,10 +99,16 @@ class Standing:
     may_approve: bool = False
     has_record: bool = False
 
+    @property
+    def is_on_record(self) -> bool:
+        """Whether the user knows of signatures, which dropped versions would leave without proof."""
+        is_signed = self.own is not None and self.own.mark == READ
+        return bool(self.requests or self.approval or self.has_record or is_signed)
+
 
 @dataclass(frozen=True, slots=True)
 class ToRead:
-    """The requests that wait for the user, and the user's own that a member cannot open. The due come first."""
+    """The requests that wait for the user, and the user's own that a member cannot open, by due day."""
 
     requests: tuple[ReadRequest, ...] = ()
 
@@ -224,7 +230,7 @@ class ProofRequest:
 
 @dataclass(frozen=True, slots=True)
 class Exported:
-    """A file's `name` and `content`, to be saved as UTF-8 with its line ends. `reveals` says what it shows."""
+    """A file's `name` and `content`, to be saved as UTF-8 with its line ends, and what it `reveals`."""
 
     name: str
     content: str
@@ -236,7 +242,7 @@ class Exported:
 
 @dataclass(frozen=True, slots=True)
 class CheckedMark:
-    """A valid signature in a file. `signer` is the name in it, and `name` the one that the exporter states."""
+    """A valid signature in a file. `signer` is the name in it, and `name` the one from the exporter."""
 
     mark: str
     key: str

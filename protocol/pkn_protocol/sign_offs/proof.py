@@ -56,7 +56,7 @@ def proof_lines(
     marks: Sequence[Record],
     devices: Sequence[Record],
     names: Mapping[AuthorId, str],
-) -> list[dict[str, object]]:
+) -> list[dict[str, str]]:
     """List the lines before the seal."""
     return [
         {"format": FORMAT},

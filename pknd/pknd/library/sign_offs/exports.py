@@ -53,7 +53,16 @@ def table_of(record: SignOffRecord, ledger: Ledger) -> Exported:
         if signed is None:
             return (name, state, "", "", "", *about, key, "", "")
         times = _utc(signed.time), _utc(signed.received)
-        return (name, state, *times, signed.text.words, *about, key, " ".join(signed.text.versions), signed.id)
+        return (
+            name,
+            state,
+            *times,
+            signed.text.words,
+            *about,
+            key,
+            " ".join(signed.text.versions),
+            signed.id,
+        )
 
     written = io.StringIO()
     table = csv.writer(written, quoting=csv.QUOTE_ALL)
@@ -96,7 +105,9 @@ def signed_versions(ledger: Ledger, named: set[str]) -> list[Held]:
     held = [one for one in held_versions(ledger.db, sorted(base)) if one.record.item_id == ledger.state.item]
     if len(held) < len(base) or not all(one.record.is_item for one in held):
         raise DomainError(
-            ErrorCode.NO_SUCH_ITEM, "the signed version was erased, or is not on this machine", "export the table"
+            ErrorCode.NO_SUCH_ITEM,
+            "the signed version was erased, or is not on this machine",
+            "export the table",
         )
     total = sum(payload.size for one in held if (payload := getattr(one.record.body, "payload", None)))
     if total > MOST_CONTENT_BYTES:
@@ -129,7 +140,8 @@ def proof_of(env: Environment, ledger: Ledger, versions: list[Held]) -> Exported
     data = sealed_proof(lines, exporter=keys.author, name=name, key=keys.device_key, time=env.now())
     others: set[frozenset[Cid]] = {frozenset(one.base) for one in every} - {frozenset(base)}
     left_out = ", ".join(sorted({ledger.text(one).words for one in others}))
-    warning = f"{count(len(every) - len(signatures), 'signature')} on other texts, not in this file: {left_out}"
+    missing = count(len(every) - len(signatures), "signature")
+    warning = f"{missing} on other texts, not in this file: {left_out}"
     title = getattr(versions[0].record.body, "title", "")
     file = _file_name(title, f"signatures on {text.words}{SUFFIX}")
     return Exported(file, data.decode(), FILE_REVEALS, len(signatures), text, (warning,) if others else ())

@@ -103,7 +103,11 @@ class Ledger:
     def answers(self, request: Request) -> dict[AuthorId, SignOff]:
         """Map the asked people who have signed a request to their first signature, former members too."""
         found = reversed(self.marks(READ, naming=request.name))
-        return {who: one for one in found if request.name in one.answers and request.asks(who := one.record.author)}
+        return {
+            who: one
+            for one in found
+            if request.name in one.answers and request.asks(who := one.record.author)
+        }
 
     def without_text(self, people: Iterable[AuthorId]) -> set[AuthorId]:
         """Find the members who cannot read the present text."""
@@ -125,7 +129,9 @@ class Ledger:
         """Find the request that the user means among those that they manage. By default, their newest."""
         found = [one for one in among if self.manages(one)]
         if not typed:
-            return min(found, key=lambda one: (bool(one.ended), one.first.asker != self.view.me), default=None)
+            return min(
+                found, key=lambda one: (bool(one.ended), one.first.asker != self.view.me), default=None
+            )
         start = "bafyrei" + typed.lower().removeprefix("bafyrei")
         if len(found := [one for one in found if cid_text(one.name).startswith(start)]) != 1:
             raise DomainError(ErrorCode.NO_SUCH_ITEM, f"{typed!r} names no request that you can use here")
@@ -156,7 +162,9 @@ class Ledger:
     def signature(self, record: Record) -> Signature:
         body = record.body if isinstance(record.body, Comment) else Comment(record.id, "")
         by, received = self.person(record.author), self._held[record.id].received
-        return Signature(cid_text(record.id), by, body.mark or "", record.time, received, self.text(body.base))
+        return Signature(
+            cid_text(record.id), by, body.mark or "", record.time, received, self.text(body.base)
+        )
 
     def described(self, request: Request) -> ReadRequest:
         first, newest = request.first, request.newest
@@ -193,7 +201,9 @@ class Ledger:
         return found[-1] if found else None
 
     def standing(self) -> Standing:
-        confirmed = [one for one in marked(self.db, self.state.item, STILL_TRUE, author=self.view.me) if one.shown]
+        confirmed = [
+            one for one in marked(self.db, self.state.item, STILL_TRUE, author=self.view.me) if one.shown
+        ]
         self._held |= {one.record.id: one for one in confirmed}
         own = self._telling(one.record for one in self.own_reads)
         if own is None or not own.text.is_current:
@@ -247,7 +257,9 @@ class Ledger:
         )
 
 
-def standing_of(db: sqlite3.Connection, view: PeopleView, item: Cid, shown: Collection[Cid]) -> Standing | None:
+def standing_of(
+    db: sqlite3.Connection, view: PeopleView, item: Cid, shown: Collection[Cid]
+) -> Standing | None:
     """Describe the sign-offs for the reader of some versions. None if there is nothing to say or do."""
     found = Ledger(db, view, item, shown).standing()
     return None if found == Standing() else found
