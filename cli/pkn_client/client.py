@@ -91,6 +91,7 @@ class Client(Caller):
     def reopen(self, comment: str, text: str = "") -> Remark:
         """Open a resolved thread again."""
         return self.call(ADD_COMMENT.of(comment), CommentRequest(text, mark=REOPENED))
+
     def ask_to_read(
         self, item: str, *, people: Sequence[str] = (), due: date | str | None = None, note: str = ""
     ) -> SignOffWritten:

@@ -9,8 +9,8 @@ import click
 from pkn_cli.command import command
 from pkn_cli.commenting import write_comment, write_mark
 from pkn_cli.context import App
-from pkn_protocol.control.comments import REOPENED, RESOLVED
 from pkn_cli.sign_offs import sign_off_options, write_sign_off
+from pkn_protocol.control.comments import REOPENED, RESOLVED
 from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
 
 

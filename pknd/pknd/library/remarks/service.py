@@ -82,7 +82,7 @@ class Remarks:
     async def comment(self, ref: str, request: CommentRequest) -> Remark:
         """Post a comment on an item, or a reply to another comment. Some marks resolve or reopen a thread."""
         text = request.text if request.mark is None else _with_mark(request.text, request.mark)
-        text = _checked_text(without_petnames(self._people.view, text), "comment")
+        text = checked_text(without_petnames(self._people.view, text), "comment")
 
         def find(db: sqlite3.Connection) -> tuple[Held, Cid]:
             held = find_record(db, ref)
@@ -178,7 +178,7 @@ class Remarks:
                 ErrorCode.CONFLICT, "this reply is a mark, and cannot be edited", "write another"
             )
         text = request.text if body.mark not in MARK_TEXTS else _with_mark(request.text, body.mark)
-        text = _checked_text(without_petnames(self._people.view, text, before=own_words(body)), "comment")
+        text = checked_text(without_petnames(self._people.view, text, before=own_words(body)), "comment")
         # The comment stays with the old item if that has got other readers.
         item = await self._env.store.read(
             lambda db: (
@@ -253,7 +253,7 @@ class Remarks:
                 f"an item cannot be shared with {request.audience!r}",
                 "use trusted, public, a circle or a person",
             )
-        note = _checked_text(request.note, "note") if request.note else ""
+        note = checked_text(request.note, "note") if request.note else ""
         held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "share"))
         if isinstance(item := held.record.body, Item) and await self._env.store.read(
             lambda db: is_feed_entry(db, held)
@@ -287,7 +287,7 @@ class Remarks:
                 f"{_called(held)} is not shared: {reason}",
                 "publish a bookmark or a note of your own",
             )
-        await asyncio.to_thread(_check_secret, note, audience)
+        await asyncio.to_thread(check_secret, note, audience)
         web_page = await store.read(lambda db: entry_as_web_page(item.title, note_of(db, store.files, item)))
         # Nothing of an earlier bookmark for other readers is in this one.
         wanted = PublishRequest(url=item.url, text=note or None, audience=audience, widen=True)
@@ -324,7 +324,7 @@ class Remarks:
                     "write something outside the marks",
                 )
             body = replace(body, text=text) if isinstance(body, Comment) else replace(body, note=text)
-            await asyncio.to_thread(_check_secret, text, readers)
+            await asyncio.to_thread(check_secret, text, readers)
         warnings = note_on_hidden(len(hidden))
         if isinstance(body, Comment):
             keys, unreached = await self._env.store.read(
@@ -420,7 +420,7 @@ def _called(held: Held) -> str:
     return repr(title if len(title) <= _TITLE_CHARS else title[:_TITLE_CHARS] + "…")
 
 
-def _checked_text(text: str, kind: str) -> str:
+def checked_text(text: str, kind: str) -> str:
     """Normalize and validate the text of a remark.
 
     Raises:
@@ -454,7 +454,7 @@ def _check_size(text: str, kind: str) -> None:
         )
 
 
-def _check_secret(text: str, audience: str) -> None:
+def check_secret(text: str, audience: str) -> None:
     """Raise DomainError if a text that is not private contains keys or passwords. Blocking."""
     data = text.encode("utf-8")
     found = None if audience == PRIVATE else secret_content("text.md", data, lambda: data)

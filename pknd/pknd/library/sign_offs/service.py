@@ -45,7 +45,7 @@ from pknd.library.links.mentions import without_petnames
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_item
 from pknd.library.remarks.seen_readers import check_readers
-from pknd.library.remarks.service import _check_secret, _checked_text
+from pknd.library.remarks.service import check_secret, checked_text
 from pknd.library.remarks.verdicts import base_of_mark, origins_of
 from pknd.library.sign_offs.exports import proof_of, signed_versions, table_of
 from pknd.library.sign_offs.ledger import Ledger, to_read
@@ -187,7 +187,7 @@ class SignOffs:
                 raise DomainError(
                     ErrorCode.CONFLICT, "this is not the present text", "read that, and ask then"
                 )
-            _check_secret(note, ledger.state.circle or "")
+            check_secret(note, ledger.state.circle or "")
             return base, _members(ledger, request.people)
 
         def plan(ledger: Ledger) -> tuple[_Mark | Cid, Cid | None, list[Request]]:
@@ -342,7 +342,7 @@ class SignOffs:
                 ErrorCode.TOO_LARGE, f"the note may have {_NOTE_CHARS} characters", "shorten it"
             )
         note = without_petnames(self._publisher.people, without_comments(typed))
-        return _checked_text(note, "note") if note.strip() else ""
+        return checked_text(note, "note") if note.strip() else ""
 
 
 def _named_version(ledger: Ledger, ref: str) -> list[Cid]:
