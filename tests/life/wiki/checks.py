@@ -18,7 +18,7 @@ def meet(team: Team) -> None:
     broken: list[str] = []
 
     def holds() -> bool:
-        broken[:] = [*_differences(team), *_lost_lines(team)]
+        broken[:] = [*_differences(team), *_lost_lines(team), *_wrong_watches(team), *_misplaced_quotes(team)]
         return not broken
 
     try:
@@ -55,6 +55,37 @@ def all_words(node, seen) -> str:
     return "\n".join([seen["text"] or "", *((one and one["text"]) or "" for one in texts)])
 
 
+def watched_by(node) -> set[str]:
+    """List the ids of a member's watched pages, and the paths of the folders."""
+    return {one["item"] or one["folder"] for one in ask(node, "GET", "watches")["watched"]}
+
+
+def _wrong_watches(team: Team):
+    for node in team.peers if any(page.watchers for page in team.pages) else ():
+        listed = watched_by(node)
+        for page in team.pages:
+            # A late version can bring a deleted page back, and the id of a moved one leads on.
+            is_plain = page.deleted_by is None and (page.circle == CIRCLE or page.id not in listed)
+            if is_plain and (page.id in listed) != (node.name in page.watchers):
+                yield f"{node.name} watches {listed}, but {page.id} has the watchers {page.watchers}"
+        lines = node.control.get(path_of("news"), (("bundle", "0"), ("limit", "1000")))["lines"]
+        edited = [one["item"]["item"] for one in lines if one["since"]]
+        if len(set(edited)) < len(edited):
+            yield f"{node.name} has several entries for the edits of one page: {edited}"
+
+
+def _misplaced_quotes(team: Team):
+    for page in (one for one in team.pages if one.threads and one.deleted_by is None):
+        seen = show(team.admin, page.id) or {}
+        quotes = {one["id"]: one["quote"] for one in seen.get("comments", ())}
+        for thread in page.threads:
+            # An erasure takes a comment along whose quote stands beside the erased words.
+            if (quote := quotes.get(thread.id)) is None or seen["text"] is None:
+                continue
+            if (quote["state"] == "present") != (thread.word in seen["text"]):
+                yield f"the quote of {thread.word} is {quote['state']} in {seen['text']}"
+
+
 def _is_absent(node, word: str) -> bool:
     return not _finds(node, word) and not node.files_with(word.encode())
 
@@ -64,8 +95,7 @@ def _finds(node, word: str) -> bool:
 
 
 def _differences(team: Team):
-    alike = [one for one in team.members if not is_released(one) and one.name not in team.without_past]
-    views = {one.name: _view(team, one) for one in alike}
+    views = {one.name: _view(team, one) for one in team.peers}
     for name, view in views.items():
         for key, value in view.items():
             if value != views["Ann"][key]:
@@ -80,7 +110,7 @@ def _view(team: Team, node):
     for page in team.pages:
         if page.circle == CIRCLE and page.deleted_by is None:
             seen = show(node, page.id)
-            said = seen and [one["text"] for one in seen["comments"]]
+            said = seen and [(one["text"], one["quote"], one["resolved"]) for one in seen["comments"]]
             view[page.id] = seen and ([seen.get(key) for key in _SAME], said, seen.get("awaited"))
     return view
 

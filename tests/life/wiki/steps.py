@@ -37,6 +37,10 @@ def begin_page(team: Team, at: Node) -> None:
 
 def add_line(team: Team, at: Node, *, is_secret: bool = False) -> None:
     page, seen = team.page_at(at, trashed=None, circle=CIRCLE if is_secret else None)
+    add_line_to(team, at, page, seen, is_secret=is_secret)
+
+
+def add_line_to(team: Team, at: Node, page: Page, seen, *, is_secret: bool = False) -> str:
     line, lines = team.marker(), seen["text"].split("\n")
     lines.insert(team.chance.randrange(2, len(lines)), f"Line {line}")
     if is_secret:
@@ -45,6 +49,7 @@ def add_line(team: Team, at: Node, *, is_secret: bool = False) -> None:
     _save(team, at, page, seen, "\n".join(lines))
     if not is_secret:
         page.lines[line] = at.name
+    return line
 
 
 def paste_secret(team: Team, at: Node) -> None:
@@ -93,7 +98,7 @@ def move(team: Team, at: Node) -> None:
 
 
 def trash(team: Team, at: Node) -> None:
-    _need(not is_released(at))
+    need(not is_released(at))
     page, _ = team.page_at(at)
     team.tell(at, f"trashes {page.id}")
     ask(at, "POST", "retract", items=[page.id], trash=True)
@@ -104,24 +109,24 @@ def bring_back(team: Team, at: Node) -> None:
     team.tell(at, f"brings {page.id} back")
     # A colleague's edit may bring it back first. Then this writes a version, or is refused.
     page.written_at = team.step
-    with team.alone(at), _refusable("conflict"):
-        _need(show(at, page.id).get("trashed"))
+    with team.alone(at), refusable("conflict"):
+        need(show(at, page.id).get("trashed"))
         ask(at, "PUT", "items", page.id, restore=True)
 
 
 def drop_old(team: Team, at: Node) -> None:
     page, _ = team.page_at(at, trashed=None)
     team.tell(at, f"drops old versions of {page.id}")
-    _note_rewrite(team, at, page)
-    with _refusable("conflict", "not-yours", "unreachable"):
+    note_rewrite(team, at, page)
+    with refusable("conflict", "not-yours", "unreachable"):
         ask(at, "DELETE", "items", page.id, "history")
 
 
 def retract(team: Team, at: Node) -> None:
     """Delete a page that looks like the member's alone, whatever the others have written meanwhile."""
     page, seen = team.page_at(at)
-    _need(len(team.pages) > 2 and page not in team.pages[:2] and not is_released(at))
-    _need(all(one["own"] for one in seen["contributors"]) and seen["decides"])
+    need(len(team.pages) > 2 and page not in team.pages[:2] and not is_released(at))
+    need(all(one["own"] for one in seen["contributors"]) and seen["decides"])
     team.tell(at, f"retracts {page.id}")
     if not ask(at, "POST", "retract", items=[page.id], archive=True)["items"][0].get("archived"):
         _deleted(team, page, at)
@@ -136,7 +141,7 @@ def erase_words(team: Team, at: Node) -> None:
 def erase_page(team: Team, at: Node) -> None:
     team.start(team.admin)
     page, _ = team.page_at(team.admin, trashed=None, circle=CIRCLE)
-    _need(page not in team.pages[:2])
+    need(page not in team.pages[:2])
     team.tell(team.admin, f"erases {page.id}")
     _deleted(team, page, team.admin)
     ask(team.admin, "POST", "retract", items=[page.id], others=True)
@@ -145,13 +150,14 @@ def erase_page(team: Team, at: Node) -> None:
 def move_to_board(team: Team, at: Node) -> None:
     team.start(admin := team.admin)
     page, _ = team.page_at(admin, circle=CIRCLE)
-    _need(page not in team.pages[:2])
+    need(page not in team.pages[:2])
     team.tell(admin, f"moves {page.id} to the board")
-    with team.alone(admin), _refusable("conflict"):
+    with team.alone(admin), refusable("conflict"):
         words = show(admin, page.id)["text"]
         moved = ask(admin, "POST", "items", page.id, "readers", audience=BOARD, confirmed=True, others=True)
         lines = {line: writer for line, writer in page.lines.items() if line in words}
         team.pages.append(Page(moved["published"]["item"], BOARD, lines, written_at=team.step))
+        team.pages[-1].watchers = page.watchers & {"Ann", "Ben"}
         _deleted(team, page, admin)
 
 
@@ -195,10 +201,10 @@ def leave(team: Team, at: Node) -> None:
 
 def read_for_a_while(team: Team, at: Node) -> None:
     """Make a member a reader while they edit offline, and then a writer again, which accepts the edit."""
-    _need(at is not team.admin and not is_released(at))
+    need(at is not team.admin and not is_released(at))
     meet(team)
     page, seen = team.page_at(at, circle=CIRCLE)
-    _need(page.deleted_by is None)
+    need(page.deleted_by is None)
     line, key = team.marker(), at.id
     team.tell(at, f"adds {line} to {page.id}, and becomes a reader meanwhile")
     for one in team.members:
@@ -219,7 +225,7 @@ def read_for_a_while(team: Team, at: Node) -> None:
 
 def manage_for_a_while(team: Team, at: Node) -> None:
     """Make a member an admin, who edits, and demote them."""
-    _need(at.name in ("Ben", "Cy"))
+    need(at.name in ("Ben", "Cy"))
     meet(team)
     team.tell(at, "is an admin for one edit")
     _set_role(team, at.id, "admin")
@@ -238,9 +244,10 @@ def join_without_past(team: Team, at: Node) -> None:
 
 
 def back_up(team: Team, at: Node) -> None:
-    _need(not is_released(at))
+    need(not is_released(at))
     team.tell(at, "makes a backup")
     team.backups[at.name] = team.folder / f"{at.name}-{team.step}.backup"
+    team.watched_then[at.name] = {one.id for one in team.pages if at.name in one.watchers}
     at.pkn("backup", str(team.backups[at.name]))
 
 
@@ -252,6 +259,8 @@ def restore(team: Team, at: Node) -> None:
     for page in team.pages:
         if page.deleted_by is not None or page.circle == BOARD:
             page.lines = {line: who for line, who in page.lines.items() if who != at.name}
+        page.watchers.discard(at.name)
+        page.watchers |= {at.name} if page.id in team.watched_then[at.name] else set()
     at.stop()
     at.pkn("restore", str(team.backups.pop(at.name)), "--yes")
     # The restore keeps the home that it replaces, and the backup may have had fewer drops.
@@ -299,7 +308,7 @@ def _save(team: Team, at: Node, page: Page, seen, text: str) -> None:
         one.versions[written["id"]] = one.versions.pop(unanswered)
 
 
-def _note_rewrite(team: Team, at: Node, page: Page) -> None:
+def note_rewrite(team: Team, at: Node, page: Page) -> None:
     page.written_at = team.step
     for one in team.secrets.values():
         one.keepers |= {at.name} if one.page is page else set()
@@ -313,7 +322,7 @@ def _deleted(team: Team, page: Page, by: Node) -> None:
 
 
 def _admit(team: Team, name: str, *, past: bool) -> None:
-    _need(all(one.name != name for one in team.everybody))
+    need(all(one.name != name for one in team.everybody))
     if not past:
         # An edit that arrives later could be merged, and so be written again for the newcomer.
         meet(team)
@@ -336,13 +345,13 @@ def _key_of(team: Team, name: str):
     return next(one["id"] for one in ask(team.admin, "GET", "people")["people"] if one["petname"] == name)
 
 
-def _need(condition: object) -> None:
+def need(condition: object) -> None:
     if not condition:
         raise NothingToDo
 
 
 @contextmanager
-def _refusable(*codes: str):
+def refusable(*codes: str):
     """Take the daemon's refusals with these codes as an answer that the user can act on."""
     try:
         yield

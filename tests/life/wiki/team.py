@@ -42,6 +42,13 @@ def show(node, ref):
 
 
 @dataclass
+class Thread:
+    id: str
+    word: str
+    """The marker that its first comment quotes."""
+
+
+@dataclass
 class Page:
     id: str
     circle: str
@@ -50,6 +57,10 @@ class Page:
     deleted_by: str | None = None
     written_at: int = 0
     """The last step that wrote, or may have written, a version."""
+    watchers: set[str] = field(default_factory=set)
+    threads: list[Thread] = field(default_factory=list)
+    signatures: list[tuple[str, str, list[str]]] = field(default_factory=list)
+    """Each signer's name and key, and the versions that they read."""
 
 
 @dataclass
@@ -75,6 +86,13 @@ class Team:
         self.without_past: dict[str, int] = {}
         """The step at which each such member joined."""
         self.backups: dict[str, Path] = {}
+        self.watched_then: dict[str, set[str]] = {}
+        """The pages that each member watched at their backup."""
+
+    @property
+    def peers(self) -> list[Node]:
+        """The members who have the past and today's program, and so must see the same."""
+        return [one for one in self.members if not is_released(one) and one.name not in self.without_past]
 
     def begin(self) -> None:
         for one in self.members:

@@ -10,13 +10,29 @@ from pathlib import Path
 import pytest
 
 from tests.life.wiki.checks import check_secrecy, meet
+from tests.life.wiki.live_steps import write_together
+from tests.life.wiki.sign_off_steps import approve, ask_to_read, export_record, sign
 from tests.life.wiki.steps import STEPS, begin_page, erase_all_secrets
 from tests.life.wiki.team import NothingToDo, Team
+from tests.life.wiki.watch_steps import quote, resolve, watch_folder, watch_page
 
 pytestmark = pytest.mark.needs("posix")
 
 STEPS_BETWEEN_MEETINGS = 20
 LONG_SEEDS = [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", "1 2 3 4").split()]
+LONG_ROUNDS = int(os.environ.get("PKN_LIFE_ROUNDS", "3"))
+LONG_STEPS = {
+    watch_page: 3,
+    watch_folder: 1,
+    quote: 2,
+    resolve: 1,
+    ask_to_read: 2,
+    sign: 3,
+    approve: 1,
+    export_record: 1,
+    write_together: 2,
+}
+"""Further steps with their shares. The short life has no time for them."""
 
 
 def live(folder: Path, seed: int, steps, *, with_release: bool) -> None:
@@ -48,4 +64,6 @@ def test_a_short_life_of_a_wiki(tmp_path: Path) -> None:
 @pytest.mark.needs("release")
 @pytest.mark.parametrize("seed", LONG_SEEDS)
 def test_a_long_life_of_a_wiki(tmp_path: Path, seed: int) -> None:
-    live(tmp_path, seed, list(Counter(STEPS).elements()) * 3, with_release=seed % 2 == 0)
+    live(
+        tmp_path, seed, list(Counter(STEPS | LONG_STEPS).elements()) * LONG_ROUNDS, with_release=seed % 2 == 0
+    )

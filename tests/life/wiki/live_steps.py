@@ -1,0 +1,66 @@
+"""Two members type in one page. Only a browser reaches that service, so their homes run in this process."""
+
+from __future__ import annotations
+
+from contextlib import AsyncExitStack
+
+from pkn_protocol.records.ids import parse_cid
+from pknd.storage.store.records.lookup import get
+from tests.life.wiki.steps import need
+from tests.life.wiki.team import CIRCLE, MARKER, Page, Team
+from tests.support import settling
+from tests.support.harness import Node
+from tests.support.live import editor
+from tests.support.machines import meet
+from tests.support.wiki import Member
+
+_REST_SECONDS = 1.0
+"""The skipped time dates the version ahead of the other members' clocks, so it is short."""
+
+
+def write_together(team: Team, at: Node) -> None:
+    need(at in team.peers)
+    other = team.one_of(one for one in team.peers if one is not at)
+    page, seen = team.page_at(at, circle=CIRCLE)
+    # The words go to the end of the last line, which must be one that stays.
+    last = seen["text"].rstrip("\n").rpartition("\n")[2]
+    need(not last.startswith("Status") and team.secrets.keys().isdisjoint(MARKER.findall(last)))
+    team.tell(at, f"writes {page.id} together with {other.name}")
+    for one in (at, other):
+        one.kill()
+    settling.run(_session(team, page, [Member(one.name, team.folder) for one in (at, other)]))
+
+
+async def _session(team: Team, page: Page, people: list[Member]) -> None:
+    async with AsyncExitStack() as stack, AsyncExitStack() as first_tab:
+        for one in people:
+            stack.push_async_callback(one.stop)
+            await one.start()
+        await meet(*people)
+        await settling.settle(_REST_SECONDS)
+        for one in people:
+            need(await one.daemon.library.live.is_shared(page.id))
+        guest = await first_tab.enter_async_context(editor(people[1], page.id))
+        writer = await stack.enter_async_context(editor(people[0], page.id))
+        await settling.settle(_REST_SECONDS)
+        words = [team.marker() for _ in range(5)]
+        guest.type(*words[:2])
+        writer.type(*words[2:4])
+        await settling.settle(_REST_SECONDS)
+        assert guest.text == writer.text
+        if team.chance.random() < 0.5:
+            team.tell(people[1], "vanishes")
+            await first_tab.aclose()
+            await people[1].stop()
+        writer.type(words[4])
+        await settling.settle(_REST_SECONDS)
+        assert sorted(word for word in writer.words if word in words) == sorted(words)
+        published, name = await writer.done(), people[0].name
+        team.tell(people[0], f"is done with {' '.join(words)}")
+        page.lines |= dict.fromkeys(words, name)
+        page.written_at = team.step
+        for secret in (one for one in team.secrets.values() if one.page is page):
+            secret.versions[published.id] = name
+            secret.keepers |= {name} if secret.is_erased else set()
+        version = people[0].env.store.read_now(lambda db: get(db, parse_cid(published.id)))
+        assert people[1].env.keys.author in version.record.body.writers
