@@ -40,7 +40,7 @@ def watch_folder(team: Team, at: Node) -> None:
     wait_for("the watch to follow its folder", lambda: renamed in watched_by(at))
     assert renamed == folder or folder not in watched_by(at)
     [entry] = [one for one in _news(at)["lines"] if one["item"]["item"] == page.id and one["since"]]
-    diff = at.control.get(path_of("items", page.id, "changes"), (("from", str(entry["since"])),))["diff"]
+    diff = at.control.get(path_of("items", page.id, "changes"), (("before", str(entry["since"])),))["diff"]
     added = "".join(one for one in diff.splitlines() if one.startswith("+"))
     assert all(line in added for line in lines), diff
 

@@ -45,7 +45,7 @@ async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: i
     entries = tree.folder.entries
     titles = Counter(one.title for one in entries)
     context: dict[str, Any] = {"tree": tree, "skip": skip, "titles": titles, "front": None, "text": None}
-    context["bell"] = await folder_bell(face, tree.circle, wanted.author, tree.folder.path)
+    context["bell"] = await folder_bell(face, tree.root, tree.folder.path)
     context["may_share"] = bool(tree.circle) and any(
         one.admin and one.name == tree.circle for one in await face.circles()
     )

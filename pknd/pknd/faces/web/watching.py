@@ -29,9 +29,12 @@ async def page_bell(face: Face, item: str) -> Bell:
     return Bell({"item": item}, *await face.services.watching.of_page(item))
 
 
-async def folder_bell(face: Face, circle: str | None, author: str | None, path: str) -> Bell:
-    wanted = WatchedRequest(None, path, circle, None if circle else author)
-    fields = {"folder": path, "circle": circle, "author": wanted.author}
+async def folder_bell(face: Face, root: Root, path: str) -> Bell | None:
+    # An address may name other readers than a circle, such as "public".
+    if root.circle is not None and root.circle not in face.services.collections.circle_names():
+        return None
+    wanted = WatchedRequest(None, path, root.circle, None if root.circle else root.author or "me")
+    fields = {"folder": path, "circle": wanted.circle, "author": wanted.author}
     return Bell(fields, *await face.services.watching.of_folder(wanted))
 
 

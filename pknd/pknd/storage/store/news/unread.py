@@ -29,7 +29,7 @@ from pknd.storage.store.rows import insert_found, select_in
 from pknd.storage.store.settings import get_setting, put_setting
 
 MOST_NEWS = 10_000
-"""Most unseen news kept. The oldest are dropped, personal ones last."""
+"""Most unseen news kept. The oldest are dropped: watched changes late, and other personal ones last."""
 MOST_SEEN = 1_000
 """Personal news in the history, and as many others."""
 _LATEST_VERSIONS = 20
@@ -153,8 +153,9 @@ def put_news(db: sqlite3.Connection, found: Sequence[FoundNews], *, upto: int) -
     [count] = db.execute("SELECT count(*) FROM news").fetchone()
     if count > MOST_NEWS:
         db.execute(
-            f"DELETE FROM news WHERE seq IN (SELECT seq FROM news ORDER BY {_PERSONAL}, seq LIMIT ?)",  # noqa: S608
-            (count - MOST_NEWS,),
+            "DELETE FROM news WHERE seq IN"  # noqa: S608
+            f" (SELECT seq FROM news ORDER BY {_PERSONAL}, reason IS NOT ?, seq LIMIT ?)",
+            (_WATCHED, count - MOST_NEWS),
         )
         _forget_matches(db)
 
