@@ -5,6 +5,7 @@ from __future__ import annotations
 from contextlib import AsyncExitStack
 
 from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.records.model import Item
 from pknd.storage.store.records.lookup import get
 from tests.life.wiki.steps import need
 from tests.life.wiki.team import CIRCLE, MARKER, Page, Team
@@ -63,4 +64,5 @@ async def _session(team: Team, page: Page, people: list[Member]) -> None:
             secret.versions[published.id] = name
             secret.keepers |= {name} if secret.is_erased else set()
         version = people[0].env.store.read_now(lambda db: get(db, parse_cid(published.id)))
+        assert version is not None and isinstance(version.record.body, Item)
         assert people[1].env.keys.author in version.record.body.writers

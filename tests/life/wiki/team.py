@@ -13,6 +13,7 @@ from pathlib import Path
 import pkn_client
 from pkn_cli.client import path_of
 from tests.support.harness import Node, wait_for
+from tests.support.inside import Inside
 from tests.support.released import ReleasedNode
 
 CIRCLE, BOARD = "aero", "board"
@@ -157,7 +158,7 @@ class Team:
     def marker(self) -> str:
         return "qz" + "".join(self.chance.choices(_LETTERS, k=10))
 
-    def tell(self, node: Node, event: str) -> None:
+    def tell(self, node: Node | Inside, event: str) -> None:
         """Add to the story that pytest prints after a failure."""
         print(f"step {self.step}: {node.name} {event}")
 

@@ -110,7 +110,7 @@ class WatchedChanges:
             return MOVED_OUT
         for one in set(inside).difference(before):
             # The user's other machine may have told of the new path before the move itself came.
-            former = (replace(one, path=old).key for old in trail(first.old) if first.carried(old))
+            former = [replace(one, path=old).key for old in trail(first.old) if first.carried(old)]
             if self._rows[one].was not in former:
                 return MOVED_IN
         return REFILED if page and first.below is None else None
