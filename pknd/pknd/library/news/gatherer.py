@@ -56,6 +56,8 @@ MATCHES_WAITING = 256
 """Matches that wait for whoever reads them; what comes while there is no room is counted, not kept."""
 _AT_ONCE = 500
 _OTHER_ACTS = "('drop', 'hidden', 'relayed')"
+_IS_SIGNATURE = "instr(block, CAST('dmarkdread' AS BLOB))"
+"""SQL for "I have read this". A whole team signs, and the asker decides whether an edit concerns them."""
 _LOOKED_AT_KEPT = 1_000
 """Arrivals without news are forgotten by so many: a write for each would cost more than to look again."""
 
@@ -343,6 +345,7 @@ def _took_part(db: sqlite3.Connection, item: Cid, me: AuthorId, *, wrote: bool =
     if not wrote:
         query += (
             f" UNION ALL SELECT 1 FROM record WHERE item = ?1 AND author = ?2 AND {IS_REMARK}"  # noqa: S608
+            f" AND NOT {_IS_SIGNATURE}"
             f" UNION ALL SELECT 1 FROM record WHERE item = ?1 AND +author = ?2 AND kind IN {_OTHER_ACTS}"
         )
     return db.execute(query, (item, me)).fetchone() is not None
