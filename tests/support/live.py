@@ -3,14 +3,19 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from collections.abc import AsyncIterator, Sequence
+from contextlib import ExitStack, asynccontextmanager
 from itertools import count
 from typing import Any
+from unittest.mock import patch
 
+from pkn_protocol.channel import messages as m
+from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.items import EditRequest, Published
 from pknd.library.live.tab import Event, Tab
+from pknd.network.channel.connection import Connection
 from tests.support.inside import Inside
+from tests.support.links import dial
 
 _numbers = count(1)
 
@@ -88,3 +93,39 @@ async def editor(person: Inside, item: str) -> AsyncIterator[Typist]:
             if listening.done():
                 listening.result()
             listening.cancel()
+
+
+@asynccontextmanager
+async def apart(side: Sequence[Inside], other_side: Sequence[Inside]) -> AsyncIterator[None]:
+    """Split the network between running daemons. At the end each dials those of the other side."""
+    with ExitStack() as patches:
+        for ours, theirs in ((side, other_side), (other_side, side)):
+            for one in ours:
+                network = one.daemon.network.channel
+                far = {each.env.keys.device for each in theirs}
+
+                def check(route: Any, peer: Any, far: Any = far, real: Any = network._check_welcome) -> None:
+                    if peer.device in far:
+                        raise ChannelError(CloseCode.GOING_AWAY, "the network is split")
+                    real(route, peer)
+
+                patches.enter_context(patch.object(network, "_check_welcome", check))
+                for device in far & network.connections.keys():
+                    await network.connections[device].close(CloseCode.GOING_AWAY, "the network is split")
+        yield
+    for one in side:
+        for other in other_side:
+            await dial(one.daemon, other.daemon)
+
+
+def delay(person: Inside, seconds: float) -> None:
+    """Make all that a running daemon says about shared drafts arrive later."""
+    colleagues: Any = person.daemon.library.live.colleagues
+    send, loop, queue = colleagues.send, asyncio.get_running_loop(), list[tuple[Connection, m.Message]]()
+
+    def later(connection: Connection, message: m.Message) -> None:
+        queue.append((connection, message))
+        # Timers of one instant fire in any order.
+        loop.call_later(seconds, lambda: send(*queue.pop(0)))
+
+    colleagues.send = later

@@ -57,6 +57,7 @@ from tests.vectors import (
     devices,
     invitations,
     keeping,
+    live,
     pages,
     reach,
     reconciliation,
@@ -463,6 +464,7 @@ def files() -> dict[str, Any]:
         "channel.json": channel.files(),
         "connection.json": connection.files(),
         "invitations.json": invitations.files(),
+        "live.json": live.files(),
         "reach.json": reach.files(),
     }
 

@@ -264,11 +264,11 @@ class Items:
             written_at=None if file is None else Path(file),
             same_as=held.record if is_same else None,
             derived_from=item.derived_from,
-            is_by_others=is_suggested,
+            is_by_others=is_suggested or (plan.shared is not None and plan.shared.is_by_others),
             editors=self._env.keys.device.hex() if (request.kind, audience) == (Kind.PAGE, TRUSTED) else None,
             path=given_folder(request.folder),
             writers=plan.shared.writers if plan.shared else (),
-            shared_draft=plan.shared and plan.shared.draft,
+            shared_draft=plan.shared.draft if plan.shared else None,
         )
         [made] = await self._publisher.publish([draft])
 

@@ -391,6 +391,8 @@ class Version:
     number: int = 0
     hidden: str | None = None
     suggested_by: Contributor | None = None
+    writers: tuple[Contributor, ...] = ()
+    """The people who typed it together with its author, as the author says."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -45,6 +45,9 @@ class Presence:
     def expire(self, now: float) -> None:
         self._heard = {key: one for key, one in self._heard.items() if one[1] > now}
 
+    def source(self, item: Cid, device: DeviceId) -> DeviceId | None:
+        return known[2] if (known := self._heard.get((item, device))) else None
+
     def writing(self, item: Cid | None = None) -> list[m.Writing]:
         found = (said for said, _, _ in self._heard.values())
         return [said for said in found if not said.left and item in (None, said.item)]

@@ -7,7 +7,7 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from pkn_protocol.pages.cycles import components
 from pkn_protocol.pages.state import Wording
 from pkn_protocol.records.drops import Drop
-from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import is_text
@@ -16,6 +16,11 @@ from pkn_protocol.text.merge import merge_tags, merge_values
 
 MERGED_TEXT_BYTES = 2 * 1024 * 1024
 """A longer text is not merged."""
+
+
+def authors_of(record: Record) -> tuple[AuthorId, ...]:
+    """List the people who count as having written a record: its author, and a version's co-writers."""
+    return (record.author, *record.body.writers) if isinstance(record.body, Item) else (record.author,)
 
 
 def body_of(version: Record) -> Item:

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 
 from pkn_protocol.control.verdicts import mark_note
-from pkn_protocol.pages.history import History, body_of, merged_type
+from pkn_protocol.pages.history import History, authors_of, body_of, merged_type
 from pkn_protocol.pages.rules import is_notice
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
@@ -145,7 +145,7 @@ class ErasedWords:
         return {
             cid: [number for number, line in enumerate(self._lines(one)) if line.strip() in foreign]
             for cid, one in self._history.versions.items()
-            if one.author == self._me and cid not in gone and not gone.isdisjoint(one.replaces)
+            if self._me in authors_of(one) and cid not in gone and not gone.isdisjoint(one.replaces)
             if (foreign := self._foreign(one)) is not None
         }
 
@@ -175,7 +175,7 @@ class ErasedWords:
             return None
         found = set[str]()
         for one in (version, *self._ancestors(version)):
-            if one.author != self._me:
+            if self._me not in authors_of(one):
                 found |= _stripped(self._lines(one))
             elif numbers := set(self._saved[one.id].borrowed or ()):
                 found |= _stripped(line for at, line in enumerate(self._lines(one)) if at in numbers)
@@ -190,7 +190,7 @@ class ErasedWords:
             done.add(cid)
             if (one := self._saved.get(cid)) is None:
                 return False
-            if one.record.author == self._me and one.borrowed is None:
+            if self._me in authors_of(one.record) and one.borrowed is None:
                 waiting += one.record.replaces
             elif one.record.is_item and merged_type(one.record) and self._text(cid) is None:
                 return False

@@ -10,7 +10,7 @@ from enum import StrEnum
 from pkn_protocol.amounts import count
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, RetractOptions
-from pkn_protocol.pages.history import History, body_of
+from pkn_protocol.pages.history import History, authors_of, body_of
 from pkn_protocol.pages.state import PAGE, ItemState
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
@@ -33,6 +33,7 @@ from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
 from pknd.storage.store.records.remarks import REMARKS, name_of
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.version_list import distinct_versions
 from pknd.storage.store.records.versions import records_of
 from pknd.storage.store.store import Store
 
@@ -82,7 +83,10 @@ def is_joint(db: sqlite3.Connection, view: PeopleView, state: ItemState) -> bool
         f" UNION ALL SELECT 1 FROM record WHERE item = ?1 AND kind = ?4 AND {by_others}"
     )
     values = (state.item, PAGE, state.kind, DROP, view.me, state.circle)
-    return state.circle in view.circles and db.execute(query, values).fetchone() is not None
+    return state.circle in view.circles and (
+        db.execute(query, values).fetchone() is not None
+        or any(one.shown and body_of(one.record).writers for one in distinct_versions(db, state.item))
+    )
 
 
 def lacks_versions(db: sqlite3.Connection, item: Cid) -> bool:
@@ -200,7 +204,7 @@ def described(records: Sequence[Record], view: PeopleView) -> str:
 
 
 def writers(records: Iterable[Record], view: PeopleView) -> str:
-    people = {one.author for one in records}
+    people = {person for one in records for person in authors_of(one)}
     return ", ".join(filter(None, ("you" if view.me in people else "", view.listed(people - {view.me}))))
 
 
@@ -236,7 +240,7 @@ def _trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleView) 
     versions, merged = _versions(db, state), state.wording.merged
     past = history_of(db, state).upto(merged).difference(merged if len(merged) == 1 else ())
     own = tuple(one for one in versions if one.author == view.me and one.id in past)
-    others = writers((one for one in versions if one.author != view.me), view)
+    others = view.listed({one.author for one in versions} - {view.me})
     loss = f", and loses {count(len(own), 'old version')} of yours" if own else ""
     notes = (
         f"goes into the trash for all members{loss}",

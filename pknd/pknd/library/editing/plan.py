@@ -33,6 +33,8 @@ class SharedEdit:
     bases: tuple[Cid, ...]
     writers: tuple[AuthorId, ...]
     draft: bytes
+    is_by_others: bool
+    """Others could type in it. Their batches may name any author."""
 
 
 @value_class
@@ -116,7 +118,7 @@ def _check(
 
 def _said(held: Held) -> Item:
     """Leave out the fields that a version only repeats."""
-    return replace(body_of(held.record), owner=None, formerly=None, placed=None)
+    return replace(body_of(held.record), owner=None, formerly=None, placed=None, writers=(), draft=None)
 
 
 def _rebased(

@@ -42,7 +42,7 @@ class Colleagues:
         env: Environment,
         people: CurrentView,
         network: Network,
-        reach: Callable[[m.Contact], Awaitable[None]],
+        reach: Callable[[m.Contact, Connection | None], Awaitable[None]],
     ) -> None:
         self._env, self._people, self.network, self._reach = env, people, network, reach
         self.me = m.Contact(env.keys.device, env.keys.author)
@@ -134,10 +134,15 @@ class Colleagues:
         finally:
             del self._outboxes[connection]
 
-    def dial(self, contact: m.Contact) -> None:
+    def dial(self, item: Cid, contact: m.Contact) -> None:
+        """Connect to a writer. The neighbour who told of them may be able to introduce them."""
         if contact not in self._dialled:
             self._dialled.add(contact)
-            self.tasks.begin(self._reach(contact)).add_done_callback(lambda _: self._dialled.discard(contact))
+            friend = self.network.connections.get(
+                self._presence.source(item, contact.device) or contact.device
+            )
+            task = self.tasks.begin(self._reach(contact, friend))
+            task.add_done_callback(lambda _: self._dialled.discard(contact))
 
 
 def _size(message: m.Message) -> int:

@@ -3,38 +3,44 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Collection
 from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
-from pkn_protocol.live.batches import clock_in, clock_of, covers, draft_field, is_from
-from pkn_protocol.live.tree import Tree
-from pkn_protocol.pages.history import body_of, wording_of
+from pkn_protocol.live.batches import clock_in, clock_of, covers, draft_field, is_from, joined
+from pkn_protocol.live.rejoining import rejoin
+from pkn_protocol.pages.history import wording_of
+from pkn_protocol.pages.state import Wording
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.limits import WRITERS
 from pkn_protocol.records.model import Record
 from pkn_protocol.text.ancestry import Ancestry
+from pkn_protocol.text.matching import TooDifferent
 from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.tags import clean_tags
+from pknd.formats.capture.syntax.links import links_of
+from pknd.library.contents.hidden_comments import with_earlier_comments
 from pknd.library.editing.plan import SharedEdit
 from pknd.library.editing.restating import restated
 from pknd.library.live.page import Page
+from pknd.library.live.stored import StoredDraft
 from pknd.library.publishing.publisher import Draft
-from pknd.library.versions.item_text import held_versions, text_of
+from pknd.library.versions.item_text import held_versions, read_wording, text_of, wording_for
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.drafts import Standing
 
 
 def plan_version(
     db: sqlite3.Connection,
     files: BlockFiles,
     page: Page,
-    tree: Tree,
+    draft: StoredDraft,
     head: bytes,
     request: EditRequest,
     me: AuthorId,
 ) -> tuple[EditRequest, SharedEdit] | Record:
     """Plan the version of a draft's text at `head`, or return a version that has all of it already."""
+    tree = draft.tree
     batches = tree.batches(tree.branch(head))
     clock = clock_of(batches)
     held = held_versions(db, page.bases(tree, clock))
@@ -59,31 +65,65 @@ def plan_version(
         if said == (then.own_text(db, files, me), then.title, then.tags):
             return last.record
     known = [clock_in(page.made[one.record.id]) for one in made]
-    typists = dict.fromkeys(one.author for one in batches if not any(map(one.is_in, known)))
+    typists = {one.author for one in batches if not any(map(one.is_in, known))}
     shown = [last] if made else bases
     shared = SharedEdit(
         tuple(one.record.id for one in bases),
-        tuple(one for one in typists if one != me)[:WRITERS],
+        tuple(sorted(typists - {me}))[:WRITERS],
         draft_field(tree.key, clock),
+        is_by_others=draft.standing is not Standing.ALONE or bool(typists - {me}),
     )
     return replace(request, shown=tuple(cid_text(one.record.id) for one in shown), base=None), shared
 
 
 def plan_join(
-    db: sqlite3.Connection, files: BlockFiles, page: Page, me: AuthorId, own: Collection[Cid] | None
+    db: sqlite3.Connection, files: BlockFiles, page: Page, own: Cid, me: AuthorId, *, is_new: bool
 ) -> Draft | None:
-    """Draft a version that replaces concurrent ones of a draft, if one has all batches of the others.
+    """Draft a version that replaces the head `own` and a concurrent one of the same draft.
 
-    An ordinary merge would show a sentence beside its first half. `own` limits the choice of that one.
+    An ordinary merge would show twice the words that both have. If the other has all batches, its author
+    joins them, unless `own` is new.
     """
     state = page.state
-    fields = {cid: page.made[cid] for cid in state.heads if cid in page.made}
-    for head in held_versions(db, [cid for cid in fields if own is None or cid in own]):
-        field = fields[head.record.id]
-        clocks = {cid: clock_in(one) for cid, one in fields.items() if is_from(one, field)}
-        clock = clocks[head.record.id]
-        lesser = [cid for cid, one in clocks.items() if one != clock and covers(clock, one)]
-        if lesser and not state.is_trashed:
-            draft = restated(db, files, state._replace(wording=wording_of(head.record)), me, lesser)
-            return draft and replace(draft, is_join=True, shared_draft=body_of(head.record).draft)
+    if own not in state.heads or own not in page.made or state.is_trashed:
+        return None
+    field, clock = page.made[own], clock_in(page.made[own])
+    for other in (cid for cid in state.heads if is_from(page.made.get(cid, b""), field)):
+        theirs = clock_in(page.made[other])
+        if theirs == clock or (covers(theirs, clock) and not is_new):
+            continue
+        pair = held_versions(db, (own, other))
+        wording = wording_for(db, pair)
+        if len(wording.plan) != len(pair) or (text := _joined_text(db, files, page, wording)) is None:
+            continue
+        alone = wording_of(pair[0].record)._replace(title=wording.title, tags=wording.tags)
+        if (draft := restated(db, files, state._replace(wording=alone), me, [other])) is not None:
+            whole = with_earlier_comments(db, files, pair, text, me)
+            data = whole.encode()
+            return replace(
+                draft,
+                captured=replace(draft.captured, text=whole, data=data, size=len(data), links=links_of(text)),
+                is_join=True,
+                is_by_others=True,
+                shared_draft=draft_field(field, joined((clock, theirs))),
+            )
     return None
+
+
+def _joined_text(db: sqlite3.Connection, files: BlockFiles, page: Page, wording: Wording) -> str | None:
+    """Merge two versions of a draft. None if a text is missing, or if the ordinary merge is right."""
+    (older, _), (newer, below) = wording.plan
+    clocks = [clock_in(page.made[cid]) for cid in (older, newer)]
+    one, other = (read_wording(db, files, Wording(((cid, ()),))) for cid in (older, newer))
+    if one is None or other is None:
+        return None
+    if covers(*clocks) or covers(*clocks[::-1]):
+        return (one if covers(*clocks) else other).text
+    common = {tab: min(seq, clocks[1].get(tab, 0)) for tab, seq in clocks[0].items()}
+    base = read_wording(db, files, Wording(below))
+    if base is None or covers(joined(clock_in(page.made.get(cid, b"")) for cid in base.ids), common):
+        return None
+    try:
+        return rejoin(base.text, one.text, other.text)
+    except TooDifferent:
+        return None

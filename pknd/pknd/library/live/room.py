@@ -26,7 +26,9 @@ from pknd.storage.store.drafts import Standing, delete_drafts
 _PATIENCE_SECONDS = 2.5
 """Wait for the draft of those who write already. After that the user begins, and the drafts merge later."""
 _MOST_DIALLED = 3
+_REDIAL_SECONDS = 5.0
 _MOST_PEERS = 64
+_MOST_EARLIER = 4
 _PAGE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
 
 
@@ -45,23 +47,26 @@ class Room:
         self.item, self.circle = page.state.item, page.state.circle or ""
         self.tabs: dict[bytes, Wakeup] = {}
         self.ended: str | None = None
+        self.is_behind = False
+        """The page has changes from outside that the draft lacks."""
         self.drafts = list(drafts)
         self.current = self._resumed(resumes=resumes)
         # A clock that is behind must not make a newcomer the host.
         since = min(max([0, *(one.count + 1 for one in self._others())]), env.now() + MOST_AHEAD_MS)
         self.session = Session(
-            self.item, colleagues.me, max(since, env.now()), self.current and self.current.tree
+            self.item, colleagues.me, max(since, env.now()), self.current.tree if self.current else None
         )
         self._patience = env.monotonic() + (_PATIENCE_SECONDS if self._others() else 0)
         self._connections: dict[DeviceId, Connection] = {}
         self._greeted: set[Connection] = set()
-        self._dialled: set[m.Contact] = set()
+        self._dialled: dict[m.Contact, float] = {}
         self._saving = asyncio.Lock()
         self._timer: asyncio.TimerHandle | None = None
         self._changed = env.store.changes.wakeup(*_PAGE_TOPICS, Topic.WRITING, Topic.CONNECTIONS)
 
     def _others(self) -> list[m.Writing]:
-        return [one for one in self.colleagues.writing(self.item) if one.writer != self.colleagues.me]
+        found = self.colleagues.writing(self.item)
+        return [one for one in found if one.writer != self.colleagues.me and one.circle == self.circle]
 
     def _resumed(self, *, resumes: bool) -> StoredDraft | None:
         """Choose the stored draft to go on with. The others join it only after a yes."""
@@ -100,12 +105,13 @@ class Room:
                 self.colleagues.announce(self.item, self.circle)
             self._seek()
             await self._renew()
+            self.is_behind = self.session.tree is not None and self.page.is_ahead_of(self.session.tree)
             self.advance()
             due = min(repeat, self._patience) if self.session.tree is None else repeat
             await self._changed.wait(max(due - env.monotonic(), 0))
 
     def _seek(self) -> None:
-        """Greet the writers who are connected, and dial some of those who follow another host."""
+        """Greet the writers who are connected, and dial some of the others."""
         session, connections = self.session, self.colleagues.network.connections
         others = sorted((one.writer for one in self._others()), key=lambda one: one.device)
         for connection in (connections[one.device] for one in others if one.device in connections):
@@ -115,16 +121,18 @@ class Room:
                 self.colleagues.send(connection, session.greeting())
         # Each writer calls the first few, so all meet without a connection between every two.
         for one in others[:_MOST_DIALLED]:
-            if one.device not in connections and one not in self._dialled:
-                self._dialled.add(one)
-                self.colleagues.dial(one)
+            if one.device not in connections and self._dialled.get(one, 0) <= self._env.monotonic():
+                self._dialled[one] = self._env.monotonic() + _REDIAL_SECONDS
+                self.colleagues.dial(self.item, one)
 
     async def _renew(self) -> None:
         """Start from the page's text if there is no draft, or if an outdated one has nothing unpublished."""
         tree, store = self.session.tree, self._env.store
         if not self._needs_start():
             return
-        start = await store.read(lambda db: read_start(db, store.files, self.page, tree and tree.start))
+        start = await store.read(
+            lambda db: read_start(db, store.files, self.page, tree.start if tree else None)
+        )
         if self.session.tree is tree and self._needs_start():
             if start is not None:
                 self.session.begin(start)
@@ -152,8 +160,9 @@ class Room:
         if self._connections.get(device) is not connection:
             self.session.lose(device)
         self._connections[device] = connection
+        was_peer = device in peers
         self.session.receive(device, message)
-        if device not in peers:
+        if device not in peers and was_peer:
             self._greeted.discard(connection)
         if isinstance(message, m.Steps) and self.current is not None:
             self.current.was_open = True
@@ -170,6 +179,7 @@ class Room:
                     self.colleagues.send(connection, m.Attend(self.item))
                 session.lose(device)
                 del self._connections[device]
+                self._changed.set()
         for device, message in session.advance(self._env.monotonic()):
             self.colleagues.send(self._connections[device], message)
         if session.doubted is not None:
@@ -189,6 +199,8 @@ class Room:
             if self.current is not None:
                 self.current.standing = Standing.EARLIER
             self.current = StoredDraft(self.item, tree, self._env.now())
+            self.is_behind = False
+            self._changed.set()
             self.drafts.append(self.current)
         if any(one.peer.author != self.colleagues.me.author for one in self._connections.values()):
             self.current.standing = Standing.SHARED
@@ -201,11 +213,12 @@ class Room:
         """List the other drafts that have batches beyond `known`."""
         others = [one for one in self.drafts if one is not self.current]
         known = self.known() if others else {}
-        return [
-            one
-            for one in others
-            if not covers(known, one.tree.clock) and not self.page.has_erased(one.tree.start.versions)
-        ]
+        found = [one for one in others if not covers(known, one.tree.clock) and not self._is_erased(one)]
+        # A hostile writer could fill the disk with starts. Drafts in which the user typed all stay.
+        return [one for one in found if one.has_own or one in found[-_MOST_EARLIER:]]
+
+    def _is_erased(self, draft: StoredDraft) -> bool:
+        return self.page.has_erased(draft.tree.start.versions)
 
     async def save(self, *, touch: bool = False) -> None:
         """Write all drafts to the disk, and delete the earlier ones that a saved line has taken in."""
@@ -215,8 +228,8 @@ class Room:
     async def _save(self, *, touch: bool) -> None:
         async with self._saving:
             kept = [*self.earlier(), *filter(None, [self.current])]
-            done = [one for one in self.drafts if one not in kept]
-            for one in kept:
+            done = [one for one in self.drafts if one not in kept and not self._is_erased(one)]
+            for one in (one for one in kept if not self._is_erased(one)):
                 await one.save(self._env, touch=touch and one is self.current)
             await self._delete(done)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncIterator, Collection
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 
 from pkn_protocol.channel import messages as m
@@ -23,7 +23,7 @@ from pknd.library.live.colleagues import Colleagues
 from pknd.library.live.page import Page, read_page, read_start
 from pknd.library.live.publishing import plan_join, plan_version
 from pknd.library.live.room import Room
-from pknd.library.live.stored import StoredDraft, load_drafts
+from pknd.library.live.stored import load_drafts
 from pknd.library.live.tab import Tab, from_hex
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import find_item
@@ -31,13 +31,13 @@ from pknd.network.channel.connection import Connection
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.drafts import delete_drafts, draft_rows
+from pknd.storage.store.drafts import Standing, delete_drafts, draft_rows
 from pknd.storage.store.engine.erasure import erasure_needed
 
 _GRACE_MS = 10 * 60_000
 """A draft without unpublished batches stays so long after its last tab, whose form may still be sent."""
 _WATCH_MS = 24 * 3_600_000
-"""Time for which a version of this machine is joined with lesser ones of its draft."""
+"""Time for which a version of this machine is joined with concurrent ones of its draft."""
 _GATHER_SECONDS = 0.5
 
 
@@ -140,10 +140,10 @@ class Live:
         def plan(db: sqlite3.Connection) -> tuple[Cid, tuple[EditRequest, SharedEdit] | Record]:
             item = find_item(db, ref).record.item_id
             page = read_page(db, item, me)
-            drafts: list[StoredDraft] = load_drafts(db, item)
-            for tree in (one.tree for one in reversed(drafts)):
+            for draft in reversed(load_drafts(db, item)):
+                tree = draft.tree
                 if tree.key == wanted and tree.has(at) and not page.has_erased(tree.start.versions):
-                    return item, plan_version(db, store.files, page, tree, at, request, me)
+                    return item, plan_version(db, store.files, page, draft, at, request, me)
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "the shared draft has gone", "edit the item again")
 
         item, planned = await store.read(plan)
@@ -152,12 +152,34 @@ class Live:
         published = await self._items.edit(ref, planned[0], shared=planned[1])
         self._published[item] = parse_cid(published.id), self._env.now()
         self._has_work.set()
-        await self._join(item, None)
+        await self._join(item, is_new=True)
         return published
 
-    async def _join(self, item: Cid, own: Collection[Cid] | None) -> None:
-        store, me = self._env.store, self._env.keys.author
-        draft = await store.read(lambda db: plan_join(db, store.files, read_page(db, item, me), me, own))
+    async def forget(self, ref: str, key: str, tab: str, count: int) -> None:
+        """Delete a closed draft whose text a form has taken over, with `count` batches and those of `tab`."""
+        store, wanted, own = self._env.store, from_hex(key, NAME_BYTES), from_hex(tab, TAB_BYTES)
+
+        def find(db: sqlite3.Connection) -> list[int]:
+            item = find_item(db, ref).record.item_id
+            drafts = () if item in self._rooms else load_drafts(db, item)
+            return [
+                one.number
+                for one in drafts
+                if one.tree.key == wanted
+                and one.standing is not Standing.EARLIER
+                and one.tree.loose() is None
+                if all(batch.tab == own for batch in one.tree.batches(one.tree.line[count:]))
+            ]
+
+        async with self._door:
+            if numbers := await store.read(find):
+                await store.write(lambda db: delete_drafts(db, numbers))
+
+    async def _join(self, item: Cid, *, is_new: bool = False) -> None:
+        store, me, (own, _) = self._env.store, self._env.keys.author, self._published[item]
+        draft = await store.read(
+            lambda db: plan_join(db, store.files, read_page(db, item, me), own, me, is_new=is_new)
+        )
         # Without the join, readers see both wordings and can choose.
         with suppress(DomainError):
             if draft is not None:
@@ -169,8 +191,8 @@ class Live:
         while True:
             now = self._env.now()
             self._published = {item: one for item, one in self._published.items() if one[1] + _WATCH_MS > now}
-            for item, (version, _) in list(self._published.items()):
-                await self._join(item, [version])
+            for item in list(self._published):
+                await self._join(item)
             async with self._door:
                 waits = await self._sweep()
             if waits is None and not self._published and not self._rooms:

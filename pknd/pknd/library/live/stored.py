@@ -21,6 +21,8 @@ class StoredDraft:
     standing: Standing = Standing.ALONE
     was_open: bool = False
     """A tab has shown it in use, so it needs no yes to join another draft."""
+    has_own: bool = False
+    """The user has typed in it. All drafts that are read from the disk count as such."""
     number: int = 0
     saved: tuple[int, Standing | None] = (0, None)
     """The number of nodes and the standing that are on disk."""
@@ -53,5 +55,7 @@ def load_drafts(db: sqlite3.Connection, item: Cid) -> list[StoredDraft]:
             if isinstance(run, m.Steps):
                 tree.add(run.parent, run.batches)
         saved = len(tree.order), row.standing
-        found.append(StoredDraft(item, tree, row.time, row.standing, number=row.number, saved=saved))
+        found.append(
+            StoredDraft(item, tree, row.time, row.standing, has_own=True, number=row.number, saved=saved)
+        )
     return found

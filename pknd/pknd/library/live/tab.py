@@ -94,7 +94,7 @@ class Tab:
             raise DomainError(ErrorCode.TOO_LARGE, "the change is too large to share at once")
         if not room.current.tree.has_room(batches):
             raise DomainError(ErrorCode.TOO_LARGE, "the shared draft is full", "publish it, then go on")
-        room.current.was_open = True
+        room.current.was_open = room.current.has_own = True
         room.session.offer(self.id, parent, batches)
         room.advance()
 
@@ -135,6 +135,7 @@ class Tab:
         cursors = (one for one in room.session.cursors.values() if one.place and one.writer in present)
         return {
             "type": "people",
+            "behind": room.is_behind,
             "people": [
                 {**self._person(one), "own": one == room.colleagues.me.author}
                 for one in dict.fromkeys(writer.author for writer in present)

@@ -61,6 +61,7 @@ def version_of(held: Held, number: int, state: ItemState, view: PeopleView) -> V
         ref=cid if state.heads == (record.id,) or record.item is not None else cid + FIRST_VERSION,
         number=number,
         hidden=None if held.shown else _why_hidden(record, view),
+        writers=tuple(Contributor(*named(view, one), own=one == view.me) for one in item.writers),
     )
 
 

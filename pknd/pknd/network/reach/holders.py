@@ -1,4 +1,4 @@
-"""Connections to the holders of a circle's file. In a large circle they are seldom among the neighbours."""
+"""Connections to certain members, such as the holders of a file. In a large circle few are neighbours."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from contextlib import suppress
 from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.channel.messages import Contact
 from pkn_protocol.records.model import Record
+from pknd.network.channel.connection import Connection
 from pknd.network.reach.meetings import Meetings
 from pknd.social.circles.holders import present_copies
 from pknd.storage.store.contents.circle_contents import stated_copies
@@ -36,10 +37,9 @@ async def reach_holder(meetings: Meetings, record: Record) -> None:
                 tries = list((await asyncio.wait(tries, return_when=asyncio.FIRST_COMPLETED))[1])
 
 
-async def reach_device(meetings: Meetings, contact: Contact) -> None:
+async def reach_device(meetings: Meetings, contact: Contact, friend: Connection | None = None) -> None:
     """Connect to a device through a common friend, or at a known address."""
-    if contact in meetings.friends.present():
-        await meetings.meet_now(contact)
+    await meetings.meet_now(contact, friend)
     for host, port in meetings.dialer.addresses(contact.device):
         if not meetings.network.is_connected(contact.device):
             with suppress(OSError, ChannelError):

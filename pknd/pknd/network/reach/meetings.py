@@ -96,9 +96,12 @@ class Meetings:
                 self.tasks.begin(self._try(contact, plan))
         return min(pauses, default=None)
 
-    async def meet_now(self, contact: m.Contact) -> None:
-        """Meet a device that is present, even if there are enough neighbours."""
-        await self._meet(contact, _Plan(0, introducers=self.friends.present().get(contact, [])))
+    async def meet_now(self, contact: m.Contact, friend: Connection | None) -> None:
+        """Meet a device even if there are enough neighbours. A friend may have it, yet not list it."""
+        introducers = self.friends.present().get(contact, [])
+        if not introducers and friend is not None and self.friends.may_introduce(friend, contact):
+            introducers = [friend]
+        await self._meet(contact, _Plan(0, introducers=introducers))
 
     def lost(self, connection: Connection) -> None:
         """Note the end of a connection. One that was refused or short is not repeated at once."""

@@ -96,7 +96,7 @@ def _begin(f: Fields) -> m.Begin:
         tuple(checked_record(one, "versions") for one in versions),
         _time(f, "time"),
         f.text("title", limits.TITLE_BYTES),
-        texts(f.take("tags"), "tags", limits.TAGS, limits.TAG_BYTES),
+        texts(listed(f, "tags", limits.TAGS), "tags", limits.TAGS, limits.TAG_BYTES),
         f.text("text", b.MOST_TEXT_BYTES, least=0),
     )
     return m.Begin(f.record("item"), start)
