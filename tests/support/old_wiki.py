@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Protocol
 
 from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.collections import MoveRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.news import NewsLine
 from pkn_protocol.control.pages import MergeRequest
@@ -83,6 +84,14 @@ async def _work_on(item: str, title: str, people: list[Member], browser: Browser
     async def receive() -> None:
         await change(bruno, item, "Last", f"Last {next(marks)}")
 
+    async def move() -> None:
+        async for _ in library.collections.move(MoveRequest(f"ops-{next(marks)}", item)):
+            pass
+
+    async def trash() -> None:
+        await library.items.retract(item, trash=True)
+        await library.items.edit(item, EditRequest(restore=True))
+
     await measure("showing", look)
     await measure("its history", partial(_view, browser, f"/items/{item}/changes", title))
     await measure("editing", lambda: change(anna, item, "First", f"First {next(marks)}"))
@@ -99,6 +108,8 @@ async def _work_on(item: str, title: str, people: list[Member], browser: Browser
         "saving a link",
         lambda: library.items.edit(other, EditRequest(text=f"# Minutes\n\n[[{title}|{next(marks)}]]\n")),
     )
+    await measure("moving", move)
+    await measure("into the trash and back", trash)
     await change(anna, item, "keeps it.", "keeps it. <!-- Ask him. -->")
     await settle()
     await measure("showing it with a hidden comment", look, receive)

@@ -77,8 +77,8 @@ def item_state(item: Cid, records: Iterable[Record], known: Knowledge) -> tuple[
     return state, set(counting)
 
 
-def first_state(version: Record) -> ItemState:
-    """Return the state of an item whose only record is its first version."""
+def first_state(version: Record, *, named: bool = True) -> ItemState:
+    """Return the state of an item that has only its first version. Its `names` take most of the time."""
     body = body_of(version)
     return ItemState(
         version.id,
@@ -92,7 +92,7 @@ def first_state(version: Record) -> ItemState:
         _position(version, Position(), is_first=True),
         was=body.was,
         editors=body.editors,
-        names=_names([version]),
+        names=_names([version]) if named else (),
         is_attached=version.extra.get(ATTACHED) is True,
     )
 
@@ -167,6 +167,16 @@ def after_text(state: ItemState, head: Record, known: Knowledge) -> ItemState | 
     """Advance a state after texts came or went. None means that `item_state` is needed."""
     is_plain = state.heads == (head.id,) and (state.circle is None or known.has_text(head))
     return state._replace(wording=wording_of(head)) if is_plain else None
+
+
+def after_placement(state: ItemState, record: Record, known: Knowledge) -> ItemState | None:
+    """Advance a state by a `place` record. None means that `item_state` is needed."""
+    rights = Rights(state.owner, state.audience, state.kind == PAGE, known)
+    # An item that once was a page may still be open to others.
+    if not state.heads or not (rights.is_open or rights.governs(record)):
+        return None
+    placed, trash = _placements([record], rights)
+    return state._replace(placed=max(state.placed, placed), trash=max(state.trash, trash))
 
 
 def names_of(body: Item) -> list[bytes]:

@@ -6,7 +6,14 @@ from collections import Counter
 from random import Random
 
 from pkn_protocol.pages.rights import Knowledge
-from pkn_protocol.pages.rules import after_text, after_version, first_state, is_notice, item_state
+from pkn_protocol.pages.rules import (
+    after_placement,
+    after_text,
+    after_version,
+    first_state,
+    is_notice,
+    item_state,
+)
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from tests.protocol.pages.forgeries import PEOPLE, Forger
@@ -53,18 +60,20 @@ def test_the_short_ways_give_the_defined_state(histories: int) -> None:
             texts.update([record.id] * (random.random() < 0.6))
             is_latest = record.is_item and all(record.id not in one.replaces for one in held.values())
             short = after_version(state, record, held, known) if is_latest else None
+            if record.kind == "place":
+                short = after_placement(state, record, known)
             held[record.id] = record
             state, counting = item_state(first.id, held.values(), known)
             assert short in (None, state)
             assert state.heads or not counting or any(is_notice(held[cid]) for cid in counting)
-            taken["version"] += short is not None
+            taken["version" if record.is_item else "place"] += short is not None
             texts ^= {random.choice(list(held))}
             short = None if state.lead is None else after_text(state, held[state.lead], known)
             state, _ = item_state(first.id, random.sample(list(held.values()), len(held)), known)
             assert short in (None, state)
             taken["text"] += short is not None
     print(taken)
-    assert min(taken.values()) > histories
+    assert min(taken["version"], taken["text"], 2 * taken["place"]) > histories
 
 
 @sizes("histories", 60, 5000)

@@ -26,7 +26,7 @@ from pknd.storage.store.records.links import index_links
 from pknd.storage.store.records.places import put_new_items
 from pknd.storage.store.records.refusals import Facts, Outcome, Status, refusal_of
 from pknd.storage.store.records.sums import PeriodRow, add_many_to_sum
-from pknd.storage.store.records.versions import PUBLIC_SCOPE, refresh_stale
+from pknd.storage.store.records.versions import PUBLIC_SCOPE, expect_versions, refresh_stale
 from pknd.storage.store.rows import insert_rows, select_in
 
 _RECORD = (
@@ -64,6 +64,10 @@ def ingest_many(
 ) -> list[Outcome]:
     """Ingest verified records in order, with the same outcomes as `ingest`."""
     outcomes: list[Outcome] = []
+    expect_versions(
+        db,
+        (one.cited.item_id for one in arrivals if one.cited.is_item and one.cited.item and one.text is None),
+    )
     for new_items, group in groupby(arrivals, key=_is_new_item):
         run = list(group)
         if new_items and len(run) > 1:
@@ -86,8 +90,8 @@ def _is_new_item(arrival: Arrival) -> bool:
 
 
 def _one(db: sqlite3.Connection, arrival: Arrival, now: int, near: Collection[AuthorId]) -> Outcome:
-    if not arrival.cited.is_item:
-        # Versions in any order cost one computation of their item. Other records may act on its state.
+    if not arrival.cited.is_item and arrival.cited.kind != "comment":
+        # Versions and comments in any order cost one computation of their item. Others may act on its state.
         refresh_stale(db, near)
     outcome = ingest_unrefreshed(db, arrival.record, now, arrival.inner, near, arrival.text)
     if arrival.complete and outcome.status in (Status.ADDED, Status.KNOWN):

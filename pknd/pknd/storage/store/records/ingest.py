@@ -51,7 +51,13 @@ from pknd.storage.store.records.removed_devices import is_void
 from pknd.storage.store.records.retract import apply_retraction
 from pknd.storage.store.records.states import owner_of
 from pknd.storage.store.records.sums import PeriodRow, add_to_sum
-from pknd.storage.store.records.versions import PUBLIC_SCOPE, add_version, refresh_item, refresh_stale
+from pknd.storage.store.records.versions import (
+    PUBLIC_SCOPE,
+    add_placement,
+    add_version,
+    refresh_item,
+    refresh_stale,
+)
 from pknd.storage.store.records.void_records import apply_device_retraction
 
 
@@ -228,7 +234,7 @@ def _apply(
         apply_drop(db, record)
         take_waiting(db, record.item_id, now=place.now, near=near)
     elif record.kind == PLACE and record.item is not None:
-        refresh_item(db, record.item, near)
+        add_placement(db, record, near)
     elif record.kind == PLACE:
         add_folder_setting(db, rowid, record)
     elif record.kind == RELAYED:

@@ -90,7 +90,7 @@ def position_of(rank: str | None, name: str) -> str:
 
 def put_new_items(db: sqlite3.Connection, items: Sequence[tuple[int, Record, Item]]) -> None:
     """Store the states of items that have only their first version, each with its row."""
-    rows = [(*_row(row, first_state(record), item), None) for row, record, item in items]
+    rows = [(*_row(row, first_state(record, named=False), item), None) for row, record, item in items]
     insert_rows(db, _INSERT, _WIDTH, rows)
     _attach_pictures(db, [cid for _, record, item in items for cid in _pictures_about(record, item)])
 

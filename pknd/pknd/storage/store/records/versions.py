@@ -7,6 +7,7 @@ indexed for search.
 from __future__ import annotations
 
 import sqlite3
+from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import cache, partial
@@ -14,7 +15,14 @@ from types import MappingProxyType
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rights import Knowledge
-from pkn_protocol.pages.rules import after_fork, after_text, after_texts_of_fork, after_version, item_state
+from pkn_protocol.pages.rules import (
+    after_fork,
+    after_placement,
+    after_text,
+    after_texts_of_fork,
+    after_version,
+    item_state,
+)
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Record
@@ -28,7 +36,9 @@ from pknd.storage.store.records.owners import proven_owner
 from pknd.storage.store.records.places import put_state
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import (
+    VersionIds,
     append_version,
+    count_versions,
     has_drops,
     list_versions,
     recent_history,
@@ -40,6 +50,9 @@ from pknd.storage.store.sources.web_pages import reindex_web_pages
 PUBLIC_SCOPE = b""
 STATE_KINDS = f"{ITEM_KIND_LIST}, 'drop', 'place'"
 """SQL for the kinds of records that make an item's state."""
+_VERSIONS_PER_STEP = 16
+"""Computing a state from so many versions costs as much as advancing it by one."""
+_FEWEST_TOGETHER = 4
 
 
 def refresh_item(
@@ -66,6 +79,16 @@ def refresh_item(
     current = {*state.heads, *([] if lead is None else [lead.record.id])}
     list_versions(db, item, [one for one in held if one.record.is_item], counting, current)
     _put(db, state, lead)
+
+
+def expect_versions(db: sqlite3.Connection, items: Iterable[Cid]) -> None:
+    """Mark the items as stale that get so many versions that one computation is cheaper than a step for each.
+
+    `items` has the item of each version.
+    """
+    for item, count in Counter(items).items():
+        if count >= _FEWEST_TOGETHER and count * _VERSIONS_PER_STEP >= count_versions(db, item):
+            mark_stale(db, item)
 
 
 def add_version(
@@ -105,7 +128,9 @@ def _advance_by_version(
     current = {cid: one for cid in {*before.heads, *before.wording.merged} if (one := get(db, cid))}
     append_version(db, new)
     state = after_version(before, new.record, {cid: one.record for cid, one in current.items()}, known)
-    if state is None and not has_drops(db, item):
+    # Beside a gap the heads may share no version, so each search for one would read the whole history.
+    held = VersionIds(db, item)
+    if state is None and not has_drops(db, item) and all(cid in held for cid in new.record.replaces):
         state = after_fork(before, new.record, recent_history(db, item), known)
     if state is None:
         return False
@@ -115,6 +140,22 @@ def _advance_by_version(
         retire_version(db, current[cid], state.heads)
     _put(db, state, current.get(state.lead or item, new))
     return True
+
+
+def add_placement(db: sqlite3.Connection, record: Record, near: Collection[AuthorId]) -> None:
+    """Advance an item's state by a stored `place` record."""
+    item, state = record.item_id, None
+    is_stale = db.execute("SELECT 1 FROM stale_item WHERE item = ?", (item,)).fetchone()
+    # An item with one version may have no list of them yet.
+    if not is_stale and count_versions(db, item) > 1:
+        state = after_placement(state_of(db, item), record, knowledge(db, item, near))
+    if state is None:
+        refresh_item(db, item, near)
+        return
+    heads = {cid: one for cid in state.heads if (one := get(db, cid))}
+    for one in heads.values():
+        _mark(db, one, state, True, None)
+    _put(db, state, heads[state.lead or item])
 
 
 def mark_stale(db: sqlite3.Connection, item: Cid) -> None:
