@@ -96,6 +96,11 @@ def unread(db: sqlite3.Connection, files: BlockFiles, slow: set[int]) -> list[Un
     return found
 
 
+def next_texts(db: sqlite3.Connection, files: BlockFiles, without: set[int]) -> list[Unread]:
+    """Read the next documents that have no `file`, beside some that are in progress or slow."""
+    return [one for one in _read(db, files, without, among=False) if one.file is None]
+
+
 def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: bool) -> list[Unread]:
     """Read the newest documents that are `among` some, or are not."""
     rows = db.execute(
@@ -234,7 +239,7 @@ def _believed(one: Unread) -> Record:
 def _still_due(db: sqlite3.Connection, changes: Sequence[Change]) -> list[Change]:
     """Select the changes whose documents are still those that were read.
 
-    SQLite reuses row numbers, and a text may have gone.
+    SQLite reuses row numbers, a text may have gone, and the batch before may have refuted an author.
     """
     now = set(
         db.execute(
@@ -244,7 +249,12 @@ def _still_due(db: sqlite3.Connection, changes: Sequence[Change]) -> list[Change
             (_docs(changes),),
         )
     )
-    return [one for one in changes if (one.document.doc, one.document.record.id, one.document.is_here) in now]
+    in_doubt = all_doubted(db)
+
+    def is_due(one: Unread) -> bool:
+        return (one.doc, one.record.id, one.is_here) in now and one.doubted == (one.record.author in in_doubt)
+
+    return [one for one in changes if is_due(one.document)]
 
 
 def _docs(changes: Sequence[Change]) -> str:
