@@ -36,9 +36,13 @@ def returning(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> li
     """List the former members who wait for the user's answer."""
     if view.me not in circle.admins or circle.id not in view.circles:
         return []
+    # Few of the former members have ever asked.
+    begin = _key(circle, AuthorId(b""))
+    keys = db.execute("SELECT key FROM setting WHERE key > ? AND key < ?", (begin, f"{begin}g")).fetchall()
+    asked = {key.removeprefix(begin) for (key,) in keys}
     return [
         one
-        for one in sorted(circle.former - view.blocked)
+        for one in sorted(one for one in circle.former - view.blocked if one.hex() in asked)
         if (noted := get_setting(db, _key(circle, one))) and noted == _absence(circle, one)
     ]
 

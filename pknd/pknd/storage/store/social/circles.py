@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections import deque
 from collections.abc import Mapping, Sequence
+from functools import lru_cache
 from typing import NamedTuple
 
 from pkn_protocol.records.circles import EpochKey
@@ -38,17 +39,19 @@ class _Rosters(NamedTuple):
 
 _RECENT = deque[_Rosters](maxlen=8)
 """A reader may be behind the writer."""
+_key_of = lru_cache(maxsize=4096)(EpochKey)
+"""Each key hashes its tag once. A circle has a key for each removal, and most callers want all tags."""
 
 
 def epoch_of(db: sqlite3.Connection, tag: bytes) -> Epoch | None:
     row = db.execute("SELECT secret, author, circle, current FROM epoch WHERE tag = ?", (tag,)).fetchone()
-    return None if row is None else Epoch(EpochKey(row[0]), AuthorId(row[1]), row[2], bool(row[3]))
+    return None if row is None else Epoch(_key_of(row[0]), AuthorId(row[1]), row[2], bool(row[3]))
 
 
 def epochs(db: sqlite3.Connection) -> list[Epoch]:
     """List all known epochs."""
     return [
-        Epoch(EpochKey(secret), AuthorId(author), circle, bool(current))
+        Epoch(_key_of(secret), AuthorId(author), circle, bool(current))
         for secret, author, circle, current in db.execute("SELECT secret, author, circle, current FROM epoch")
     ]
 
@@ -56,7 +59,7 @@ def epochs(db: sqlite3.Connection) -> list[Epoch]:
 def epochs_of(db: sqlite3.Connection, author: AuthorId, circle: str) -> list[Epoch]:
     """List a circle's epochs, newest first."""
     return [
-        Epoch(EpochKey(secret), author, circle, bool(current))
+        Epoch(_key_of(secret), author, circle, bool(current))
         for secret, current in db.execute(
             "SELECT secret, current FROM epoch WHERE author = ? AND circle = ?"
             " ORDER BY current DESC, made DESC",
