@@ -30,7 +30,7 @@ from pkn_protocol.text.sketch import (
 )
 from pkn_protocol.values import value_class
 
-MOST_TOGETHER = 128
+MOST_TOGETHER = 64
 """Bound of the arrays: some 20 MB, if all sketches are as long as they can be."""
 _TOO_MANY_ONES = 2 * MOST_STEMS
 """So many in one entry make its stem too large."""
@@ -124,12 +124,13 @@ def _bounds(data: bytes, sizes: _Numbers, widths: _Numbers, steps: int) -> _Numb
     lengths[:-_WINDOW_BITS] += (1 + widths).astype(np.uint16).repeat(sizes)
     # Entries that the last sketch lacks end beyond it, and go no further.
     lengths[-_WINDOW_BITS] = 1
-    places = sizes.cumsum() - sizes + 8 * HEADER_BYTES
-    bounds = [places]
+    # A step is one look-up then. Adding in each step takes twice as long.
+    following = np.arange(len(lengths), dtype=np.int64)
+    following += lengths
+    bounds = [sizes.cumsum() - sizes + 8 * HEADER_BYTES]
     for _ in range(steps):
-        places = places + lengths[places]
-        bounds.append(places)
-    return np.array(bounds).T
+        bounds.append(following[bounds[-1]])
+    return np.concatenate(bounds).reshape(steps + 1, -1).T
 
 
 def _decode_together(blobs: Sequence[bytes]) -> tuple[Entries, list[bool]]:

@@ -7,8 +7,10 @@ analysing it again, which takes a millisecond for a few kB.
 from __future__ import annotations
 
 import struct
+from bisect import bisect_right
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from itertools import accumulate
 from typing import NamedTuple
 
 import numpy as np
@@ -24,6 +26,8 @@ _STEM_MASK = np.uint32((1 << STEM_BITS) - 1)
 _WORD = np.dtype("<u4")
 _FEW_STEMS = 12
 """So many are compared one by one. More are found by bisection."""
+_MOST_SCANNED_BYTES = 32 * 1024
+"""Scanning so much for stems takes as long as setting up arrays."""
 
 
 class TermVector(NamedTuple):
@@ -36,6 +40,8 @@ class TermVector(NamedTuple):
 
     def counts(self, wanted: frozenset[int]) -> Counter[int]:
         """Count how often the text has some stems."""
+        if self._is_short(wanted):
+            return Counter(stem for stem, _ in self._find(wanted))
         stems = self._stems()
         return Counter(stems[_are_wanted(stems, wanted)].tolist())
 
@@ -45,11 +51,28 @@ class TermVector(NamedTuple):
 
     def tokens_with(self, tokens: Sequence[str], wanted: frozenset[int]) -> set[str]:
         """Pick those of the text's `tokens` that have a wanted stem."""
+        if self._is_short(wanted) and len(self.sizes) == self.tokens:
+            bounds = list(accumulate(self.sizes))
+            return {tokens[bisect_right(bounds, place)] for _, place in self._find(wanted)}
         ends = np.frombuffer(self.sizes, np.uint8 if len(self.sizes) == self.tokens else _WORD).cumsum(
             dtype=np.intp
         )
         [places] = _are_wanted(self._stems(), wanted).nonzero()
         return {tokens[number] for number in ends.searchsorted(places, "right").tolist()}
+
+    def _is_short(self, wanted: frozenset[int]) -> bool:
+        return len(wanted) * len(self.stems) <= _MOST_SCANNED_BYTES
+
+    def _find(self, wanted: frozenset[int]) -> Iterator[tuple[int, int]]:
+        """Yield each wanted stem of the text with its place."""
+        find = self.stems.find
+        for stem in wanted:
+            packed = stem.to_bytes(_STEM_BYTES, "little")
+            at = find(packed)
+            while at >= 0:
+                if not at % _STEM_BYTES:
+                    yield stem, at // _STEM_BYTES
+                at = find(packed, at + 1)
 
     def _stems(self) -> NDArray[np.uint32]:
         words: NDArray[np.uint32] = np.ndarray(

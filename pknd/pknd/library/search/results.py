@@ -19,6 +19,7 @@ from pkn_protocol.control.query import (
     Variant,
 )
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.paths import TOP
 from pkn_protocol.search.documents import terms_of, without_sketch
 from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
@@ -27,7 +28,7 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.search.variants import Ranked, VariantGroup, Variants, outdated
 from pkn_protocol.values import value_class
 from pknd.library.reading.summaries import Holders, fields_of, summary_of
-from pknd.library.reading.whereabouts import folder_of, parent_note
+from pknd.library.reading.whereabouts import parent_note
 from pknd.library.search.comments import CommentsFound, shown_comments
 from pknd.library.search.compounds import with_parts
 from pknd.library.search.item_passages import passage_of
@@ -35,6 +36,7 @@ from pknd.library.search.texts import TextOf
 from pknd.library.search.understanding import Understood
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, Held
+from pknd.storage.store.records.places import place_of
 
 if TYPE_CHECKING:
     from pknd.library.search.meaning.ranking import Question
@@ -165,11 +167,11 @@ class Presenter:
         findings, cid = self.findings, group.shown.record.id
         rank, passage, held = findings.ranks[cid], self._passage(db, cid), findings.held[cid]
         comments = findings.comments.get(held.record.item_id, ())
-        question = findings.question
+        question, place = findings.question, place_of(db, held.record.item_id)
         return Hit(
             **self._summary(db, cid),
-            folder=folder_of(db, held.record.item_id),
-            attached_to=parent_note(db, held.record.item_id),
+            folder=(place and place.path) or TOP,
+            attached_to=parent_note(db, held.record.item_id) if place and place.is_attached else None,
             score=rank.score,
             passage=None if passage is None else passage.text,
             marks=() if passage is None else tuple(starmap(Mark, passage.marks)),

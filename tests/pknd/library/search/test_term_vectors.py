@@ -44,7 +44,8 @@ def some_text(chance: random.Random) -> str:
 @pytest.mark.parametrize("words", ["frost", "茶 C#", "quince", " ".join(WORDS)])
 def test_a_vector_counts_and_finds_the_words_of_its_text(words: str) -> None:
     chance, wanted = random.Random(1), parse_query(words, {"en"}).stems
-    for text in ["", "the", *(some_text(chance) for _ in range(20))]:
+    # A long text is searched in another way.
+    for text in ["", "the", " ".join(TOKENS * 200), *(some_text(chance) for _ in range(20))]:
         vector, tokens = term_vector(read_stems(text, "en")), text.split()
         assert vector.counts(wanted) == Counter(stem for stem in whole_stems(text, "en") if stem in wanted)
         assert vector.tokens_with(tokens, wanted) == set(tokens_with(tokens, "en", wanted))

@@ -14,6 +14,8 @@ _MARK_CHARS = 100
 _BRACKETED = re.compile(r"\[([^\[\]]+)\]")
 _DEFINED = re.compile(r"^ {0,3}\[([^\[\]\n]+)\]:", re.MULTILINE)
 _RAW = re.compile(r"\]\([^()]*[./#:…]|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
+_RAW_SIGNS = "][*`<#"
+"""Each match of `_RAW` has one of these, which are found in a tenth of the time."""
 _FOLDED_MARKS = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(?!\S)")
 
 
@@ -41,7 +43,7 @@ def markdown_excerpt(text: str, title: str) -> str:
 def shown_excerpt(excerpt: str, media_type: str | None) -> str:
     """Strip Markdown syntax from a stored excerpt."""
     # Earlier releases stored excerpts with that syntax.
-    if media_type != MARKDOWN or _RAW.search(excerpt) is None:
+    if media_type != MARKDOWN or not any(sign in excerpt for sign in _RAW_SIGNS) or not _RAW.search(excerpt):
         return excerpt
     return " ".join(plain_prose(_FOLDED_MARKS.sub("", excerpt)).split())
 
