@@ -85,7 +85,7 @@ async def _people(said: _Said, request: web.Request) -> web.StreamResponse:
     near, circle = await face.speakers(), await face.services.circles.circle(request.query.get("name", ""))
     if not circle.joined:
         return go_to(_address(circle.name))
-    circles = {one.name: one for one in await face.circles()}
+    circles = {one.name: one for one in await face.circles(counted=True)}
     members = {one.id for one in _members(circle)}
     team = circles.get(circle.team or "")
     invitations = (await face.services.invitations.invitations()).invitations

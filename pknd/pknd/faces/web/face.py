@@ -239,9 +239,9 @@ class Face:
         )
         return Near(near.people, item.audience) if is_in_circle else near
 
-    async def circles(self) -> list[Circle]:
-        """List the circles that the user is in."""
-        return [one for one in (await self.services.circles.circles()).circles if one.joined]
+    async def circles(self, *, counted: bool = False) -> list[Circle]:
+        """List the circles that the user is in. Counting their items reads an index of all."""
+        return [one for one in (await self.services.circles.circles(counted=counted)).circles if one.joined]
 
     async def writable_circles(self) -> list[Circle]:
         """List the circles to which the user can add items."""

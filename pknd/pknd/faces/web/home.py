@@ -61,7 +61,7 @@ async def _home(request: web.Request) -> web.StreamResponse:
         roles=news.roles,
         questions=[(one, await _own_note_on(face, one)) for one in questions],
         digest=_digest(news, questions),
-        circles=await face.circles(),
+        circles=await face.circles(counted=True),
         viewed=await services.shelf.viewed(_LATELY),
         mine=mine.items,
         watches=watches.watches,

@@ -52,8 +52,8 @@ class CircleCommands:
         self._env = env
         self._people = people
 
-    async def circles(self) -> Circles:
-        """List the user's circles by name, then the circles that the user could join."""
+    async def circles(self, *, counted: bool = True) -> Circles:
+        """List the user's circles by name, then those on offer. `counted`: with the number of their items."""
         view = self._people.view
 
         def work(db: sqlite3.Connection) -> Circles:
@@ -64,7 +64,9 @@ class CircleCommands:
             listed = {one.id for one in known}
             known += [one for one in offers(db, view.me, view.blocked) if one.id not in listed]
             known.sort(key=lambda one: (one.id not in view.circles, one.name.casefold(), one.owner))
-            return Circles(tuple(shown_circle(db, view, one) for one in under_their_teams(known)))
+            return Circles(
+                tuple(shown_circle(db, view, one, counted=counted) for one in under_their_teams(known))
+            )
 
         return await self._env.store.read(work)
 

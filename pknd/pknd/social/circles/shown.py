@@ -20,7 +20,9 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.places import notes_in_circle
 
 
-def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> Circle:
+def shown_circle(
+    db: sqlite3.Connection, view: PeopleView, circle: AnyCircle, *, counted: bool = True
+) -> Circle:
     """Build the control API's description of a circle."""
 
     def member(person: AuthorId) -> CircleMember:
@@ -42,7 +44,7 @@ def shown_circle(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) ->
         joined=circle.id in view.circles,
         members=by_name(circle.members),
         reader=view.me in readers_of(circle),
-        items=notes_in_circle(db, circle.id),
+        items=notes_in_circle(db, circle.id) if counted else 0,
         returning=tuple(map(member, returning(db, view, circle))),
         admin=view.me in circle.admins and circle.id in view.circles,
         continuations=tuple(
