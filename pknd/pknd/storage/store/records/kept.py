@@ -9,7 +9,7 @@ import json
 import sqlite3
 from collections.abc import Collection, Mapping, Sequence
 
-from pkn_protocol.pages.history import body_of, merged_type
+from pkn_protocol.pages.history import authors_of, body_of, merged_type
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.ids import Cid
@@ -51,7 +51,9 @@ def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_
         unseen = unseen_versions(retraction, [one.record for one in own if one.record.is_item])
         lost = [one for one in own if one.record.id in unseen]
     else:
-        lost = [one for one in own if name_in(one.record.audience or "") is not None]
+        lost = [
+            one for one in (*own, *_cowritten(db, item, me)) if name_in(one.record.audience or "") is not None
+        ]
     if lost:
         _save(db, retraction, lost, with_versions=any(one.record.is_item for one in lost))
 
@@ -64,7 +66,7 @@ def save_before_drop(db: sqlite3.Connection, drop: Record, rows: Collection[int]
     if name_in(drop.audience or "") is None or not can_keep(db):
         return
     me = get_setting(db, OWNER)
-    own = _held(db, drop.item_id, _WRITTEN, me)
+    own = [*_held(db, drop.item_id, _WRITTEN, me), *_cowritten(db, drop.item_id, me)]
     lost = [one for one in own if one.rowid in rows and drop.author != me]
     is_based = any(
         one.record.is_item
@@ -123,6 +125,16 @@ def _held(db: sqlite3.Connection, item: Cid, kinds: str, author: bytes | None = 
         (item, author),
     )
     return [held_of_row(row) for row in rows]
+
+
+def _cowritten(db: sqlite3.Connection, item: Cid, me: bytes | None) -> list[Held]:
+    """List the versions that name the user as a co-writer."""
+    rows = db.execute(
+        f"SELECT {COLUMNS} FROM record WHERE item = ?1 AND +kind = 'page' AND +shown"  # noqa: S608
+        " AND +author <> ?2 AND instr(block, ?2) AND instr(block, CAST('gwriters' AS BLOB))",
+        (item, me),
+    )
+    return [one for row in rows if me in authors_of((one := held_of_row(row)).record)]
 
 
 def saved_items(db: sqlite3.Connection) -> list[Cid]:

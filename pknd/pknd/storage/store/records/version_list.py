@@ -11,6 +11,7 @@ from collections import defaultdict
 from collections.abc import Collection, Sequence
 from hashlib import blake2b
 
+from pkn_protocol.pages.history import authors_of
 from pkn_protocol.pages.recent import RecentHistory
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -22,7 +23,7 @@ from pknd.storage.store.records.audience_changes import index_audience_changes
 from pknd.storage.store.records.distinct import distinct_records
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_handles
-from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, Held, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, Held, decoded, get, held_of_row
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.rows import insert_rows
 
@@ -66,9 +67,15 @@ def distinct_versions(db: sqlite3.Connection, item: Cid) -> list[Held]:
 
 
 def writers_of(db: sqlite3.Connection, item: Cid) -> list[AuthorId]:
-    """List the authors of the versions that count, by the time of their first."""
-    query = f"SELECT author FROM {distinct_records('?1')} AND shown ORDER BY time, id"  # noqa: S608
-    return list(dict.fromkeys(author for (author,) in db.execute(query, (item,))))
+    """List the authors and co-writers of the versions that count, by the time of their first."""
+    query = (
+        "SELECT author, iif(instr(block, CAST('gwriters' AS BLOB)), block, NULL)"  # noqa: S608
+        f" FROM {distinct_records('?1')} AND shown ORDER BY time, id"
+    )
+    found = (
+        authors_of(decoded(block)) if block else (author,) for author, block in db.execute(query, (item,))
+    )
+    return list(dict.fromkeys(person for people in found for person in people))
 
 
 @value_class
@@ -208,6 +215,7 @@ def _facts(version: Record, counts: bool) -> bytes:
     said: tuple[object, ...] = (version.author, version.kind, version.audience, version.item, counts)
     if isinstance(body := version.body, Item):
         said += (body.title, body.name, body.path, body.formerly, body.handle, body.was, body.mentions)
+        said += body.writers
     return blake2b(ascii(said).encode(), digest_size=_FACTS_BYTES).digest()
 
 
