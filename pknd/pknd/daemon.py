@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import os
-from importlib.metadata import version
 
 from pknd.base import (
     log,
@@ -12,6 +11,7 @@ from pknd.base import (
 )
 from pknd.base.log import LogHistory
 from pknd.base.tasks import kept_up
+from pknd.base.version import VERSION
 from pknd.faces.control.server import serving
 from pknd.faces.services import Services
 from pknd.faces.wiring import FacesWing
@@ -70,7 +70,7 @@ class Daemon:
                 running = [tasks.create_task(kept_up(name, loop)) for name, loop in loops.items()]
                 await faces.start()
                 env.store.look_through()
-                log.event("daemon.ready", version=version("pknd"), home=env.home, pid=os.getpid())
+                log.event("daemon.ready", version=VERSION, home=env.home, pid=os.getpid())
                 await self._stop.wait()
                 for task in running:
                     task.cancel()

@@ -12,7 +12,6 @@ import signal
 import sys
 import threading
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
-from importlib.metadata import version
 
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.invitations.invitation import Invitation
@@ -25,6 +24,7 @@ from pknd.base import (
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.base.log import LogFormat
+from pknd.base.version import VERSION
 from pknd.storage.backup.placement import finish_placing
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import SETTINGS
@@ -78,7 +78,7 @@ def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
             log.event(
                 "daemon.starting",
                 LogLevel.INFO if given.background else LogLevel.DEBUG,
-                version=version("pknd"),
+                version=VERSION,
                 home=home.folder,
                 pid=os.getpid(),
             )
@@ -183,7 +183,7 @@ def _parser() -> argparse.ArgumentParser:
     parser.add_argument(
         "--background", action="store_true", help="log into the home's pknd.log instead of stderr"
     )
-    parser.add_argument("--version", action="version", version=f"pknd {version('pknd')}")
+    parser.add_argument("--version", action="version", version=f"pknd {VERSION}")
     return parser
 
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import os
 from collections.abc import Awaitable, Callable, Iterable
-from importlib.metadata import version
 
 from pkn_protocol.control.status import Alert, Status
 from pkn_protocol.records.ids import did_key
+from pknd.base.version import VERSION
 from pknd.faces.review import old_trust
 from pknd.library.search.meaning.service import Meaning
 from pknd.network.channel.network import Network
@@ -89,7 +89,7 @@ class StatusReport:
             name=self._people.view.names.get(me, ""),
             device=self._env.keys.device.hex(),
             home=str(self._env.home),
-            version=version("pknd"),
+            version=VERSION,
             uptime_s=self._env.monotonic() - self._since,
             records=held.records,
             items=held.items,

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import asyncio
 from functools import partial
-from importlib.metadata import version
 
 from pknd.base.tasks import Loop
+from pknd.base.version import VERSION
 from pknd.formats.http_client.client import HttpClient
 from pknd.formats.media.reader import MediaReader
 from pknd.library.audience_changes.kept_words import KeptWords
@@ -61,7 +61,7 @@ class LibraryWing:
         # Reading a long document for the index takes seconds, for which no other file has to wait.
         self.index_media = MediaReader()
         self.http = HttpClient(
-            f"pkn/{version('pknd')}",
+            f"pkn/{VERSION}",
             proxy=lambda: config.config.proxy,
             intranet=lambda: config.config.intranet or (),
         )

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 from functools import partial
-from importlib.metadata import version
 
 from pkn_protocol.control.people import Announcement
 from pkn_protocol.invitations.invitation import Kind
@@ -13,6 +12,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.settings import ADDRESS
 from pknd.base import log
 from pknd.base.tasks import Loop, Tasks
+from pknd.base.version import VERSION
 from pknd.network.channel.network import Network
 from pknd.network.contents.block_provider import BlockProvider
 from pknd.network.contents.fetcher import Fetcher
@@ -279,7 +279,7 @@ async def _channel(env: Environment) -> Network:
         author=env.keys.author,
         device_key=env.keys.device_key,
         device_record=held.record.block,
-        agent=f"pkn/{version('pknd')}",
+        agent=f"pkn/{VERSION}",
         random_bytes=env.random_bytes,
         clock=env.monotonic,
     )

@@ -7,7 +7,6 @@ import sqlite3
 from collections.abc import AsyncIterator, Callable
 from functools import partial
 from hashlib import blake2b
-from importlib.metadata import version
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.handshake import PeerAuthenticated
@@ -22,6 +21,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
+from pknd.base.version import VERSION
 from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_connection import ConnectionClosed
@@ -173,7 +173,7 @@ class DeviceJoin:
             author=author,
             device_key=device_key,
             device_record=Consent.of(author, device_key, self.now).signed_by(author_key).block,
-            agent=f"{GUEST_AGENT}{version('pknd')}",
+            agent=f"{GUEST_AGENT}{VERSION}",
             random_bytes=self.random_bytes,
             clock=self.monotonic,
         )
