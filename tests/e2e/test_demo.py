@@ -45,8 +45,10 @@ def steps_of(output: str) -> dict[str, str]:
 
 
 def run(folder: Path, *arguments: str) -> subprocess.CompletedProcess[str]:
+    # In this form the demo is a fork, and so are its commands and daemons.
+    program = f"import runpy; runpy.run_path({str(DEMO)!r}, run_name='__main__')"
     return subprocess.run(
-        [sys.executable, DEMO, *arguments],
+        [sys.executable, "-P", "-c", program, *arguments],
         env={**os.environ, "TMPDIR": str(folder)},
         capture_output=True,
         text=True,

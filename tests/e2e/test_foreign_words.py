@@ -5,7 +5,9 @@ from __future__ import annotations
 import asyncio
 import os
 import pty
+import subprocess
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 
 from pkn_protocol.records.ids import cid_text, raw_cid
@@ -64,14 +66,20 @@ async def on_terminal(daemon: Inside, *words: str) -> tuple[int, str]:
 
     master, slave = pty.openpty()
     environment = {"PKN_HOME": str(daemon.folder), "NO_COLOR": "1", "TERM": "dumb", "PAGER": "cat"}
-    process = await asyncio.create_subprocess_exec(
-        str(PKN), *words, stdin=slave, stdout=slave, stderr=slave, env={**os.environ, **environment}
+    start = partial(
+        subprocess.Popen,
+        [PKN, *words],
+        stdin=slave,
+        stdout=slave,
+        stderr=slave,
+        env={**os.environ, **environment},
     )
+    process = await asyncio.to_thread(start)
     os.close(slave)
     try:
         async with asyncio.timeout(60):
             output = await asyncio.to_thread(read, master)
-            return await process.wait(), output.decode("utf-8")
+            return await asyncio.to_thread(process.wait), output.decode("utf-8")
     finally:
         os.close(master)
 

@@ -45,7 +45,7 @@ sys.exit(main.main(sys.argv[2:], run=globals()[sys.argv[1]]))
 
 
 def command(run: str, *arguments: str) -> list[str]:
-    return [sys.executable, "-c", _START, run, *arguments]
+    return [sys.executable, "-P", "-c", _START, run, *arguments]
 
 
 @contextmanager

@@ -1,4 +1,4 @@
-"""`python fork_server.py REQUESTS ASKING TEMPLATES MODULE`: load a program, and fork it for each request.
+"""`python fork_server.py REQUESTS ASKING TEMPLATES ROOM MODULE`: fork a loaded program for each request.
 
 A request on the socket REQUESTS carries a channel, a file of JSON about the run, a network namespace and
 three standard streams. The channel takes back the process id, and later the exit status. Forks ask for forks
@@ -8,6 +8,7 @@ of their own on the socket ASKING. A release's interpreter runs this file too.
 from __future__ import annotations
 
 import atexit
+import ctypes
 import gc
 import io
 import json
@@ -25,7 +26,12 @@ from pathlib import Path
 from typing import Any
 
 _CLONE_NEWNET = 0x40000000
-_LOADED_LATE = ("pknd.storage.store.migrations.schema", "pknd.faces.web.server", "tomlkit")
+_LOADED_LATE = (
+    "pknd.storage.store.migrations.schema",
+    "pknd.storage.repair",
+    "pknd.faces.web.server",
+    "tomlkit",
+)
 
 
 def _beside(name: str) -> dict[str, Any]:
@@ -85,8 +91,8 @@ def _report_ends(channels: dict[int, int]) -> None:
         os.close(channel)
 
 
-def _fork(requests: socket.socket) -> None:
-    """Return in each fork, with the streams, variables and folder that were asked for."""
+def _fork(requests: socket.socket) -> str | None:
+    """Return in each fork, with the streams, variables and folder that were asked for, and any code."""
     gc.freeze()
     gc.enable()
     described, network, *streams = _serve(requests)
@@ -106,6 +112,15 @@ def _fork(requests: socket.socket) -> None:
         del os.environ[name]
     os.environ.update(run["environment"])
     sys.argv[1:] = run["arguments"]
+    _show_as(run["python"], "-m", run["module"], *run["arguments"])
+    return None if "code" not in run else str(run["code"])
+
+
+def _show_as(*words: str) -> None:
+    """Replace the command line that other processes see."""
+    start, end = map(int, Path("/proc/self/stat").read_bytes().rpartition(b")")[2].split()[45:47])
+    if room := end - start:  # a sandbox may not tell
+        ctypes.memmove(start, os.fsencode("\0".join(words))[: room - 1].ljust(room, b"\0"), room)
 
 
 def _reopened(old: Any) -> io.TextIOWrapper:
@@ -117,11 +132,9 @@ def _reopened(old: Any) -> io.TextIOWrapper:
 
 
 def _enter(network: int) -> None:
-    if os.fstat(network).st_ino != Path("/proc/self/ns/net").stat().st_ino:
-        import ctypes
-
-        if ctypes.CDLL(None, use_errno=True).setns(network, _CLONE_NEWNET):
-            raise OSError(ctypes.get_errno(), "cannot enter the network namespace")
+    is_other = os.fstat(network).st_ino != Path("/proc/self/ns/net").stat().st_ino
+    if is_other and ctypes.CDLL(None, use_errno=True).setns(network, _CLONE_NEWNET):
+        raise OSError(ctypes.get_errno(), "cannot enter the network namespace")
     os.close(network)
 
 
@@ -154,7 +167,7 @@ def _leave(status: int) -> None:
     sys.exit(status)
 
 
-def main(served: str, asking: str, templates: str, module: str, *formats: str) -> None:
+def main(served: str, asking: str, templates: str, _room: str, module: str, *formats: str) -> None:
     gc.disable()
     # The thread that started this server may have been pinned to one core.
     os.sched_setaffinity(0, range(os.cpu_count() or 1))
@@ -166,8 +179,10 @@ def main(served: str, asking: str, templates: str, module: str, *formats: str) -
         else:
             _beside("forking")["install"](socket.socket(fileno=int(asking)))
             _load(module, Path(templates))
-            _fork(requests)
-            runpy.run_module(module, run_name="__main__", alter_sys=True)
+            if (code := _fork(requests)) is None:
+                runpy.run_module(module, run_name="__main__", alter_sys=True)
+            else:
+                exec(code, {"__name__": "__main__"})
     except SystemExit as ended:
         if isinstance(ended.code, int | None):
             _leave(ended.code or 0)

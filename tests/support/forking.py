@@ -2,6 +2,7 @@
 
 `subprocess.Popen` is replaced, in the tests and in each fork. So a daemon's workers and the programs that a
 command starts are forks too. A fork has its own process id, streams and signals, but another parent.
+`python -P -c CODE` runs in a fork of the daemon's server. Without `-P` it gets a new interpreter.
 The servers load this file, so it imports only the standard library.
 """
 
@@ -24,11 +25,15 @@ from typing import Any, ClassVar
 _SERVER = Path(__file__).with_name("fork_server.py")
 _RELEASES = f"{Path(__file__).parents[2]}/build/releases/"
 _PYTHON = sys.executable
-_PKN = str(Path(_PYTHON).with_name("pkn"))
+_SCRIPTS = {
+    str(Path(_PYTHON).with_name(name)): module for name, module in {"pkn": "pkn_cli", "pknd": "pknd"}.items()
+}
 _PYTHONPATH = os.environ.get("PYTHONPATH")
 _READ_AT_START = ("PYTHON", "LC_", "LANG", "TZ", "SSL_")
 """Prefixes of the variables that a fork would get too late. Each set of values has its own server."""
 _READER = "pknd.formats.media.process"
+_ROOM = " " * 2048
+"""An argument of each server, which makes room for the command line of a fork."""
 _RealPopen = subprocess.Popen
 
 
@@ -38,8 +43,11 @@ def _run_of(words: list[str]) -> dict[str, Any] | None:
         case ["ip", "netns", "exec", name, python, "-P", "-m", "pknd", *rest]:
             run = _run_of([python, "-P", "-m", "pknd", *rest])
             return run and {**run, "network": f"/var/run/netns/{name}"}
-        case [command, *rest] if command == _PKN:
-            python, module = _PYTHON, "pkn_cli"
+        case [command, *rest] if command in _SCRIPTS:
+            python, module = _PYTHON, _SCRIPTS[command]
+        case [python, "-P", "-c", code, *rest] if python == _PYTHON:
+            run = _run_of([python, "-P", "-m", "pknd", *rest])
+            return run and {**run, "code": code}
         case [python, "-m", "pkn_cli" as module, *rest] | [python, "-P", "-m", module, *rest]:
             pass
         case _:
@@ -174,7 +182,7 @@ class Forks:
         with theirs:
             shared = [theirs.fileno(), self._asking.fileno()]
             return ours, _RealPopen(
-                [python, "-P", _SERVER, *map(str, shared), self._templates, *loaded],
+                [python, "-P", _SERVER, *map(str, shared), self._templates, _ROOM, *loaded],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 cwd="/",

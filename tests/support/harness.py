@@ -237,12 +237,17 @@ def running(*nodes: AnyNode) -> Iterator[None]:
         yield
 
 
+def pause_since(began: float) -> float:
+    """Seconds until the next look. They grow, since looking takes processor time from what is awaited."""
+    return min(0.01 + (time.monotonic() - began) / 10, 0.15)
+
+
 def wait_for(what: str, happened: Callable[[], bool], *, seconds: float = WAIT_SECONDS) -> None:
     """Ask until it is so, or fail at the deadline. An item that a command does not know may still arrive.
 
     Only for a state midway, a real process or an event of the file system. Otherwise settle, then assert.
     """
-    deadline = time.monotonic() + seconds
+    began = time.monotonic()
     while True:
         unknown = None
         try:
@@ -252,9 +257,9 @@ def wait_for(what: str, happened: Callable[[], bool], *, seconds: float = WAIT_S
             if ErrorCode.NO_SUCH_ITEM not in error.stderr:
                 raise
             unknown = error
-        if time.monotonic() > deadline:
+        if time.monotonic() > began + seconds:
             raise AssertionError(f"waited {seconds:.0f} s in vain for {what}") from unknown
-        time.sleep(0.01)
+        time.sleep(pause_since(began))
 
 
 def trust_each_other(*nodes: AnyNode) -> None:

@@ -57,7 +57,7 @@ def kill_in_migration(home: Path) -> None:
         "migration.refresh_stale = lambda db: (refresh(db), os._exit(9))\n"
         "Store.open(pathlib.Path(sys.argv[1]))"
     )
-    assert subprocess.run([sys.executable, "-c", program, home], check=False).returncode == 9
+    assert subprocess.run([sys.executable, "-P", "-c", program, home], check=False).returncode == 9
 
 
 async def filled_home(home: Path, person: Person, *, notes: int = 60) -> None:

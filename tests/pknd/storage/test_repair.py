@@ -275,7 +275,7 @@ def test_a_power_cut_at_any_step_loses_neither_the_damaged_files_nor_the_repair(
     while True:
         copy = tmp_path / f"cut {cuts}"
         shutil.copytree(home, copy)
-        line = [sys.executable, "-c", KILLED, str(copy), str(cuts + 1)]
+        line = [sys.executable, "-P", "-c", KILLED, str(copy), str(cuts + 1)]
         status = subprocess.run(line, capture_output=True, check=False).returncode
         if cuts % 2:
             repair(copy, now=NOW)

@@ -72,7 +72,9 @@ def test_the_copy_that_a_killed_backup_left_is_deleted(tmp_path: Path) -> None:
     program = (
         "from pknd.storage.store.engine.backups import snapshot_prefix; print(snapshot_prefix(), end='')"
     )
-    ended = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout
+    ended = subprocess.run(
+        [sys.executable, "-P", "-c", program], capture_output=True, text=True, check=True
+    ).stdout
     for prefix in (ended, snapshot_prefix()):
         (tmp_path / f"{prefix}x").mkdir()
         (tmp_path / f"{prefix}x" / "pkn.db").write_text("a retracted text")

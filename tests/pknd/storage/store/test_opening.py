@@ -298,7 +298,7 @@ def test_a_second_daemon_on_one_home_is_refused_with_the_pid_of_the_first(tmp_pa
         "import sys; from pathlib import Path; from pknd.storage.store.engine.lock import HomeLock;"
         "lock = HomeLock(Path(sys.argv[1])); print('held', flush=True); sys.stdin.read()"
     )
-    arguments = [sys.executable, "-c", program, str(tmp_path)]
+    arguments = [sys.executable, "-P", "-c", program, str(tmp_path)]
     with system.start_apart(arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
         assert holder.stdout is not None and holder.stdout.readline().strip() == b"held"
         with pytest.raises(HomeInUse, match=str(holder.pid)):
