@@ -6,6 +6,7 @@ from contextlib import AsyncExitStack
 
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Item
+from pknd.storage.home import open_home
 from pknd.storage.store.records.lookup import get
 from tests.life.wiki.steps import need
 from tests.life.wiki.team import CIRCLE, MARKER, Page, Team
@@ -29,6 +30,8 @@ def write_together(team: Team, at: Node) -> None:
     team.tell(at, f"writes {page.id} together with {other.name}")
     for one in (at, other):
         one.kill()
+        # Otherwise the next daemon seems to answer before it has started.
+        open_home(one.home).socket.unlink(missing_ok=True)
     settling.run(_session(team, page, [Member(one.name, team.folder) for one in (at, other)]))
 
 
