@@ -27,6 +27,7 @@ def test_an_old_release_ignores_the_draft_and_shows_its_version(tmp_path: Path) 
             guest.pkn("join", anna.pkn("invite", "--circle", "aero")["invitation"])
         item = anna.publish("# Minutes\n\nWe agreed", "--to", "aero", "--kind", "page")
         wait_for("the page", lambda: bool(chiara.titles("agreed", "--local")))
+        chiara.pkn("show", item)
         connections = anna.inside.daemon.network.channel.connections
         [old] = (one for one in connections.values() if one.peer.device != chiara.inside.env.keys.device)
 

@@ -7,6 +7,7 @@ there are two hosts, nothing is lost.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
@@ -18,7 +19,7 @@ from pkn_protocol.records.ids import Cid, DeviceId
 
 RETRY_SECONDS = 2.0
 """An offer that has not moved the line by then was lost, or the way to the host is dead."""
-_MOST_CURSORS = 128
+_MOST_TABS = 128
 
 
 @dataclass(slots=True)
@@ -50,6 +51,7 @@ class Session:
         self._count = since
         self._turns = Turns()
         self._passing: list[m.Submit] = []
+        self._passed: deque[tuple[bytes, bytes]] = deque(maxlen=_MOST_TABS)
         self._own: dict[bytes, tuple[m.Submit, float | None]] = {}
         """The open offers of this machine's tabs, with the times to repeat them."""
 
@@ -115,6 +117,8 @@ class Session:
     def advance(self, now: float) -> list[tuple[DeviceId, m.Message]]:
         self._choose_route()
         offers, self._passing = [*self._passing, *self._own_offers(now)], []
+        self.doubted = self.followed if any((one.tab, one.parent) in self._passed for one in offers) else None
+        self._passed.extend((one.tab, one.parent) for one in offers)
         if self.followed is None and self.tree is not None:
             for offer in offers:
                 self._turns.add(offer)
@@ -137,13 +141,9 @@ class Session:
 
     def _own_offers(self, now: float) -> Iterator[m.Submit]:
         """Yield the offers to send. An outdated one goes once, to take its place in the host's queue."""
-        self.doubted = None
         for tab, (offer, at) in list(self._own.items()):
-            if at is None:
+            if at is None or (at <= now and self._is_open(offer)):
                 self._own[tab] = offer, now + RETRY_SECONDS
-                yield offer
-            elif at <= now and self._is_open(offer):
-                self._own[tab], self.doubted = (offer, now + RETRY_SECONDS), self.followed
                 yield offer
         self._drop_answered()
 
@@ -151,9 +151,9 @@ class Session:
         self._own = {tab: one for tab, one in self._own.items() if self._is_open(one[0])}
 
     def _is_open(self, offer: m.Submit) -> bool:
-        tree = self.tree
-        is_current = tree is not None and offer.parent == tree.head and not offer.batches[0].is_in(tree.clock)
-        return is_current and tree is not None and tree.has_room(offer.batches)
+        if (tree := self.tree) is None or offer.parent != tree.head:
+            return False
+        return not offer.batches[0].is_in(tree.clock) and tree.has_room(offer.batches)
 
     def _news(self, device: DeviceId, peer: _Peer) -> Iterator[m.Message]:
         if peer.told != self.route:
@@ -185,5 +185,5 @@ class Session:
         if (known := self.cursors.get(cursor.tab)) is None or known.count < cursor.count:
             self.cursors.pop(cursor.tab, None)
             self.cursors[cursor.tab] = cursor
-        if len(self.cursors) > _MOST_CURSORS:
+        if len(self.cursors) > _MOST_TABS:
             del self.cursors[next(iter(self.cursors))]

@@ -11,9 +11,10 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published
 from pkn_protocol.live.batches import NAME_BYTES, TAB_BYTES, covers
-from pkn_protocol.records.ids import Cid, did_key, parse_cid
+from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
+from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import kept_up
 from pknd.base.wakeup import Wakeup
@@ -223,6 +224,8 @@ class Live:
 
         if numbers:
             await store.write(delete)
+        for item in {row.item for row in rows if row.number in erased}:
+            log.event("draft.erased", item=cid_text(item))
         waits = [(row.time + _GRACE_MS - now) / 1000 for row in done if row.number not in numbers]
         return waits if rows else None
 

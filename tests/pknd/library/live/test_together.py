@@ -226,3 +226,23 @@ async def test_writers_meet_through_a_relay_and_on_a_second_machine(
                 assert sorted(second.words) == ["pike0", "pike1", "pike2"] and second.words == third.words
                 assert ben.daemon.network.channel.connections[ada.env.keys.device].is_relayed
                 assert not on_disk(hub, b"pike")
+
+
+async def test_a_host_that_falls_silent_is_replaced_within_seconds(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def lost(_: bytes) -> None:
+        pass
+
+    async with wiki(tmp_path, "Ada", "Ben") as (ada, ben):
+        item = await page(ada, TEXT)
+        async with editor(ada, item):
+            await settle()
+            async with editor(ben, item) as second:
+                await settle()
+                monkeypatch.setattr(
+                    ada.daemon.network.channel.connections[ben.env.keys.device]._socket, "send", lost
+                )
+                second.type("once")
+                await settle(7)
+                assert second.words == ["once"]
