@@ -80,6 +80,8 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     assert "reminded 1 person" in do(bruno, "comment", item, "--remind", "--person", "Anna")
     assert "(reminded" in do(anna, "news")
     assert "only an admin" in bruno.run("comment", item, "--approve").stderr
+    do(anna, "retract", anna.pkn("comment", item, "--approve")["id"], "--yes")
+    assert bruno.pkn("show", item)["sign_offs"]["approval"] is None
     do(anna, "comment", item, "--approve")
 
     # The marks are no comments, no words to find, and no news.
@@ -132,6 +134,7 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     assert waiting(bruno) == [] and len(waiting(chiara)) == 1
     do(anna, "retract", item, "--erase", "--others", "--yes")
     assert waiting(chiara) == [] and not chiara.asked_of_disk("SELECT 1 FROM record WHERE kind = 'comment'")
+    assert "erased words of yours" not in do(chiara, "news")
 
 
 def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path: Path) -> None:
@@ -215,6 +218,14 @@ def test_a_page_is_asked_signed_and_approved_in_the_browser(team: Team, chromium
         asker.get_by_role("link", name="ask everyone again").click()
         asker.get_by_role("button", name="Ask to read").click()
         expect(asker.locator(".tally")).to_contain_text("0 of 3 have signed")
+        asker.get_by_role("button", name="End the request").click()
+        expect(asker.locator(".lead")).to_contain_text("The request ended")
+        asker.goto(asker.url.partition("/signed")[0])
+        asker.get_by_role("link", name="See the difference").click()
+        asker.get_by_role("button", name="Approve this version").click()
+        asker.get_by_label("More").click()
+        asker.get_by_role("button", name="Take back my approval").click()
+        expect(asker.locator(".byline")).to_contain_text("Not the approved text")
 
 
 @pytest.mark.long

@@ -56,7 +56,7 @@ async def old_page(folder: Path, stages: Stages) -> None:
     """Work on pages that three people have written, with a merge after every ten versions."""
     async with wiki(folder, *TEAM) as people, browser_of(people[0].daemon) as browser:
         for versions, measure in stages.items():
-            [item] = await _old_pages(people, 1, versions)
+            [item] = await signed_pages(people, 1, versions)
             await _work_on(item, f"Rota {versions}-0", people, browser, measure)
 
 
@@ -122,7 +122,7 @@ async def newcomer(folder: Path, stages: Stages, versions: int) -> None:
         async with wiki(folder / str(pages), *TEAM) as people:
             await people[1].stop()
             await people[2].stop()
-            items = await _old_pages(people, pages, versions // pages)
+            items = await signed_pages(people, pages, versions // pages)
             assert await _join(people[0], measure) == len(items)
 
 
@@ -228,7 +228,7 @@ async def write(person: Inside, drafts: list[Draft]) -> list[Made]:
     return await person.daemon.library.publisher.publish(drafts)
 
 
-async def _old_pages(people: list[Member], pages: int, versions: int) -> list[str]:
+async def signed_pages(people: list[Member], pages: int, versions: int) -> list[str]:
     """Sign the versions in each writer's name, and store them at the first. Editing would take minutes."""
     anna = people[0]
     audience, publisher = _circle(anna), anna.daemon.library.publisher

@@ -32,7 +32,11 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import VersionIds
 
 YEAR_MS = 365 * 24 * 3600 * 1000
-_MARKED = f"{MARKED} AND shown"
+_MARKED = (
+    f"{MARKED} AND shown AND NOT instr(block, CAST('dmarkhresolved' AS BLOB))"
+    " AND NOT instr(block, CAST('dmarkhreopened' AS BLOB))"
+)
+"""SQL for comments that may be verdicts. A page can have hundreds of the marks of threads."""
 
 
 def verdicts_on(

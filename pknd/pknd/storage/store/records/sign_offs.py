@@ -4,17 +4,25 @@ from __future__ import annotations
 
 import sqlite3
 
-from pkn_protocol.control.sign_offs import PLEASE_READ
+from pkn_protocol.control.sign_offs import APPROVED, PLEASE_READ, REQUEST_ENDED
 from pkn_protocol.records.cbor import encode
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.model import ABOUT_KINDS, Comment, Record
 from pkn_protocol.sign_offs.marks import sign_off_of
 from pknd.storage.store.records.lookup import COLUMNS, Held, decoded, get, held_of_row
 
 MARKED = "kind = 'comment' AND instr(block, CAST('dmark' AS BLOB))"
 """SQL for comments that may have a mark, which must match the index `record_marked`."""
-ASKING = f"kind = 'comment' AND instr(block, CAST('dmarkk{PLEASE_READ}' AS BLOB))"
-"""The same for requests, and the index `record_asking`."""
+_RARE = (PLEASE_READ, REQUEST_ENDED, APPROVED)
+ASKING = (
+    "kind = 'comment' AND (instr(block, CAST('dmarkkplease-read' AS BLOB))"
+    " OR instr(block, CAST('dmarkmrequest-ended' AS BLOB)) OR instr(block, CAST('dmarkhapproved' AS BLOB)))"
+)
+"""The same for the rare marks and the index `record_asking`, which spares a view hundreds of signatures."""
+_BY_AUTHOR = "kind = 'comment' AND kind IN ({}) AND author = ?2".format(
+    ", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS))
+)
+"""The same for the index `record_remark`."""
 
 
 def is_sign_off(block: bytes) -> bool:
@@ -26,9 +34,13 @@ def marked(
 ) -> list[Held]:
     """List the comments on an item that have a mark. `naming` spares those that lack an id the decoding."""
     field = encode("mark") + encode(mark)
+    if author is not None:
+        index, among = "record_remark", _BY_AUTHOR
+    else:
+        index, among = ("record_asking", ASKING) if mark in _RARE else ("record_marked", MARKED)
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM record INDEXED BY record_marked WHERE item = ?1 AND {MARKED}"  # noqa: S608
-        " AND (?2 IS NULL OR author = ?2) AND understood AND instr(block, ?3) AND instr(block, ?4)",
+        f"SELECT {COLUMNS} FROM record INDEXED BY {index} WHERE item = ?1 AND {among}"  # noqa: S608
+        " AND understood AND instr(block, ?3) AND instr(block, ?4)",
         (item, author, field, naming or field),
     )
     found = map(held_of_row, rows)
