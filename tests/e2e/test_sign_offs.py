@@ -181,6 +181,7 @@ def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path
         assert "without the past" not in do(anna, "news")
 
 
+@pytest.mark.long
 @pytest.mark.needs("chromium")
 def test_a_page_is_asked_signed_and_approved_in_the_browser(team: Team, chromium: Browser) -> None:
     anna, bruno, chiara, item = team

@@ -77,7 +77,10 @@ def history(
                 f"{VERSION_MARK}{one.number}" if one.number else "",
                 moment(one.time),
                 author_name(one.author, one.author_name, claimed=one.author_claimed, own=one.own)
-                + (f", with {name_of(by, own=by.own)}" if (by := one.suggested_by) else ""),
+                + "".join(
+                    f", {'' if at else 'with '}{name_of(by, own=by.own)}"
+                    for at, by in enumerate(filter(None, (*one.writers, one.suggested_by)))
+                ),
                 title_of(one.title),
                 size(one.size),
                 "current" if one.head else _HIDDEN.get(one.hidden or "", ""),

@@ -46,6 +46,7 @@ async def waiting(person: Inside) -> int:
     return len((await person.daemon.library.sign_offs.to_read()).requests)
 
 
+@pytest.mark.long
 async def test_a_signature_holds_on_all_machines_and_outlasts_a_restore(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
         asking, item = ann.daemon.library.sign_offs, await page(ann, "# Rules\n\nOne.\n")
