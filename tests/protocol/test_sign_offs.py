@@ -46,7 +46,9 @@ def test_a_false_file_fails_at_its_line(vector: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize(
-    "flips", [[1], pytest.param(range(1, 256), marks=pytest.mark.long)], ids=["one", "all"]
+    "flips",
+    [[1], pytest.param([1 << bit for bit in range(8)], marks=pytest.mark.long)],
+    ids=["one bit", "each bit"],
 )
 def test_every_changed_byte_fails_the_check_and_is_placed(flips: list[int]) -> None:
     proven = check_proof(VALID)

@@ -108,7 +108,7 @@ def _verify_file(app: App, path: str, *, text: bool) -> None:
     if text:
         return
     rows = [[_signer(one), _ACTS.get(one.mark, "asked"), moment(one.time), one.key] for one in found.marks]
-    print_table(["name", "has", "when", "key"], rows, flexible=0)
+    print_table(["name", "has", "when", "key"], rows, flexible=3)
     signatures = count(sum(one.mark in _ACTS for one in found.marks), "signature")
     exporter = f"{harmless(found.exporter_name)} ({found.exporter})"
     app.advise(f"The file is intact, with {signatures}. {exporter} exported it, {moment(found.exported)}.")

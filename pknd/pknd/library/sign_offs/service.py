@@ -166,9 +166,8 @@ class SignOffs:
             return base
 
         def plan(ledger: Ledger) -> _Mark | Cid:
-            text = origins_of(ledger.db, base)
             own = (one for one in ledger.approvals if one.record.author == ledger.view.me)
-            same = next((one.record.id for one in own if origins_of(ledger.db, one.base) == text), None)
+            same = next((one.record.id for one in own if set(one.base) == set(base)), None)
             return same or _Mark(APPROVED, base, WORDS[APPROVED], {})
 
         async with self._writing:
