@@ -23,8 +23,9 @@ _DISTINCT_BYTES = 32
 """Less text than this may well stand in an unrelated sentence."""
 _MARGIN_BYTES = 8
 """A place must be this much more like the quote than its twins were. Less may be chance."""
+_CHANCE_BYTES = 4
+"""Any two contexts may share less."""
 _MOST_PLACES = 1000
-_MOST_CANDIDATES = 10
 _PIECE_CHARS = 10
 """Of the context that shows where a reworded passage may be."""
 _MOST_WINDOWS = 3
@@ -77,8 +78,8 @@ class Passages:
         exact = _cut(self.text[span.begin : span.end], limits.QUOTE_BYTES).rstrip()
         span = Span(span.begin, span.begin + len(exact))
         before, after = self._around(span)
-        places = self._equal(exact)
-        if places == [span]:
+        places = list(self._alike(Quote(exact, before, after)))
+        if not set(places) - {span}:
             return Quote(exact, before, after)
         likeness = max(self._fit(one, squeezed(before), squeezed(after)) for one in places if one != span)
         index = places.index(span) if span in places else len(places)
@@ -97,43 +98,36 @@ class Passages:
         return blake2b(self.text.encode(errors="replace"), digest_size=16).digest()
 
     def _unchanged(self, quote: Quote) -> Span | None:
-        places, before, after = self._equal(quote.exact), squeezed(quote.before), squeezed(quote.after)
-        sides = [(self._fit(one, before, ""), self._fit(one, "", after)) for one in places]
-        sizes, twins = (_size(before), _size(after)), quote.twins
-        is_same_count = twins is not None and twins.count == len(places)
-        if twins is not None and is_same_count and sides[twins.index] == sizes:
+        alike = self._alike(quote)
+        places, before, after = list(alike), squeezed(quote.before), squeezed(quote.after)
+        fits = [(self._fit(one, before, ""), self._fit(one, "", after)) for one in places]
+        twins = quote.twins
+        if twins is None and len(places) == 1 and self._sentence_at(places[0]) == _sentence_of(quote):
+            return places[0]
+        if twins and twins.count == len(places) and fits[twins.index] == (_size(before), _size(after)):
             return places[twins.index]
-        needed = min(_DISTINCT_BYTES - _size(squeezed(quote.exact)), sum(sizes))
-
-        def is_clear(fit: tuple[int, int], index: int) -> bool:
-            if twins is None:
-                return sum(fit) >= needed
-            # If all between two twins is deleted, the one that stays has the other's context on one side.
-            if len(places) < twins.count and any(
-                n <= twins.likeness and n < m for n, m in zip(fit, sizes, strict=True)
-            ):
-                return False
-            if fit == sizes or (is_same_count and index == twins.index):
-                return sum(fit) > twins.likeness
-            return sum(fit) >= max(needed, twins.likeness + _MARGIN_BYTES)
-
-        clear = [index for index, fit in enumerate(sides) if is_clear(fit, index)]
-        if not 0 < len(clear) <= _MOST_CANDIDATES:
-            return None
-        *others, best = sorted((self._kept(quote, places[one]), sum(sides[one]), one) for one in clear)
-        is_tie = bool(others) and others[-1][:2] == best[:2]
-        return places[best[2]] if best[0] >= _KEPT_SHARE and not is_tie else None
-
-    def _kept(self, quote: Quote, span: Span) -> float:
-        """Return the share of the quote's own sentence that stands around a place."""
-        before, after = self._around(span)
-        old, new = (
-            _sentence(quote.before, quote.exact, quote.after),
-            _sentence(before, self.text[slice(*span)], after),
+        ranked = sorted(
+            (alike[one], sum(fit), one)
+            for index, (one, fit) in enumerate(zip(places, fits, strict=True))
+            if _is_clear(quote, fit, index, len(places))
         )
-        common = (Counter(old) & Counter(new)).total()
+        is_tie = len(ranked) > 1 and ranked[-1][:2] == ranked[-2][:2]
+        return ranked[-1][2] if ranked and not is_tie else None
+
+    def _alike(self, quote: Quote) -> dict[Span, float]:
+        """Find the quote's words wherever they stand in a sentence like its own."""
+        own = Counter(_sentence_of(quote))
+        shares = {one: self._kept(own, one) for one in self._equal(quote.exact)}
+        return {one: share for one, share in shares.items() if share >= _KEPT_SHARE}
+
+    def _kept(self, sentence: Counter[str], span: Span) -> float:
+        """Return the share of a sentence's words that stand around a place."""
+        here = Counter(self._sentence_at(span))
         # A sentence may grow, but a few words within a long one are something else.
-        return common / max(len(old), len(new) / 2, 1)
+        return (sentence & here).total() / max(sentence.total(), here.total() / 2, 1)
+
+    def _sentence_at(self, span: Span) -> list[str]:
+        return _sentence_of(Quote(self.text[slice(*span)], *self._around(span)))
 
     def _around(self, span: Span) -> tuple[str, str]:
         most = limits.QUOTE_CONTEXT_BYTES
@@ -145,10 +139,14 @@ class Passages:
         if quote.twins is not None and quote.twins.likeness > _DISTINCT_BYTES:
             return None
         found = {self._aligned(quote, window) for window in islice(self._windows(quote), _MOST_WINDOWS)}
-        kept = [one for one in found if one is not None and self._kept(quote, one) >= _KEPT_SHARE]
-        if len(kept) != 1 or (quote.twins and squeezed(self.text[slice(*kept[0])]) == squeezed(quote.exact)):
+        own = Counter(_sentence_of(quote))
+        kept = [one for one in found if one is not None and self._kept(own, one) >= _KEPT_SHARE]
+        if len(kept) != 1:
             return None
-        return kept[0]
+        # The very words may be those of a twin. If they stand elsewhere, the passage may have moved there.
+        places = self._equal(quote.exact)
+        is_doubtful = kept[0] in places if quote.twins else bool(places) and kept[0] not in places
+        return None if is_doubtful else kept[0]
 
     def _windows(self, quote: Quote) -> Iterator[Span]:
         """Yield the parts of the text around pieces of the context that occur once."""
@@ -228,14 +226,35 @@ def _places(text: str, words: str, most: int = _MOST_PLACES) -> list[int]:
     return found
 
 
-def _sentence(before: str, exact: str, after: str) -> list[str]:
-    """List the words of a passage, and those of its context that belong to the same sentences."""
-    whole, end = before + exact + after, len(before + exact)
+def _is_clear(quote: Quote, fit: tuple[int, int], index: int, count: int) -> bool:
+    """Tell whether the context that one of `count` places has on each side proves it to be the quote's."""
+    sizes, twins = (_size(squeezed(quote.before)), _size(squeezed(quote.after))), quote.twins
+    needed = min(_DISTINCT_BYTES - _size(squeezed(quote.exact)), sum(sizes))
+    if twins is None:
+        return sum(fit) >= needed
+    is_in_order = (index, count) == (twins.index, twins.count)
+    own = (_size(squeezed(one)) for one in _own_context(quote))
+    if sum(map(min, fit, own)) <= twins.likeness:
+        # Where an entry of a list is deleted, an equal one beside it gets its context on one side.
+        weak = [one for one, size in zip(fit, sizes, strict=True) if one <= twins.likeness and one < size]
+        if weak and not (is_in_order and max(weak) < _CHANCE_BYTES and sum(fit) > _MARGIN_BYTES):
+            return False
+    if fit == sizes or is_in_order:
+        return sum(fit) > twins.likeness
+    return sum(fit) >= max(needed, twins.likeness + _MARGIN_BYTES)
+
+
+def _own_context(quote: Quote) -> tuple[str, str]:
+    """Cut a quote's context down to the parts that belong to its sentences."""
+    whole, end = quote.before + quote.exact + quote.after, len(quote.before + quote.exact)
     ends = [one.start() for one in _SENTENCE_END.finditer(whole)]
-    first = max((at for at in ends if at <= len(before)), default=0)
-    tokens = _TOKEN.findall(
-        whole[first : min((at for at in ends if at >= end), default=len(whole))].casefold()
-    )
+    first = max((at for at in ends if at <= len(quote.before)), default=0)
+    return quote.before[first:], whole[end : min((at for at in ends if at >= end), default=len(whole))]
+
+
+def _sentence_of(quote: Quote) -> list[str]:
+    """List the words of a quote's sentences, as far as its context has them."""
+    tokens = _TOKEN.findall(quote.exact.join(_own_context(quote)).casefold())
     return [one for one in tokens if one[0].isalnum()] or tokens
 
 
