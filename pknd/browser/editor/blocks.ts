@@ -4,6 +4,7 @@ import { lift, setBlockType, wrapIn } from "prosemirror-commands";
 import { type Attrs, Fragment, type Node, type NodeType, type ResolvedPos } from "prosemirror-model";
 import { liftListItem, wrapRangeInList } from "prosemirror-schema-list";
 import { type Command, type EditorState, NodeSelection, Plugin, Selection } from "prosemirror-state";
+import { REMOTE } from "./live/binding.ts";
 import { schema } from "./markdown/index.ts";
 
 const { nodes } = schema;
@@ -203,7 +204,9 @@ export const isFrontMatter = (node: Node | null) => node?.attrs.kind === "front_
 
 /** Front matter counts only at the top of a text. It can be changed or deleted, but not moved or formatted. */
 export const frontMatterFirst = new Plugin({
-  filterTransaction({ before, doc }) {
+  filterTransaction(tr) {
+    const { before, doc } = tr;
+    if (tr.getMeta(REMOTE)) return true;
     if (!isFrontMatter(before.firstChild) || isFrontMatter(doc.firstChild)) return true;
     const words = before.child(0).textContent || null;
     let isElsewhere = false;

@@ -1,5 +1,6 @@
 // Lists that open while one types: blocks after /, pages after [[ and people after @.
 
+import { isRemote } from "./live/binding.ts";
 import { closeHistory } from "prosemirror-history";
 import { type EditorState, Plugin, type PluginView } from "prosemirror-state";
 import type { EditorView } from "prosemirror-view";
@@ -61,6 +62,14 @@ class Completion implements PluginView {
   update({ state }: EditorView, before: EditorState): void {
     const hasChanged = state.doc !== before.doc;
     if (!hasChanged && state.selection.eq(before.selection)) return;
+    if (hasChanged && isRemote(state)) {
+      // A colleague's typing only moves an open list.
+      const moved = typedAt(state);
+      if (this.dismissed >= 0) this.dismissed = moved?.from ?? -1;
+      if (this.typed && moved?.words === this.typed.words) this.typed.from = moved.from;
+      else if (this.menu.owner === this) this.menu.close();
+      return;
+    }
     // Moving the caret opens nothing.
     const now = hasChanged ? typedAt(state) : null;
     if (now?.from !== this.dismissed) this.dismissed = -1;
@@ -97,15 +106,15 @@ class Completion implements PluginView {
     show(offers);
   }
 
-  private show({ source, from }: Typed, choices: Choice[]): void {
+  private show(typed: Typed, choices: Choice[]): void {
     const replacing = choices.map((choice) => ({
       ...choice,
       run(view: EditorView) {
-        view.dispatch(closeHistory(view.state.tr.delete(from, view.state.selection.from)));
+        view.dispatch(closeHistory(view.state.tr.delete(typed.from, view.state.selection.from)));
         choice.run(view);
       },
     }));
-    this.menu.open(NAMES[source], replacing, this.view.coordsAtPos(from), this);
+    this.menu.open(NAMES[typed.source], replacing, this.view.coordsAtPos(typed.from), this);
   }
 }
 

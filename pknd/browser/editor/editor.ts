@@ -15,6 +15,8 @@ import { handles } from "./handles.ts";
 import { caretHints, linkHints } from "./hints.ts";
 import type { Host } from "./host.ts";
 import { keys } from "./keys.ts";
+import { Binding, REMOTE } from "./live/binding.ts";
+import { cursors } from "./live/cursors.ts";
 import { open, parse, type Source, schema } from "./markdown/index.ts";
 import { Menu } from "./menu.ts";
 import { pastePlugin } from "./paste/index.ts";
@@ -28,8 +30,10 @@ import { nodeViews } from "./views.ts";
 const COVERED_PX = { top: 72, bottom: 72, left: 8, right: 8 };
 
 /** Make the state of an editor. Of two plugins that handle an event, the first one wins. */
-function stateOf(doc: Node, menu: Menu, host: Host): EditorState {
+function stateOf(doc: Node, menu: Menu, host: Host, binding: Binding): EditorState {
   const plugins = [
+    binding.plugin,
+    cursors,
     menu.plugin,
     completion(menu, host),
     shortcuts,
@@ -53,15 +57,19 @@ function stateOf(doc: Node, menu: Menu, host: Host): EditorState {
 
 export class Editor {
   readonly view: EditorView;
+  readonly binding: Binding;
+  source!: Source;
+  hasCaret = false;
+  /** Called when the writer has moved the caret, or typed. */
+  onSelected = () => {};
   private readonly host: Host;
   private readonly menu = new Menu();
   private parted!: Parted;
-  private source!: Source;
   private last: ({ doc: Node } & ReturnType<Source["save"]>) | null = null;
-  private hasCaret = false;
 
   constructor(place: HTMLElement, text: string, host: Host) {
     this.host = host;
+    this.binding = new Binding((name) => host.isUnpublished(name));
     this.view = new EditorView(place, {
       state: this.read(text),
       nodeViews: nodeViews(this.menu, host),
@@ -75,12 +83,14 @@ export class Editor {
       scrollMargin: COVERED_PX,
       scrollThreshold: COVERED_PX,
       dispatchTransaction: (tr) => {
-        this.view.updateState(this.view.state.apply(tr));
+        this.view.updateState(this.binding.apply(this.view.state, tr));
         if (tr.docChanged) host.changed();
+        if ((tr.docChanged || tr.selectionSet) && !tr.getMeta(REMOTE)) this.onSelected();
       },
     });
     this.view.dom.addEventListener("focus", () => {
       this.hasCaret = true;
+      this.onSelected();
     });
   }
 
@@ -88,6 +98,14 @@ export class Editor {
   load(text: string): void {
     this.view.updateState(this.read(text));
     this.hasCaret = this.view.hasFocus();
+    this.binding.loaded(this.view.state.doc);
+  }
+
+  /** Take the spelling of untouched parts from another text. */
+  respell(text: string, title: string): void {
+    this.parted = withoutTitle(text, title);
+    this.source = open(this.parted.body);
+    this.last = null;
   }
 
   /** Write the Markdown. Untouched parts keep their spelling. */
@@ -147,6 +165,17 @@ export class Editor {
     this.view.dispatch(tr);
   }
 
+  /** Let the pictures and links that name a file lead to its published item. */
+  renameFile(name: string, address: string): void {
+    const { tr, doc } = this.view.state;
+    doc.descendants((node, pos) => {
+      if (node.attrs.src === name) tr.setNodeAttribute(pos, "src", address);
+      const link = node.marks.find(({ attrs }) => attrs.href === name);
+      if (link) tr.addMark(pos, pos + node.nodeSize, link.type.create({ ...link.attrs, href: address }));
+    });
+    this.view.dispatch(tr.setMeta("addToHistory", false));
+  }
+
   /** Write the text and read it back. Drafts get this text too, since the check may have repaired it. */
   private saved(): ReturnType<Source["save"]> {
     const { doc } = this.view.state;
@@ -155,8 +184,7 @@ export class Editor {
   }
 
   private read(text: string): EditorState {
-    this.parted = withoutTitle(text, this.host.title());
-    this.source = open(this.parted.body);
-    return stateOf(this.source.doc, this.menu, this.host);
+    this.respell(text, this.host.title());
+    return stateOf(this.source.doc, this.menu, this.host, this.binding);
   }
 }

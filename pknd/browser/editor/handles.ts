@@ -1,5 +1,6 @@
 // Handles for the pointer: at the caret's row and column, and beside the block under the mouse.
 
+import { isRemote } from "./live/binding.ts";
 import { NodeSelection, Plugin, type PluginView, Selection } from "prosemirror-state";
 import type { EditorView } from "prosemirror-view";
 import { around, insertBlock } from "./blocks.ts";
@@ -163,7 +164,7 @@ class Gutter implements PluginView {
   }
 
   update({ state }: EditorView, before: EditorView["state"]): void {
-    if (state.doc !== before.doc) this.hide();
+    if (state.doc !== before.doc && !isRemote(state)) this.hide();
   }
 
   destroy(): void {

@@ -20,6 +20,8 @@ export interface Host {
   chooseFiles(): void;
   /** Send a file with the form. Returns its name in the text, unless it is refused. */
   attach(file: File): string | undefined;
+  /** Tell whether only this browser has a file. */
+  isUnpublished(name: string): boolean;
   /** The address of an attached picture that is not published yet. */
   pictureOf(name: string): string | null;
 }

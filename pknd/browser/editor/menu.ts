@@ -1,5 +1,6 @@
 // The one list of choices. The focus stays in the text, which passes its keys on.
 
+import { isRemote } from "./live/binding.ts";
 import { Plugin } from "prosemirror-state";
 import type { EditorView } from "prosemirror-view";
 import { type Box, element, icon, place } from "./dom.ts";
@@ -37,6 +38,7 @@ export class Menu {
       view.dom.addEventListener("blur", () => this.dismiss(), { signal });
       return {
         update: ({ state }, before) => {
+          if (state.doc !== before.doc && isRemote(state)) return;
           if (!this.owner && (state.doc !== before.doc || !state.selection.eq(before.selection)))
             this.close();
         },

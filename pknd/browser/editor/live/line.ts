@@ -1,0 +1,179 @@
+// A shared draft in one tab: the batches that the host has numbered, and those that wait for a number.
+// Typing, a takeover and a healed split are one case. Whatever the line lacks is rebased and offered again.
+
+import type { Node } from "prosemirror-model";
+import { Mapping, type Step, Transform } from "prosemirror-transform";
+import { applied, type Batch, type Content, checkShared, encoded, type Fields, MOST_STEPS } from "./batches.ts";
+import { type Change, changesOf, stepsBetween } from "./changes.ts";
+import { type Rebased, rebase } from "./rebase.ts";
+
+/** The daemon takes 256 KiB in a batch, and 256 batches or 384 KiB in an offer. Rebasing may add a little. */
+const MOST_BATCH_BYTES = 240_000;
+const MOST_OFFERED = 200;
+
+export interface Entry extends Content {
+  id: string;
+  tab: string;
+  seq: number;
+  /** A numbered batch as it came. */
+  text?: string;
+}
+
+/** A change of `Line.doc` that was not typed here. `steps` make it, if they are known. */
+export interface Update {
+  mapping: Mapping;
+  changes: Change[];
+  steps?: Step[];
+}
+
+const idOf = ({ tab, seq }: { tab: string; seq: number }) => `${tab}.${seq}`;
+const bytesOf = (text: string) => new TextEncoder().encode(text).length;
+export const stepsIn = (runs: readonly Content[]) => runs.flatMap((run) => run.steps.filter((one) => one !== null));
+export const mappingOf = (steps: readonly Step[]) => new Mapping(steps.map((step) => step.getMap()));
+const updateOf = (steps: Step[]): Update => ({ steps, mapping: mappingOf(steps), changes: changesOf(steps) });
+
+function read(from: Node, batches: readonly Batch[]): { doc: Node; entries: Entry[] } {
+  let doc = from;
+  const entries = batches.map((batch) => {
+    const { doc: after, ...content } = applied(doc, batch);
+    doc = after;
+    return { ...content, id: idOf(batch), tab: batch.tab, seq: batch.seq, text: batch.steps };
+  });
+  return { doc, entries };
+}
+
+/** Carry the difference between two documents over to a third, which also came from the first. */
+export function carried(ancestor: Node, changed: Node, onto: Node): Rebased<{ id: string; steps: (Step | null)[] }> {
+  const own = { id: "own", steps: stepsBetween(ancestor, changed) };
+  return rebase([own], [{ id: "others", steps: stepsBetween(ancestor, onto) }], onto);
+}
+
+/** The name of a tab, and the last number that it gave to a batch. It outlives a draft. */
+export interface Author {
+  tab: string;
+  seq: number;
+}
+
+export class Line {
+  entries: Entry[] = [];
+  pending: Entry[] = [];
+  head = "";
+  /** The document after the entries, and after the pending batches too. */
+  confirmed: Node;
+  doc: Node;
+  private confirmedFields: Required<Fields>;
+  /** The batch that has not been offered yet, and so can still grow. */
+  private open: { id: string; bytes: number } | null = null;
+  private offeredAt = "";
+
+  constructor(
+    readonly start: Node,
+    private readonly startFields: Required<Fields>,
+    private readonly author: Author,
+  ) {
+    this.confirmed = this.doc = start;
+    this.confirmedFields = startFields;
+  }
+
+  get fields(): Required<Fields> {
+    return Object.assign({ ...this.confirmedFields }, ...this.pending.map((one) => one.fields));
+  }
+
+  /** Add what was typed here. Throws, and changes nothing, if colleagues would refuse it. */
+  type(steps: readonly Step[], fields: Fields = {}): void {
+    const tr = new Transform(this.doc);
+    for (const step of steps) tr.step(step);
+    checkShared(tr.doc);
+    const sizes = steps.map((step) => bytesOf(JSON.stringify(step)) + 1);
+    if (sizes.some((size) => size > MOST_BATCH_BYTES)) throw new RangeError("too large");
+    for (const [at, step] of steps.entries()) this.growing(sizes[at]).steps.push(step);
+    if (Object.keys(fields).length) Object.assign(this.growing(0).fields, fields);
+    this.doc = tr.doc;
+  }
+
+  /** Return the batches to offer, once for each head. */
+  offer(): Batch[] {
+    if (!this.pending.length || this.offeredAt === this.head) return [];
+    [this.offeredAt, this.open] = [this.head, null];
+    const batches: Batch[] = [];
+    let bytes = 0;
+    for (const one of this.pending.slice(0, MOST_OFFERED)) {
+      one.text = encoded(one);
+      bytes += bytesOf(one.text);
+      if (batches.length && bytes > MOST_BATCH_BYTES) break;
+      batches.push({ tab: one.tab, seq: one.seq, steps: one.text });
+    }
+    return batches;
+  }
+
+  /** Offer again, since the connection to the daemon is new. */
+  reconnected(): void {
+    this.offeredAt = "";
+  }
+
+  /** The line is now its first `keep` batches and these. Returns null if `doc` stays as it is. */
+  receive(keep: number, batches: readonly Batch[], head: string): Update | null {
+    const isKnown = (batch?: Batch, entry?: Entry) =>
+      batch !== undefined && entry?.id === idOf(batch) && entry.text === batch.steps;
+    let known = 0;
+    while (isKnown(batches[known], this.entries[keep + known])) known++;
+    if (head !== this.head) this.offeredAt = "";
+    this.head = head;
+    const lost = this.entries.splice(keep + known);
+    if (lost.length) {
+      this.pending.unshift(...lost);
+      this.confirmed = this.docAt(this.entries.length);
+      this.confirmedFields = this.fieldsAt(this.entries.length);
+    }
+    const { doc, entries } = read(this.confirmed, batches.slice(known));
+    this.confirmed = doc;
+    for (const one of entries) {
+      this.entries.push(one);
+      this.confirmedFields = { ...this.confirmedFields, ...one.fields };
+    }
+    let own = 0;
+    while (isKnown(batches[known + own], this.pending[own]) && entries[own].steps.length === this.pending[own].steps.length) own++;
+    this.pending.splice(0, own);
+    const over = entries.slice(own);
+    if (!over.length) return null;
+    if (!this.pending.length) {
+      this.doc = doc;
+      return updateOf(stepsIn(over));
+    }
+    return this.take(rebase(this.pending, over, doc));
+  }
+
+  /** Take over a branch that left the line after `keep` batches. The daemon names it again if this tab is busy. */
+  adopt(keep: number, batches: readonly Batch[]): Update | null {
+    if (this.pending.length) return null;
+    this.take(rebase(read(this.docAt(keep), batches).entries, this.entries.slice(keep), this.confirmed));
+    return updateOf(stepsIn(this.pending));
+  }
+
+  docAt(count: number): Node {
+    return stepsIn(this.entries.slice(0, count)).reduce((doc, step) => step.apply(doc).doc as Node, this.start);
+  }
+
+  fieldsAt(count: number): Required<Fields> {
+    return this.entries.slice(0, count).reduce((all, one) => Object.assign(all, one.fields), { ...this.startFields });
+  }
+
+  private take({ runs, doc, mapping, changes }: Rebased<Entry>): Update {
+    this.pending = runs.map((run) => ({ ...run, text: undefined }));
+    this.doc = doc;
+    return { mapping, changes };
+  }
+
+  private growing(bytes: number): Entry {
+    const last = this.pending.at(-1);
+    if (last && last.id === this.open?.id && last.steps.length < MOST_STEPS) {
+      this.open.bytes += bytes;
+      if (this.open.bytes <= MOST_BATCH_BYTES) return last;
+    }
+    const name = { tab: this.author.tab, seq: ++this.author.seq };
+    const made = { ...name, id: idOf(name), steps: [], fields: {} };
+    this.open = { id: made.id, bytes };
+    this.pending.push(made);
+    return made;
+  }
+}

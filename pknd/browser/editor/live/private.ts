@@ -1,0 +1,162 @@
+// The parts of a text that stay in this tab: hidden comments, also half-typed ones, and unpublished files.
+// The shared document is the shown one without them, so colleagues learn neither their words nor their places.
+
+import { Fragment, type Node, Slice } from "prosemirror-model";
+import { type Mappable, ReplaceStep, Transform } from "prosemirror-transform";
+import { commentSpans } from "../markdown/comments.ts";
+import { schema } from "../markdown/schema.ts";
+import { changesOf, compared, tryStep } from "./changes.ts";
+
+const { nodes, marks } = schema;
+const OPENING = /%%|<!--/g;
+const CLOSED = /^(?:%%.*?%%|<!--.*?-->)/s;
+
+export type Span = [from: number, to: number];
+
+/** Private content, and its place in the shared document. `spans` are its private text, counted from its start. */
+export interface Piece {
+  at: number;
+  content: Fragment;
+  spans: Span[];
+}
+
+const textIn = (doc: Node, [from, to]: Span) => doc.textBetween(from, to, "", "\ufffc");
+const closed = (content: Fragment) => new Slice(content, 0, 0);
+const isBlank = (text: string) => !text.trim();
+export const hasWords = (doc: Node, spans: readonly Span[]) => spans.some((one) => !isBlank(textIn(doc, one)));
+
+/** Follow the private text through the writer's own change. A comment is private from its opening marks on. */
+export function spansAfter(spans: readonly Span[], tr: Transform): Span[] {
+  const { doc, before, mapping } = tr;
+  const found: Span[] = [];
+  const add = (from: number, to: number) => {
+    const $from = doc.resolve(from);
+    if (from >= to || !$from.parent.isTextblock || $from.parent.type === nodes.code_block) return;
+    const text = textIn(doc, [from, Math.min(to, $from.end())]);
+    if (isBlank(text) || (text.search(OPENING) === 0 && !marks.code.isInSet($from.nodeAfter?.marks ?? [])))
+      found.push([from, from + (CLOSED.exec(text)?.[0] ?? text).length]);
+  };
+  for (const span of spans) {
+    const wasBlank = isBlank(textIn(before, span));
+    const [from, to] = [mapping.map(span[0], 1), mapping.map(span[1], wasBlank ? -1 : 1)];
+    if (wasBlank === isBlank(textIn(doc, [from, Math.max(from, to)]))) add(from, to);
+  }
+  for (const { from, to } of changesOf(tr.steps)) {
+    doc.nodesBetween(from, to, (block, pos) => {
+      if (!block.isTextblock) return true;
+      const text = block.textBetween(0, block.content.size, "", "\ufffc");
+      for (const { index, 0: sign } of text.matchAll(OPENING)) {
+        const at = pos + 1 + index;
+        const isNew = at < to && at + sign.length > from && !found.some(([a, b]) => a <= at && at < b);
+        // A block that only moves was shared as it is.
+        const isMoved = from <= pos && !spans.length && before.textContent.includes(block.textContent);
+        if (isNew && from < to && !isMoved) add(at, Math.max(to, at + sign.length));
+      }
+      return false;
+    });
+  }
+  return found;
+}
+
+const suspects = new WeakMap<Node, boolean>();
+const isComment = ({ type, attrs }: Node) =>
+  type === nodes.comment ||
+  (type.isInline && Object.values(attrs).some((one) => typeof one === "string" && commentSpans(one).length));
+
+function isSuspect(node: Node): boolean {
+  let is = suspects.get(node);
+  if (is === undefined) {
+    is = node.type === nodes.image || isComment(node) || node.children.some(isSuspect);
+    suspects.set(node, is);
+  }
+  return is;
+}
+
+/** Take the private parts out of a document. A paragraph that has nothing else goes with them. */
+export function parted(
+  doc: Node,
+  spans: readonly Span[],
+  isUnpublished: (name: string) => boolean,
+): { shared: Node; pieces: Piece[] } {
+  const found = [...spans];
+  doc.descendants((node, pos) => {
+    if (!isSuspect(node)) return false;
+    if (node.isLeaf && (isComment(node) || isUnpublished(node.attrs.src))) found.push([pos, pos + 1]);
+    return true;
+  });
+  const joined: Span[] = [];
+  for (const [from, to] of found.sort((one, other) => one[0] - other[0])) {
+    const last = joined.at(-1);
+    if (last && from <= last[1]) last[1] = Math.max(last[1], to);
+    else joined.push([from, to]);
+  }
+  const tr = new Transform(doc);
+  let cuts: Span[] = [];
+  for (const [from, to] of joined.toReversed()) {
+    tr.step(new ReplaceStep(from, to, Slice.empty));
+    cuts.unshift([from, to]);
+    const [$left, $whole] = [tr.doc.resolve(from), doc.resolve(from)];
+    const isEmpty = $left.parent.type === nodes.paragraph && isBlank(textIn(tr.doc, [$left.start(), $left.end()]));
+    const isFirst = !joined.some(([start]) => start >= $left.start() && start < from);
+    if (isEmpty && isFirst && tryStep(tr, new ReplaceStep($left.before(), $left.after(), Slice.empty)))
+      cuts = [[$whole.before(), $whole.after()], ...cuts.filter(([start]) => start >= $whole.after())];
+  }
+  let removed = 0;
+  const pieces = cuts.map(([from, to]) => {
+    const within = spans.filter(([start]) => start >= from && start < to);
+    const at = from - removed;
+    removed += to - from;
+    return { at, content: doc.slice(from, to).content, spans: within.map(([a, b]): Span => [a - from, b - from]) };
+  });
+  return { shared: tr.doc, pieces };
+}
+
+/** Find a place for a piece. If a colleague has removed its paragraph, it gets one of its own. */
+function placed(shared: Node, piece: Piece, pos: number): Piece {
+  const $pos = shared.resolve(pos);
+  let { content, spans } = piece;
+  if (content.firstChild?.isInline) {
+    const { parent } = $pos;
+    const isSpare = parent.type === nodes.paragraph && !parent.childCount && $pos.node(-1).childCount > 1;
+    if (!isSpare && parent.canReplace($pos.index(), $pos.index(), content)) return { ...piece, at: pos };
+    content = Fragment.from(nodes.paragraph.create(null, content));
+    spans = spans.map(([from, to]) => [from + 1, to + 1]);
+  }
+  let depth = $pos.depth;
+  while (!$pos.node(depth).canReplace($pos.indexAfter(depth), $pos.indexAfter(depth), content)) depth--;
+  return { at: depth === $pos.depth ? pos : $pos.after(depth + 1), content, spans };
+}
+
+/** Put the pieces into a shared document that has changed. */
+export function rejoined(
+  shared: Node,
+  old: readonly Piece[],
+  mapping: Mappable,
+): { doc: Node; pieces: Piece[]; spans: Span[] } {
+  const pieces = old.map((one) => placed(shared, one, mapping.map(one.at, -1))).sort((a, b) => a.at - b.at);
+  const spans: Span[] = [];
+  let doc = shared;
+  for (const piece of pieces) {
+    const at = piece.at + doc.content.size - shared.content.size;
+    doc = doc.replace(at, at, closed(piece.content));
+    spans.push(...piece.spans.map(([from, to]): Span => [at + from, at + to]));
+  }
+  return { doc, pieces, spans };
+}
+
+/** With a negative `side`, the position stays before the pieces at its place. */
+export const toShown = (pieces: readonly Piece[], pos: number, side: number) =>
+  pieces.reduce((sum, { at, content }) => sum + (at < pos || (at === pos && side > 0) ? content.size : 0), pos);
+
+export const toShared = (pieces: readonly Piece[], pos: number) =>
+  pieces.reduce((left, { at, content }) => (left > at ? Math.max(at, left - content.size) : left), pos);
+
+/** Find the spaces that the daemon took out along with comments. They are private too. */
+export function spacesBeside(pieces: readonly Piece[], own: Node, shared: Node): Span[] {
+  const extra = pieces.length ? compared(shared, own).flatMap((run) => run.words) : [];
+  return extra.flatMap(({ from, to, removed }): Span[] => {
+    const isBeside = pieces.some(({ at }) => at === from || at === to);
+    const isSpace = own.slice(from, to).content.children.every((one) => one.text && isBlank(one.text));
+    return isBeside && isSpace && !removed ? [[toShown(pieces, from, 1), toShown(pieces, to, -1)]] : [];
+  });
+}

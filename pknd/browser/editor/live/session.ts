@@ -1,0 +1,240 @@
+// One tab's part in writing together: the daemon's events, the editor, and the ways into a running draft.
+
+import type { Node } from "prosemirror-model";
+import type { Editor } from "../editor.ts";
+import { type Batch, encoded, type Fields } from "./batches.ts";
+import { type Cursor, cursorOf, cursorsKey, drawn } from "./cursors.ts";
+import { Draft, type Start } from "./draft.ts";
+import { type Author, carried, type Update } from "./line.ts";
+
+const POINT_MS = 100;
+/** A cursor that rests is sent again, so that colleagues need not follow it through ever more batches. */
+const REST_MS = 3000;
+
+export interface Earlier extends Start {
+  batches: Batch[];
+  known: number;
+}
+
+export type LiveEvent =
+  | ({ type: "draft"; versions: string[] } & Start)
+  | { type: "batches"; keep: number; batches: Batch[]; head: string }
+  | { type: "loose"; keep: number; batches: Batch[] }
+  | { type: "people"; cursors: Cursor[] };
+
+/** The point of a draft that a form's text has reached. The form keeps it, with its own copy of the text. */
+export interface Note {
+  key: string;
+  tab: string;
+  count: number;
+  last: string;
+  /** The text has changes that the draft lacks. */
+  ahead: boolean;
+}
+
+/** The services that a session needs from the form around it. */
+export interface Desk {
+  send(message: object): void;
+  /** Merge two texts that came from `since`, or else from the form's versions. `mine` keeps its comments. */
+  merge(texts: { mine: string; theirs: string; since?: string }): Promise<string>;
+  /** The first batches of a draft are here, so it can be joined. */
+  ready(): void;
+  /** The draft, its fields or the pending batches have changed. */
+  changed(): void;
+  failed(error: unknown): void;
+}
+
+export class Session {
+  draft: Draft | null = null;
+  versions = "";
+  /** Resolves when the editor saves in the spelling of the draft's start. */
+  spelled: Promise<void> = Promise.resolve();
+  private cursors: Cursor[] = [];
+  private pointing = { timer: 0, due: Infinity, sent: "" };
+  /** The draft that the editor showed before the daemon began another. */
+  private former: Draft | null = null;
+
+  constructor(
+    private readonly editor: Editor,
+    readonly author: Author,
+    private readonly desk: Desk,
+  ) {
+    editor.binding.onTyped = (error) => (error ? desk.failed(error) : this.offer());
+    editor.onSelected = () => this.point(POINT_MS);
+  }
+
+  get isBound(): boolean {
+    return this.draft !== null && this.editor.binding.line === this.draft.line;
+  }
+
+  get isSettled(): boolean {
+    return this.isBound && !this.draft?.line.pending.length;
+  }
+
+  note(): Note | null {
+    if (!this.draft || !this.isBound) return null;
+    const { entries, pending } = this.draft.line;
+    const ahead = pending.length > 0 || this.editor.binding.holdsWords(this.editor.view.state.doc);
+    const last = entries.at(-1)?.id ?? "";
+    return { key: this.draft.key, tab: this.author.tab, count: entries.length, last, ahead };
+  }
+
+  take(event: LiveEvent): void {
+    if (event.type === "draft") {
+      this.pointing.sent = "";
+      this.draft?.line.reconnected();
+      if (event.key === this.draft?.key) return;
+      if (this.isBound) this.former = this.draft;
+      this.draft = new Draft(event, this.author, this.editor.source);
+      this.versions = event.versions.join(" ");
+    } else if (event.type === "people") {
+      this.cursors = event.cursors;
+      this.draw();
+    } else if (this.draft) {
+      const { line } = this.draft;
+      const isFirst = !line.head;
+      const { keep, batches } = event;
+      const update = event.type === "loose" ? line.adopt(keep, batches) : line.receive(keep, batches, event.head);
+      if (this.former) this.follow(this.former);
+      else if (isFirst) this.desk.ready();
+      else this.show(update);
+      this.offer();
+      this.desk.changed();
+    }
+  }
+
+  /** Join with a text that has nothing new but what was typed since the editor opened it. */
+  join(versions: string, note: Note | null): void {
+    if (!this.draft) return;
+    const { editor, draft } = this;
+    const isStart = !note && versions === this.versions;
+    const { doc } = editor.view.state;
+    const opened = note === null && doc !== editor.source.doc ? editor.binding.shared(editor.source.doc) : null;
+    this.bind(isStart && !draft.line.entries.length ? draft.line.start : opened);
+    if (!isStart && note?.key !== draft.key) this.respell(draft);
+  }
+
+  /** Join with a text that was written apart. `text` reads it, and `load` shows the merged one. */
+  async joinWith(text: () => string, load: (text: string) => void, versions: string, note: Note | null) {
+    const { draft } = this;
+    if (!draft) return;
+    const { entries, doc } = draft.line;
+    const met = note?.key === draft.key && (entries[note.count - 1]?.id ?? "") === note.last ? note : null;
+    const since = entries.slice(met?.count ?? 0);
+    if (met ? since.every(({ tab }) => tab === met.tab) : !since.length && versions === this.versions)
+      return this.bind(doc);
+    const [mine, theirs] = [text(), draft.textOf(doc)];
+    const ancestor = draft.docOf(theirs);
+    const base = met ? { since: draft.textOf(draft.line.docAt(met.count)) } : {};
+    const merged = await this.desk.merge({ mine, theirs, ...base });
+    if (draft !== this.draft || mine !== text()) await this.joinWith(text, load, versions, note);
+    else {
+      load(merged);
+      this.bind(ancestor);
+    }
+  }
+
+  /** Offer the changes of an earlier draft. They come back as a batch, once, however many tabs do this. */
+  async joinEarlier(earlier: Earlier): Promise<void> {
+    const { draft } = this;
+    if (!draft) return;
+    const old = new Draft(earlier, this.author);
+    old.line.receive(0, earlier.batches, "");
+    const [was, is] = [old.line.fieldsAt(earlier.known), old.line.fields];
+    const { title } = draft.line.fields;
+    const theirs = draft.textOf(draft.line.confirmed, title);
+    const since = old.textOf(old.line.docAt(earlier.known), title);
+    const merged = await this.desk.merge({ mine: old.textOf(old.line.doc, title), theirs, since });
+    const fields = Object.fromEntries(Object.entries(is).filter(([name, value]) => value !== was[name as "title"]));
+    let offered = "";
+    const offer = () => {
+      const { head, confirmed } = draft.line;
+      if (draft !== this.draft || offered === head) return;
+      offered = head;
+      const [{ steps }] = carried(draft.docOf(theirs, title), draft.docOf(merged, title), confirmed).runs;
+      this.desk.send({ type: "join", key: earlier.key, head, steps: encoded({ steps, fields }) });
+    };
+    this.joining.set(earlier.key, offer);
+    offer();
+  }
+
+  /** The earlier drafts that are offered at each head, until the daemon no longer lists them. */
+  readonly joining = new Map<string, () => void>();
+
+  /** Share a new title or new tags. The last change counts. */
+  set(fields: Fields): void {
+    if (!this.isBound) return;
+    this.draft?.line.type([], fields);
+    this.offer();
+  }
+
+  leave(): void {
+    this.editor.binding.line = this.draft = this.former = null;
+    this.cursors = [];
+    this.joining.clear();
+    this.draw();
+  }
+
+  /** Tell the colleagues where the caret is, within some milliseconds. */
+  point(within: number): void {
+    const { pointing, editor } = this;
+    const due = performance.now() + within;
+    if (!this.isBound || pointing.due <= due) return;
+    clearTimeout(pointing.timer);
+    pointing.due = due;
+    pointing.timer = window.setTimeout(() => {
+      pointing.due = Infinity;
+      if (!this.draft || !this.isBound || !editor.hasCaret) return;
+      const cursor = cursorOf(editor.view.state, editor.binding, this.draft.line);
+      if (cursor !== pointing.sent) this.desk.send({ type: "point", cursor });
+      pointing.sent = cursor;
+    }, within);
+  }
+
+  private bind(ancestor: Node | null): void {
+    if (this.draft) this.editor.binding.bind(this.editor.view, this.draft.line, ancestor);
+    this.offer();
+    this.draw();
+    this.point(POINT_MS);
+  }
+
+  /** Go on in another draft. The daemon brings what was numbered in the former one, as an earlier draft. */
+  private follow({ line }: Draft): void {
+    this.former = null;
+    this.bind(line.confirmed);
+    this.set(Object.assign({}, ...line.pending.map((one) => one.fields)));
+    if (this.draft) this.respell(this.draft);
+  }
+
+  /** Untouched parts must be saved as the draft's start spells them, not as the text that this tab opened. */
+  private respell(draft: Draft): void {
+    const mine = this.editor.text();
+    this.editor.respell(draft.text, draft.title);
+    if (!this.editor.binding.pieces.length) return;
+    // With the writer's comments in it, the lines around these keep their spelling too.
+    this.spelled = this.desk.merge({ mine, theirs: draft.text, since: mine }).then(
+      (own) => void (draft === this.draft && this.editor.respell(own, draft.title)),
+      () => {},
+    );
+  }
+
+  private show(update: Update | null): void {
+    if (!update || !this.isBound) return;
+    this.editor.binding.show(this.editor.view, update);
+    this.draw();
+    this.point(REST_MS);
+  }
+
+  private offer(): void {
+    const line = this.draft?.line;
+    const batches = line?.offer();
+    if (batches?.length) this.desk.send({ type: "offer", head: line?.head, batches });
+    for (const offer of this.joining.values()) offer();
+  }
+
+  private draw(): void {
+    const { view, binding } = this.editor;
+    if (this.cursors.length || cursorsKey.getState(view.state)?.find().length)
+      view.dispatch(view.state.tr.setMeta(cursorsKey, drawn(view.state, binding, this.cursors)));
+  }
+}

@@ -1,0 +1,348 @@
+// Writing together: the form's part. It connects the visual editor to the daemon's shared draft of a page.
+// A text that was written apart, in an earlier draft or as Markdown, stays apart until its writer brings it in.
+import { connect, namesOf, showFaces, watchWriters } from "../workplace/writers.js";
+import { action, element } from "./tools.js";
+
+const SETTLE_MS = 15000; // longer than a takeover
+const RETRY_MS = 1000;
+const FIELDS = ["title", "tags"];
+const ENDED = {
+  reader: "You can no longer edit this page.",
+  left: "You are no longer in this team.",
+  trashed: "This page was moved to the trash.",
+  erased: "Words of this page were erased.",
+  discarded: "The shared draft was discarded.",
+};
+
+const newTab = () => Array.from(crypto.getRandomValues(new Uint8Array(8)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+const line = (...parts) => element("p", {}, ...parts);
+
+export class Together {
+  session = null;
+  socket = null;
+  visual = null;
+  others = [];
+  earlier = [];
+  agreed = new Set(); // the keys of earlier drafts that are being joined
+  trouble = "";
+  waiting = null; // for Done
+
+  // `opening` says what the form began with: "page", "draft", or "apart" for a text beside a kept draft.
+  constructor(form, attachments, opening) {
+    Object.assign(this, { form, attachments });
+    const { text, live, item } = form.elements;
+    this.address = `/items/${item.value}/live`;
+    this.notice = form.querySelector("[data-together]");
+    this.note = opening === "draft" && live.value ? JSON.parse(live.value) : null;
+    this.isResumed = this.note?.ahead === false;
+    // The text has changes that no shared draft has.
+    this.isOwn = opening === "draft" && !this.isResumed;
+    this.isApart = this.isOwn || opening === "apart";
+    this.known = this.words();
+    form.addEventListener("input", (event) => this.typed(event.target), true);
+    form.addEventListener("discard", () => this.discard());
+    if (!this.note) live.value = "";
+    text.addEventListener("input", () => this.shareFiles());
+    this.watch();
+  }
+
+  words() {
+    return JSON.stringify(["text", ...FIELDS].map((name) => this.form.elements[name].value));
+  }
+
+  post(part, fields, options = {}) {
+    const body = new FormData();
+    for (const [name, value] of Object.entries({ token: this.form.elements.token.value, ...fields })) body.set(name, value);
+    return fetch(`${this.address}/${part}`, { method: "POST", body, ...options }).then((answer) => answer.json());
+  }
+
+  // The visual editor shows the text. Resolves once it shows the shared draft, or does not.
+  enter(module, visual) {
+    Object.assign(this, { module, visual });
+    this.show();
+    if (this.isApart || this.session) return Promise.resolve();
+    this.watching?.close();
+    this.watching = null;
+    const { promise, resolve } = withResolvers();
+    const session = new module.Session(visual.editor, { tab: newTab(), seq: 0 }, {
+      send: (message) => this.socket?.readyState === WebSocket.OPEN && this.socket.send(JSON.stringify(message)),
+      merge: async (texts) => (await this.post("merge", { ...texts, base: this.form.elements.base.value })).text,
+      ready: () => this.join().catch((error) => this.fail(error)).finally(resolve),
+      changed: () => this.follow(),
+      failed: (error) => this.fail(error),
+    });
+    this.session = session;
+    this.connect(session, resolve);
+    return promise;
+  }
+
+  connect(session, closed, resumes = false) {
+    const socket = connect(this.address);
+    this.socket = socket;
+    socket.onopen = () => socket.send(JSON.stringify({ token: this.form.elements.token.value, tab: session.author.tab, resumes }));
+    socket.onmessage = ({ data }) => {
+      try {
+        if (session === this.session) this.take(JSON.parse(data));
+      } catch (error) {
+        this.fail(error);
+      }
+    };
+    socket.onclose = () => {
+      closed();
+      if (session !== this.session) return;
+      if (this.others.length) this.trouble = "The connection to pkn is lost. Your typing reaches the others when it is back.";
+      this.others = [];
+      this.show();
+      setTimeout(() => session === this.session && this.connect(session, closed, Boolean(session.draft)), RETRY_MS);
+    };
+  }
+
+  take(event) {
+    if (event.type === "ended") {
+      const wasShared = this.session.draft !== null;
+      return this.stop(wasShared ? `${ENDED[event.reason] ?? "pkn cannot share this draft any longer."} Your text stays in this tab.` : "");
+    }
+    if (event.type === "earlier") {
+      this.earlier = event.drafts;
+      for (const key of this.session.joining.keys()) if (!event.drafts.some((one) => one.key === key)) this.session.joining.delete(key);
+      for (const one of event.drafts) if (!one.ask) this.bringIn(one);
+      return this.show();
+    }
+    this.session.take(event);
+    if (event.type === "draft") this.trouble = "";
+    if (event.type !== "people") return;
+    const others = event.people.filter((one) => !one.own);
+    if (JSON.stringify(others) === JSON.stringify(this.others) && this.shownTrouble === this.trouble) return;
+    this.others = others;
+    this.show();
+    this.shareFiles();
+  }
+
+  async join() {
+    const { session, visual, form } = this;
+    const { text, base } = form.elements;
+    const own = FIELDS.filter((name) => form.elements[name].value !== (this.fields?.[name] ?? form.elements[name].defaultValue));
+    const fields = Object.fromEntries((this.isResumed ? [] : own).map((name) => [name, form.elements[name].value]));
+    if (this.isOwn) {
+      const read = () => (visual.flush(), text.value);
+      const load = (merged) => {
+        text.value = merged;
+        visual.follow();
+      };
+      await session.joinWith(read, load, base.value, this.note);
+    } else session.join(base.value, this.note);
+    if (session !== this.session) return;
+    this.isOwn = this.isResumed = false;
+    session.set(fields);
+    this.follow();
+    visual.flush();
+    this.isUnpublished = FIELDS.concat("text").some((name) => form.elements[name].value !== form.elements[name].defaultValue);
+    this.show();
+    this.shareFiles();
+  }
+
+  // Take over what the draft says of the form.
+  follow() {
+    const { session, form } = this;
+    if (!session?.isBound) return;
+    form.elements.base.value = session.versions;
+    this.fields = session.draft.line.fields;
+    for (const name of FIELDS) {
+      const field = form.elements[name];
+      // A field cannot hold every text, such as a line break among the tags.
+      if (field.value === this.fields[name] || field.dataset.shared === this.fields[name]) continue;
+      const { selectionStart: start, selectionEnd: end } = field;
+      field.value = field.dataset.shared = this.fields[name];
+      if (document.activeElement === field) field.setSelectionRange(start, end);
+      this.visual.changed();
+    }
+    if (!session.isSettled) return;
+    // The kept draft must not claim words that the shared one has too.
+    if (this.note?.ahead && !session.note().ahead) {
+      if (this.visual.changedAt) this.visual.flush();
+      else this.attachments.changed();
+    }
+    this.waiting?.();
+  }
+
+  // This comes before the listener that keeps the draft.
+  typed(target) {
+    if (target.closest("[data-visual]")) return;
+    if (this.session?.isBound) {
+      if (FIELDS.includes(target.name)) {
+        delete target.dataset.shared;
+        this.session.set({ [target.name]: target.value });
+      }
+      this.note = this.session.note();
+    } else if (this.words() !== this.known) {
+      this.isOwn = true;
+      this.isResumed = false;
+      if (this.note) this.note.ahead = true;
+    }
+    this.known = this.words();
+    this.form.elements.live.value = this.note ? JSON.stringify(this.note) : "";
+  }
+
+  // Go on alone, with the text as it is.
+  leave() {
+    const { session } = this;
+    if (session?.isBound) {
+      this.visual.flush();
+      this.attachments.changed();
+      this.isOwn = this.note.ahead;
+    }
+    this.session = null;
+    this.earlier = [];
+    this.agreed.clear();
+    session?.leave();
+    this.socket?.close();
+    this.waiting?.();
+    this.watch();
+    this.show();
+  }
+
+  stop(trouble) {
+    this.isApart = true;
+    this.trouble = trouble;
+    this.leave();
+  }
+
+  fail(error) {
+    if (!(error instanceof RangeError)) reportError(error);
+    // The editor has a change that the draft has refused.
+    if (this.note) this.note.ahead = true;
+    this.isOwn = true;
+    this.stop(this.others.length ? "Your last change cannot be shared, so you go on alone. Done merges your text with the others’." : "");
+  }
+
+  watch() {
+    this.watching ??= watchWriters(this.form.elements.item.value, (writers) => {
+      if (this.session) return;
+      this.others = writers.filter((one) => !one.own);
+      // With nothing of its own, the tab has nothing to ask.
+      if (this.others.length && this.isApart && !this.isOwn && !this.trouble && !this.visual?.changedAt) this.bringOwn();
+      this.show();
+    });
+  }
+
+  bringOwn() {
+    this.isApart = false;
+    this.trouble = "";
+    if (this.attachments.visual) this.enter(this.module, this.visual);
+  }
+
+  bringIn(draft) {
+    if (this.agreed.has(draft.key)) return;
+    this.agreed.add(draft.key);
+    this.session.joinEarlier(draft).catch((error) => {
+      this.agreed.delete(draft.key);
+      draft.ask = true;
+      this.show();
+      reportError(error);
+    });
+    this.show();
+  }
+
+  discard() {
+    if (this.note) this.post("forget", { live: JSON.stringify(this.note) }, { keepalive: true }).catch(() => {});
+    this.session = null;
+  }
+
+  show() {
+    const { others, form } = this;
+    const lines = [];
+    const who = element("b", {}, `${namesOf(others)} ${others.length > 1 ? "are" : "is"} editing too. `);
+    const kept = form.querySelector("[data-draft]");
+    if (this.trouble) lines.push(line(element("span", {}, this.trouble)));
+    else if (others.length && this.session) lines.push(line(element("span", {}, who, "Readers see the changes when one of you presses Done.")));
+    else if (others.length && !this.attachments.visual) lines.push(line(element("span", {}, who, "In the visual editor you write together. Here your texts are merged afterwards.")));
+    else if (others.length && this.isOwn) {
+      const later = element("a", { href: `${location.pathname}?draft=${newTab()}` }, "Join without it");
+      lines.push(line(element("span", {}, who, "Only you see your draft. Shall it join the shared text?"), action("Add my draft", () => this.bringOwn()), later));
+    }
+    for (const one of this.earlier.filter(({ ask, key }) => ask && !this.agreed.has(key))) {
+      const time = new Date(one.time).toLocaleString("en-GB", { dateStyle: "long", timeStyle: "short" });
+      const forget = () => this.socket.send(JSON.stringify({ type: "forget", key: one.key }));
+      lines.push(line(element("span", {}, `You have an earlier draft of ${time}. Shall it join this text?`), action("Add my draft", () => this.bringIn(one)), action("Discard it", forget)));
+    }
+    if (this.session?.isBound) {
+      // The form's own words on its draft are true only of a text that nobody else is writing.
+      if (others.length || !this.isUnpublished) kept.querySelector("[data-resumed]")?.remove();
+      if (others.length) this.isUnpublished = false;
+      if (this.isUnpublished && !kept.querySelector("[data-resumed]") && this.note && !this.wasOwn) {
+        const discard = () => form.dispatchEvent(new Event("discarding"));
+        lines.push(line(element("span", {}, "This draft has changes that are not published."), action("Discard it", discard)));
+      }
+    }
+    this.shownTrouble = this.trouble;
+    this.notice.replaceChildren(...lines);
+    showFaces(document.querySelector("[data-faces]"), others);
+  }
+
+  // Colleagues can show only a published file. A lone writer's files wait for Done.
+  shareFiles() {
+    const named = () => this.attachments.all.filter((one) => !one.tried && this.attachments.isShown(one));
+    if (!this.session?.isBound || !this.others.length || !named().length) return this.sharing;
+    const files = named();
+    for (const one of files) one.tried = true;
+    this.sharing = Promise.all([this.sharing, ...files.map((one) => this.shareFile(one))]);
+    return this.sharing;
+  }
+
+  async shareFile(one) {
+    await one.copied;
+    if (!this.attachments.all.includes(one)) return;
+    const { item, message } = await this.post("files", { files: one.file }).catch(() => ({}));
+    if (!item) return this.attachments.say(`The others do not see ${one.file.name} yet. ${message ?? ""}`);
+    this.attachments.all = this.attachments.all.filter((other) => other !== one);
+    this.visual.editor.renameFile(one.file.name, `pkn:${item}`);
+    this.visual.flush();
+    this.attachments.changed();
+  }
+
+  // Done publishes the draft up to a numbered batch. Returns false if the form has to wait, and sends it later.
+  mayPublish(event) {
+    const { session, form, attachments } = this;
+    form.elements.head.value = "";
+    if (!session?.isBound || event.submitter?.name === "preview") return true;
+    const { editor } = this.visual;
+    editor.binding.release(editor.view.state.doc);
+    const hasFiles = this.others.length > 0 && attachments.all.some((one) => attachments.isSent(one));
+    if (this.isPrepared || (session.isSettled && !hasFiles)) {
+      // Without a number for each batch, the text is merged as if it was written apart.
+      if (session.isSettled) form.elements.head.value = session.draft.line.head;
+      this.typed(form);
+      return true;
+    }
+    if (!this.waiting) this.prepare();
+    return false;
+  }
+
+  async prepare() {
+    const { session, attachments } = this;
+    const { promise, resolve } = withResolvers();
+    this.waiting = () => {};
+    if (this.others.length) for (const one of attachments.all) if (one.chosen && !attachments.isShown(one)) attachments.insert(one);
+    await Promise.all([this.shareFiles(), session.spelled]);
+    // A batch may come between an answer and its reader, so the form is sent from within the event.
+    const send = () => {
+      if (!this.waiting) return;
+      this.waiting = null;
+      this.isPrepared = true;
+      this.form.requestSubmit();
+      this.isPrepared = false;
+      resolve();
+    };
+    this.waiting = send;
+    const timer = setTimeout(send, SETTLE_MS);
+    if (session.isSettled || session !== this.session) send();
+    await promise;
+    clearTimeout(timer);
+  }
+}
+
+function withResolvers() {
+  let resolve;
+  const promise = new Promise((done) => (resolve = done));
+  return { promise, resolve };
+}
