@@ -1,12 +1,12 @@
 // Lists that open while one types: blocks after /, pages after [[ and people after @.
 
-import { isRemote } from "./live/binding.ts";
 import { closeHistory } from "prosemirror-history";
 import { type EditorState, Plugin, type PluginView } from "prosemirror-state";
 import type { EditorView } from "prosemirror-view";
 import { insertChoices } from "./choices.ts";
 import { inlineOf } from "./dialogs.ts";
 import type { Host, Offer } from "./host.ts";
+import { isRemote } from "./live/binding.ts";
 import { schema } from "./markdown/index.ts";
 import type { Choice, Menu } from "./menu.ts";
 

@@ -165,6 +165,15 @@ export class Editor {
     this.view.dispatch(tr);
   }
 
+  /** Tell whether a picture or link names a file. Hidden comments do not count. */
+  hasFile(name: string): boolean {
+    let has = false;
+    this.view.state.doc.descendants((node) => {
+      has ||= node.attrs.src === name || node.marks.some(({ attrs }) => attrs.href === name);
+    });
+    return has;
+  }
+
   /** Let the pictures and links that name a file lead to its published item. */
   renameFile(name: string, address: string): void {
     const { tr, doc } = this.view.state;

@@ -1,12 +1,12 @@
 // Handles for the pointer: at the caret's row and column, and beside the block under the mouse.
 
-import { isRemote } from "./live/binding.ts";
 import { NodeSelection, Plugin, type PluginView, Selection } from "prosemirror-state";
 import type { EditorView } from "prosemirror-view";
 import { around, insertBlock } from "./blocks.ts";
 import { blockChoices, insertChoices, kindChoices, tableChoices } from "./choices.ts";
 import { element, icon, moveTo, tool } from "./dom.ts";
 import type { Host } from "./host.ts";
+import { isRemote } from "./live/binding.ts";
 import { schema } from "./markdown/index.ts";
 import type { Menu } from "./menu.ts";
 import { type Axis, move } from "./tables.ts";

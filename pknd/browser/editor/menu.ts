@@ -1,9 +1,9 @@
 // The one list of choices. The focus stays in the text, which passes its keys on.
 
-import { isRemote } from "./live/binding.ts";
 import { Plugin } from "prosemirror-state";
 import type { EditorView } from "prosemirror-view";
 import { type Box, element, icon, place } from "./dom.ts";
+import { isRemote } from "./live/binding.ts";
 
 export interface Choice {
   label: string;

@@ -39,7 +39,9 @@ function heightOf(node: Node): number {
   let height = heights.get(node);
   if (height !== undefined) return height;
   if (node.isTextblock || node.isLeaf) node.check();
-  else if (!Node.fromJSON(schema, { type: node.type.name, attrs: node.attrs }).type.validContent(node.content))
+  else if (
+    !Node.fromJSON(schema, { type: node.type.name, attrs: node.attrs }).type.validContent(node.content)
+  )
     throw new RangeError(`invalid content of ${node.type.name}`);
   if (node.type === schema.nodes.comment) throw new RangeError("a hidden comment");
   height = 1 + node.children.reduce((most, child) => Math.max(most, heightOf(child)), 0);

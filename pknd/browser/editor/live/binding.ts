@@ -1,11 +1,12 @@
 // The tie between an editor's state and a shared draft.
 
-import type { Node } from "prosemirror-model";
+import { type Node, Slice } from "prosemirror-model";
 import { type EditorState, Plugin, TextSelection, type Transaction } from "prosemirror-state";
-import type { Step } from "prosemirror-transform";
+import { ReplaceStep, type Step } from "prosemirror-transform";
 import { changesOf, stepsBetween } from "./changes.ts";
 import { carried, type Line, type Update } from "./line.ts";
 import * as hidden from "./private.ts";
+import { rebase } from "./rebase.ts";
 
 /** Marks a transaction that brings colleagues' changes, and the states that it leads to. */
 export const REMOTE = "remote";
@@ -65,7 +66,9 @@ export class Binding {
   /** Before publishing: marks in a paragraph that never became a comment are text, which readers get. */
   release(doc: Node): void {
     if (!this.holdsWords(doc)) return;
-    this.spans = this.spans.filter((one) => doc.resolve(one[0]).parent.type.spec.code || !hidden.hasWords(doc, [one]));
+    this.spans = this.spans.filter(
+      (one) => doc.resolve(one[0]).parent.type.spec.code || !hidden.hasWords(doc, [one]),
+    );
     this.share(doc);
   }
 
@@ -85,7 +88,7 @@ export class Binding {
   show(view: Shown, { mapping, changes, steps }: Update): void {
     if (!this.line) return;
     const { tr, selection, storedMarks, doc: before } = view.state;
-    const { doc, pieces, spans } = hidden.rejoined(this.line.doc, this.pieces, mapping);
+    const { doc, pieces, spans, moved } = hidden.rejoined(this.line.doc, this.pieces, mapping);
     [this.pieces, this.spans] = [pieces, spans];
     const expected = changes.map(({ from, to, removed }) => {
       const start = hidden.toShown(pieces, from, 1);
@@ -95,9 +98,8 @@ export class Binding {
     if (!tr.docChanged) return;
     if (selection instanceof TextSelection) {
       // The caret stays with the writer's own last letter.
-      const moved = (pos: number) =>
-        tr.doc.resolve((pieces.length ? tr.mapping : mapping).map(pos, pos < selection.to ? 1 : -1));
-      tr.setSelection(TextSelection.between(moved(selection.anchor), moved(selection.head), -1));
+      const place = (pos: number) => tr.doc.resolve(moved(pos, pos < selection.to ? 1 : -1));
+      tr.setSelection(TextSelection.between(place(selection.anchor), place(selection.head), -1));
     }
     remoteDocs.add(tr.doc);
     this.isReceiving = true;
@@ -108,19 +110,12 @@ export class Binding {
     }
   }
 
-  private share(doc: Node, steps?: Step[]): void {
+  private share(doc: Node, steps: Step[] = []): void {
     const { line } = this;
     if (!line) return;
     try {
       const { shared, pieces } = hidden.parted(doc, this.spans, this.isUnpublished);
-      // A comment may have stood in the text only between two of the steps.
-      const isPlain = steps && !pieces.length && !this.pieces.length && !steps.some(mayHide);
-      const expected = changesOf(steps ?? []).map(({ from, to, removed }) => ({
-        from: hidden.toShared(pieces, from),
-        to: hidden.toShared(pieces, to),
-        removed,
-      }));
-      line.type(isPlain ? steps : stepsBetween(line.doc, shared, expected));
+      line.type(this.translated(line.doc, steps, shared, pieces));
       this.pieces = pieces;
     } catch (error) {
       this.line = null;
@@ -128,6 +123,23 @@ export class Binding {
       return;
     }
     this.onTyped();
+  }
+
+  /** Say the writer's steps in the shared document, from `before` to `after`. */
+  private translated(before: Node, steps: Step[], after: Node, pieces: hidden.Piece[]): Step[] {
+    // A comment may have stood in the text only between two of the steps.
+    if (steps.length && !steps.some(mayHide)) {
+      if (!pieces.length && !this.pieces.length) return steps;
+      const cuts = hidden.rangesOf(this.pieces).map(([from, to]) => new ReplaceStep(from, to, Slice.empty));
+      const { runs, doc } = rebase([{ id: "own", steps }], [{ id: "cuts", steps: cuts.reverse() }], before);
+      if (doc.eq(after)) return runs[0].steps.filter((step) => step !== null);
+    }
+    const expected = changesOf(steps).map(({ from, to, removed }) => ({
+      from: hidden.toShared(pieces, from),
+      to: hidden.toShared(pieces, to),
+      removed,
+    }));
+    return stepsBetween(before, after, expected);
   }
 }
 

@@ -49,12 +49,13 @@ export function tryStep(tr: Transform, step: Step | null): step is Step {
 function make(tr: Transform, target: Node, changes: readonly Change[]): void {
   let open: Change | null = null;
   for (const next of changes) {
-    const { from, to, removed }: Change = open
+    const change: Change = open
       ? { from: open.from, to: next.to, removed: open.removed + next.from - open.to + next.removed }
       : next;
+    const { from, to, removed } = change;
     if (from > to || to > target.content.size || removed < 0) return;
     const isMade = tryStep(tr, new ReplaceStep(from, from + removed, target.slice(from, to)));
-    open = isMade ? null : { from, to, removed };
+    open = isMade ? null : change;
   }
 }
 
@@ -72,7 +73,8 @@ function tokensOf(blocks: readonly Node[], start: number): { keys: string[]; sta
   const walk = (node: Node) => {
     const marks = node.marks.length ? JSON.stringify(node.marks) : "";
     if (node.text)
-      for (const [word] of node.text.matchAll(/[\p{L}\p{M}\p{N}]+|./gsu)) add(`"${marks}${word}`, word.length);
+      for (const [word] of node.text.matchAll(/[\p{L}\p{M}\p{N}]+|./gsu))
+        add(`"${marks}${word}`, word.length);
     else add(node.type.name + JSON.stringify(node.attrs) + marks, 1);
     if (node.isLeaf) return;
     node.forEach(walk);

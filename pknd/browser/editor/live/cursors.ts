@@ -29,13 +29,14 @@ export const cursors = new Plugin({
 export function cursorOf({ selection }: EditorState, { pieces }: Binding, line: Line): string {
   const back = mappingOf(stepsIn(line.pending)).invert();
   const places = [selection.anchor, selection.head].map((pos) => back.map(toShared(pieces, pos), -1));
-  return JSON.stringify([line.entries.length, ...places]);
+  return JSON.stringify([line.entries.length, ...places, line.tab]);
 }
 
 /** Follow a cursor to the end of the line. Its own tab's typing takes it along. */
-function placesOf({ tab, cursor }: Cursor, line: Line): number[] | null {
-  const [count, ...places] = /^\[(\d{1,9}),(\d{1,9}),(\d{1,9})\]$/.exec(cursor)?.slice(1).map(Number) ?? [];
-  if (count === undefined) return null;
+function placesOf({ cursor }: Cursor, line: Line): number[] | null {
+  const found = /^\[(\d{1,9}),(\d{1,9}),(\d{1,9}),"(\w+)"\]$/.exec(cursor);
+  if (!found) return null;
+  const [[count, ...places], tab] = [found.slice(1, 4).map(Number), found[4]];
   const since = [...line.entries.slice(count), ...line.pending];
   return places.map((place) => {
     const pos = since.reduce((at, run) => mappingOf(stepsIn([run])).map(at, run.tab === tab ? 1 : -1), place);
@@ -43,13 +44,19 @@ function placesOf({ tab, cursor }: Cursor, line: Line): number[] | null {
   });
 }
 
-export function drawn({ doc }: EditorState, { pieces, line }: Binding, all: readonly Cursor[]): DecorationSet {
+export function drawn(
+  { doc }: EditorState,
+  { pieces, line }: Binding,
+  all: readonly Cursor[],
+): DecorationSet {
   const decorations = all.flatMap((one) => {
     const [anchor, head] = (line && placesOf(one, line))?.map((pos) => toShown(pieces, pos, -1)) ?? [];
     if (head === undefined) return [];
     const { tab, name, hue } = one;
     const caret = () => element("span", { class: `cursor ${hue}`, "data-name": name, "aria-hidden": "true" });
-    const range = Decoration.inline(Math.min(anchor, head), Math.max(anchor, head), { class: `theirs ${hue}` });
+    const range = Decoration.inline(Math.min(anchor, head), Math.max(anchor, head), {
+      class: `theirs ${hue}`,
+    });
     return [
       ...(anchor === head ? [] : [range]),
       ...(doc.resolve(head).parent.inlineContent

@@ -3,7 +3,7 @@
 import type { Node } from "prosemirror-model";
 import { open, parse, type Source } from "../markdown/index.ts";
 import { type Parted, withoutTitle } from "../title.ts";
-import { type Author, Line } from "./line.ts";
+import { Line } from "./line.ts";
 
 /** The text that a draft began with. It has no hidden comments. */
 export interface Start {
@@ -22,12 +22,12 @@ export class Draft {
   private readonly source: Source;
 
   /** `opened` is the editor's own text. It is mostly the same, and reading a long one takes time. */
-  constructor({ key, title, tags, text }: Start, author: Author, opened?: Source) {
+  constructor({ key, title, tags, text }: Start, opened?: Source) {
     // A textarea has these ends of lines, and the daemon restores the others.
     [this.key, this.title, this.text] = [key, title, text.replace(/\r\n?/g, "\n")];
     this.parted = withoutTitle(this.text, title);
     this.source = opened?.text === this.parted.body ? opened : open(this.parted.body);
-    this.line = new Line(this.source.doc, { title, tags: tags.join(", ") }, author);
+    this.line = new Line(this.source.doc, { title, tags: tags.join(", ") });
   }
 
   textOf(doc: Node, title = this.line.fields.title): string {

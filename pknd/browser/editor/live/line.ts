@@ -3,7 +3,15 @@
 
 import type { Node } from "prosemirror-model";
 import { Mapping, type Step, Transform } from "prosemirror-transform";
-import { applied, type Batch, type Content, checkShared, encoded, type Fields, MOST_STEPS } from "./batches.ts";
+import {
+  applied,
+  type Batch,
+  type Content,
+  checkShared,
+  encoded,
+  type Fields,
+  MOST_STEPS,
+} from "./batches.ts";
 import { type Change, changesOf, stepsBetween } from "./changes.ts";
 import { type Rebased, rebase } from "./rebase.ts";
 
@@ -28,7 +36,8 @@ export interface Update {
 
 const idOf = ({ tab, seq }: { tab: string; seq: number }) => `${tab}.${seq}`;
 const bytesOf = (text: string) => new TextEncoder().encode(text).length;
-export const stepsIn = (runs: readonly Content[]) => runs.flatMap((run) => run.steps.filter((one) => one !== null));
+export const stepsIn = (runs: readonly Content[]) =>
+  runs.flatMap((run) => run.steps.filter((one) => one !== null));
 export const mappingOf = (steps: readonly Step[]) => new Mapping(steps.map((step) => step.getMap()));
 const updateOf = (steps: Step[]): Update => ({ steps, mapping: mappingOf(steps), changes: changesOf(steps) });
 
@@ -43,18 +52,24 @@ function read(from: Node, batches: readonly Batch[]): { doc: Node; entries: Entr
 }
 
 /** Carry the difference between two documents over to a third, which also came from the first. */
-export function carried(ancestor: Node, changed: Node, onto: Node): Rebased<{ id: string; steps: (Step | null)[] }> {
+export function carried(
+  ancestor: Node,
+  changed: Node,
+  onto: Node,
+): Rebased<{ id: string; steps: (Step | null)[] }> {
   const own = { id: "own", steps: stepsBetween(ancestor, changed) };
   return rebase([own], [{ id: "others", steps: stepsBetween(ancestor, onto) }], onto);
 }
 
-/** The name of a tab, and the last number that it gave to a batch. It outlives a draft. */
-export interface Author {
-  tab: string;
-  seq: number;
-}
+export const newName = () =>
+  Array.from(crypto.getRandomValues(new Uint8Array(8)), (byte) => byte.toString(16).padStart(2, "0")).join(
+    "",
+  );
 
 export class Line {
+  /** The name of this tab's batches. In another draft it has another, since a name's numbers must rise. */
+  readonly tab = newName();
+  private seq = 0;
   entries: Entry[] = [];
   pending: Entry[] = [];
   head = "";
@@ -69,7 +84,6 @@ export class Line {
   constructor(
     readonly start: Node,
     private readonly startFields: Required<Fields>,
-    private readonly author: Author,
   ) {
     this.confirmed = this.doc = start;
     this.confirmedFields = startFields;
@@ -132,7 +146,11 @@ export class Line {
       this.confirmedFields = { ...this.confirmedFields, ...one.fields };
     }
     let own = 0;
-    while (isKnown(batches[known + own], this.pending[own]) && entries[own].steps.length === this.pending[own].steps.length) own++;
+    while (
+      isKnown(batches[known + own], this.pending[own]) &&
+      entries[own].steps.length === this.pending[own].steps.length
+    )
+      own++;
     this.pending.splice(0, own);
     const over = entries.slice(own);
     if (!over.length) return null;
@@ -151,11 +169,16 @@ export class Line {
   }
 
   docAt(count: number): Node {
-    return stepsIn(this.entries.slice(0, count)).reduce((doc, step) => step.apply(doc).doc as Node, this.start);
+    return stepsIn(this.entries.slice(0, count)).reduce(
+      (doc, step) => step.apply(doc).doc as Node,
+      this.start,
+    );
   }
 
   fieldsAt(count: number): Required<Fields> {
-    return this.entries.slice(0, count).reduce((all, one) => Object.assign(all, one.fields), { ...this.startFields });
+    return this.entries
+      .slice(0, count)
+      .reduce((all, one) => Object.assign(all, one.fields), { ...this.startFields });
   }
 
   private take({ runs, doc, mapping, changes }: Rebased<Entry>): Update {
@@ -170,7 +193,7 @@ export class Line {
       this.open.bytes += bytes;
       if (this.open.bytes <= MOST_BATCH_BYTES) return last;
     }
-    const name = { tab: this.author.tab, seq: ++this.author.seq };
+    const name = { tab: this.tab, seq: ++this.seq };
     const made = { ...name, id: idOf(name), steps: [], fields: {} };
     this.open = { id: made.id, bytes };
     this.pending.push(made);

@@ -23,7 +23,8 @@ export interface Piece {
 const textIn = (doc: Node, [from, to]: Span) => doc.textBetween(from, to, "", "\ufffc");
 const closed = (content: Fragment) => new Slice(content, 0, 0);
 const isBlank = (text: string) => !text.trim();
-export const hasWords = (doc: Node, spans: readonly Span[]) => spans.some((one) => !isBlank(textIn(doc, one)));
+export const hasWords = (doc: Node, spans: readonly Span[]) =>
+  spans.some((one) => !isBlank(textIn(doc, one)));
 
 /** Follow the private text through the writer's own change. A comment is private from its opening marks on. */
 export function spansAfter(spans: readonly Span[], tr: Transform): Span[] {
@@ -96,7 +97,8 @@ export function parted(
     tr.step(new ReplaceStep(from, to, Slice.empty));
     cuts.unshift([from, to]);
     const [$left, $whole] = [tr.doc.resolve(from), doc.resolve(from)];
-    const isEmpty = $left.parent.type === nodes.paragraph && isBlank(textIn(tr.doc, [$left.start(), $left.end()]));
+    const isEmpty =
+      $left.parent.type === nodes.paragraph && isBlank(textIn(tr.doc, [$left.start(), $left.end()]));
     const isFirst = !joined.some(([start]) => start >= $left.start() && start < from);
     if (isEmpty && isFirst && tryStep(tr, new ReplaceStep($left.before(), $left.after(), Slice.empty)))
       cuts = [[$whole.before(), $whole.after()], ...cuts.filter(([start]) => start >= $whole.after())];
@@ -106,7 +108,11 @@ export function parted(
     const within = spans.filter(([start]) => start >= from && start < to);
     const at = from - removed;
     removed += to - from;
-    return { at, content: doc.slice(from, to).content, spans: within.map(([a, b]): Span => [a - from, b - from]) };
+    return {
+      at,
+      content: doc.slice(from, to).content,
+      spans: within.map(([a, b]): Span => [a - from, b - from]),
+    };
   });
   return { shared: tr.doc, pieces };
 }
@@ -127,26 +133,41 @@ function placed(shared: Node, piece: Piece, pos: number): Piece {
   return { at: depth === $pos.depth ? pos : $pos.after(depth + 1), content, spans };
 }
 
-/** Put the pieces into a shared document that has changed. */
+/** Put the pieces into a shared document that has changed. `moved` follows a place of the shown one. */
 export function rejoined(
   shared: Node,
   old: readonly Piece[],
   mapping: Mappable,
-): { doc: Node; pieces: Piece[]; spans: Span[] } {
-  const pieces = old.map((one) => placed(shared, one, mapping.map(one.at, -1))).sort((a, b) => a.at - b.at);
-  const spans: Span[] = [];
-  let doc = shared;
-  for (const piece of pieces) {
-    const at = piece.at + doc.content.size - shared.content.size;
-    doc = doc.replace(at, at, closed(piece.content));
-    spans.push(...piece.spans.map(([from, to]): Span => [at + from, at + to]));
-  }
-  return { doc, pieces, spans };
+): { doc: Node; pieces: Piece[]; spans: Span[]; moved(pos: number, side: number): number } {
+  const found = old.map((one) => placed(shared, one, mapping.map(one.at, -1)));
+  const pieces = found.toSorted((one, other) => one.at - other.at);
+  const [before, after] = [rangesOf(old), rangesOf(pieces)];
+  const doc = pieces.reduce((all, { content }, at) => all.replace(after[at][0], after[at][0], closed(content)), shared);
+  const spans = pieces.flatMap((one, at) => one.spans.map(([from, to]): Span => [after[at][0] + from, after[at][0] + to]));
+  const moved = (pos: number, side: number) => {
+    const within = before.findIndex(([from, to]) => from < pos && pos <= to);
+    if (within < 0) return toShown(pieces, mapping.map(toShared(old, pos), side), -1);
+    const opening = (found[within].content.size - old[within].content.size) / 2;
+    return after[pieces.indexOf(found[within])][0] + opening + pos - before[within][0];
+  };
+  return { doc, pieces, spans, moved };
+}
+
+/** The places of pieces in the shown document. */
+export function rangesOf(pieces: readonly Piece[]): Span[] {
+  let added = 0;
+  return pieces.map(({ at, content }) => {
+    added += content.size;
+    return [at + added - content.size, at + added];
+  });
 }
 
 /** With a negative `side`, the position stays before the pieces at its place. */
 export const toShown = (pieces: readonly Piece[], pos: number, side: number) =>
-  pieces.reduce((sum, { at, content }) => sum + (at < pos || (at === pos && side > 0) ? content.size : 0), pos);
+  pieces.reduce(
+    (sum, { at, content }) => sum + (at < pos || (at === pos && side > 0) ? content.size : 0),
+    pos,
+  );
 
 export const toShared = (pieces: readonly Piece[], pos: number) =>
   pieces.reduce((left, { at, content }) => (left > at ? Math.max(at, left - content.size) : left), pos);
@@ -156,7 +177,7 @@ export function spacesBeside(pieces: readonly Piece[], own: Node, shared: Node):
   const extra = pieces.length ? compared(shared, own).flatMap((run) => run.words) : [];
   return extra.flatMap(({ from, to, removed }): Span[] => {
     const isBeside = pieces.some(({ at }) => at === from || at === to);
-    const isSpace = own.slice(from, to).content.children.every((one) => one.text && isBlank(one.text));
+    const isSpace = own.slice(from, to).content.content.every((one) => one.text && isBlank(one.text));
     return isBeside && isSpace && !removed ? [[toShown(pieces, from, 1), toShown(pieces, to, -1)]] : [];
   });
 }

@@ -23,7 +23,9 @@ export interface Rebased<T> {
 
 function insertedSizes(map: StepMap): string {
   const sizes: number[] = [];
-  map.forEach((_from, _to, from, to) => sizes.push(to - from));
+  map.forEach((_from, _to, from, to) => {
+ sizes.push(to - from);
+});
   return sizes.join();
 }
 
@@ -38,7 +40,8 @@ const closed = (nodes: readonly Node[]) => new Slice(Fragment.fromArray(nodes), 
 /** List the forms that a step may take in a changed document, the best first. */
 function* formsOf(step: Step, mapping: Mapping, doc: Node, changes: Change[]): Generator<Step | null> {
   const own = step instanceof ReplaceStep ? leavesOf(step.slice.content) : [];
-  if (!(step instanceof ReplaceStep) || (!own.length && step.toJSON().structure)) return yield step.map(mapping);
+  if (!(step instanceof ReplaceStep) || (!own.length && step.toJSON().structure))
+    return yield step.map(mapping);
   // Typing holds on to the letter before it.
   const left = mapping.mapResult(step.from, -1);
   const from = step.from === step.to && !left.deleted ? left.pos : mapping.map(step.from, 1);
@@ -115,5 +118,7 @@ export function rebase<T extends Run>(old: readonly T[], over: readonly Run[], d
 function isWrapped(step: Step, form: Step): form is ReplaceStep {
   if (!(step instanceof ReplaceStep && form instanceof ReplaceStep) || form.slice.openStart) return false;
   const block = form.slice.content.firstChild;
-  return Boolean(block?.isTextblock && block.content.eq(step.slice.content) && form.slice.size === block.nodeSize);
+  return Boolean(
+    block?.isTextblock && block.content.eq(step.slice.content) && form.slice.size === block.nodeSize,
+  );
 }

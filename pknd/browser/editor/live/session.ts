@@ -5,7 +5,7 @@ import type { Editor } from "../editor.ts";
 import { type Batch, encoded, type Fields } from "./batches.ts";
 import { type Cursor, cursorOf, cursorsKey, drawn } from "./cursors.ts";
 import { Draft, type Start } from "./draft.ts";
-import { type Author, carried, type Update } from "./line.ts";
+import { carried, newName, type Update } from "./line.ts";
 
 const POINT_MS = 100;
 /** A cursor that rests is sent again, so that colleagues need not follow it through ever more batches. */
@@ -45,6 +45,7 @@ export interface Desk {
 }
 
 export class Session {
+  readonly tab = newName();
   draft: Draft | null = null;
   versions = "";
   /** Resolves when the editor saves in the spelling of the draft's start. */
@@ -53,12 +54,14 @@ export class Session {
   private pointing = { timer: 0, due: Infinity, sent: "" };
   /** The draft that the editor showed before the daemon began another. */
   private former: Draft | null = null;
+  private readonly opened: { doc: Node; shared: Node };
 
   constructor(
     private readonly editor: Editor,
-    readonly author: Author,
     private readonly desk: Desk,
   ) {
+    const { doc } = editor.view.state;
+    this.opened = { doc, shared: editor.binding.shared(doc) };
     editor.binding.onTyped = (error) => (error ? desk.failed(error) : this.offer());
     editor.onSelected = () => this.point(POINT_MS);
   }
@@ -76,7 +79,7 @@ export class Session {
     const { entries, pending } = this.draft.line;
     const ahead = pending.length > 0 || this.editor.binding.holdsWords(this.editor.view.state.doc);
     const last = entries.at(-1)?.id ?? "";
-    return { key: this.draft.key, tab: this.author.tab, count: entries.length, last, ahead };
+    return { key: this.draft.key, tab: this.draft.line.tab, count: entries.length, last, ahead };
   }
 
   take(event: LiveEvent): void {
@@ -85,7 +88,7 @@ export class Session {
       this.draft?.line.reconnected();
       if (event.key === this.draft?.key) return;
       if (this.isBound) this.former = this.draft;
-      this.draft = new Draft(event, this.author, this.editor.source);
+      this.draft = new Draft(event, this.editor.source);
       this.versions = event.versions.join(" ");
     } else if (event.type === "people") {
       this.cursors = event.cursors;
@@ -94,7 +97,8 @@ export class Session {
       const { line } = this.draft;
       const isFirst = !line.head;
       const { keep, batches } = event;
-      const update = event.type === "loose" ? line.adopt(keep, batches) : line.receive(keep, batches, event.head);
+      const update =
+        event.type === "loose" ? line.adopt(keep, batches) : line.receive(keep, batches, event.head);
       if (this.former) this.follow(this.former);
       else if (isFirst) this.desk.ready();
       else this.show(update);
@@ -108,8 +112,7 @@ export class Session {
     if (!this.draft) return;
     const { editor, draft } = this;
     const isStart = !note && versions === this.versions;
-    const { doc } = editor.view.state;
-    const opened = note === null && doc !== editor.source.doc ? editor.binding.shared(editor.source.doc) : null;
+    const opened = editor.view.state.doc === this.opened.doc ? null : this.opened.shared;
     this.bind(isStart && !draft.line.entries.length ? draft.line.start : opened);
     if (!isStart && note?.key !== draft.key) this.respell(draft);
   }
@@ -138,14 +141,16 @@ export class Session {
   async joinEarlier(earlier: Earlier): Promise<void> {
     const { draft } = this;
     if (!draft) return;
-    const old = new Draft(earlier, this.author);
+    const old = new Draft(earlier);
     old.line.receive(0, earlier.batches, "");
     const [was, is] = [old.line.fieldsAt(earlier.known), old.line.fields];
     const { title } = draft.line.fields;
     const theirs = draft.textOf(draft.line.confirmed, title);
     const since = old.textOf(old.line.docAt(earlier.known), title);
     const merged = await this.desk.merge({ mine: old.textOf(old.line.doc, title), theirs, since });
-    const fields = Object.fromEntries(Object.entries(is).filter(([name, value]) => value !== was[name as "title"]));
+    const fields = Object.fromEntries(
+      Object.entries(is).filter(([name, value]) => value !== was[name as "title"]),
+    );
     let offered = "";
     const offer = () => {
       const { head, confirmed } = draft.line;

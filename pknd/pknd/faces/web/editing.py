@@ -13,6 +13,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import BY_SUGGESTION, NOT_AT_ALL, EditRequest, ItemDetail, TextState
 from pkn_protocol.text.conflicts import MOST_WORDINGS, after_choice
 from pknd.base.errors import DomainError
+from pknd.faces.web import together
 from pknd.faces.web.editor import Sheet, has_visual_editor, submitted, takes_files, values_of
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.faces.web.trees import tree_around
@@ -65,7 +66,7 @@ async def _open(request: web.Request) -> web.StreamResponse:
         # The old text takes the place of the current one.
         current = await face.services.items.show(item.item, fetch=True, timeout_s=_FETCH_SECONDS)
         item = replace(item, shown=current.shown)
-    return face.render(request, "edit.html", values=values_of(item), **await context_of(face, item))
+    return face.render(request, "edit.html", values=values_of(item), **await _edit_context(face, item))
 
 
 async def _edit(request: web.Request) -> web.StreamResponse:
@@ -80,7 +81,7 @@ async def _edit(request: web.Request) -> web.StreamResponse:
     async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
         change = await change_in(sheet, item)
         try:
-            published = await face.services.items.edit(ref, change)
+            published = await together.publish(face, item.item, ref, sheet, change)
         except DomainError as error:
             if error.code != ErrorCode.NO_SUCH_ITEM:
                 raise
@@ -89,7 +90,7 @@ async def _edit(request: web.Request) -> web.StreamResponse:
             raise DomainError(ErrorCode.CONFLICT, _READERS_CHANGED if has_moved else _BASE_GONE) from error
         return f"/items/{published.item}", published.warnings
 
-    context = await context_of(face, item)
+    context = await _edit_context(face, item)
     if item.reader:
         # The user became a reader while typing. The refused text comes back as a suggestion.
         return await submitted(request, save, "suggest.html", action=f"/items/{ref}/suggest", **context)
@@ -125,6 +126,13 @@ async def context_of(face: Face, item: ItemDetail) -> dict[str, Any]:
         "takes_no_files": not takes_files(item),
         "has_visual": takes_files(item) and await has_visual_editor(),
     }
+
+
+async def _edit_context(face: Face, item: ItemDetail) -> dict[str, Any]:
+    context = await context_of(face, item)
+    # An earlier version replaces the text, so it cannot be a part of the shared draft.
+    may_share = context["has_visual"] and item.in_circle and item.id in item.heads
+    return context | {"is_shared": may_share and await face.services.live.is_shared(item.item)}
 
 
 def may_tick(item: ItemDetail) -> bool:

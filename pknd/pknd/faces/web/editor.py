@@ -36,6 +36,8 @@ BLANK = dict.fromkeys(
         "draft",
         "secret",
         "widen",
+        "live",
+        "head",
     ),
     "",
 )
@@ -55,6 +57,8 @@ class Sheet:
         self.title = " ".join(field(fields, "title").split())
         self.tags = typed_tags(field(fields, "tags"))
         self.files: list[PendingFile] = []
+        self.items: dict[str, str] = {}
+        """The item of each file that `attach` has signed, by its name."""
         self._uploads: list[Upload] = []
 
     def receive_files(self) -> None:
@@ -84,7 +88,7 @@ class Sheet:
         audience, ref = (to, None) if isinstance(to, str) else (None, to.item)
         if not (isinstance(to, str) or takes_files(to)):
             raise DomainError(ErrorCode.CONFLICT, "This text cannot take files. Remove them below.")
-        hidden, items = await asyncio.to_thread(hidden_names, self.text), {}
+        hidden, items = await asyncio.to_thread(hidden_names, self.text), self.items
         for file in self.files:
             wanted = PublishRequest(
                 path=str(file.path),

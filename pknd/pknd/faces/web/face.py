@@ -210,6 +210,7 @@ class Face:
             **{one.__name__: one for one in (signs.icon, signs.avatar, signs.tile)},
             "kind_icon": signs.kind_icon,
             "hue": signs.hue,
+            "writing": services.live.writing,
             "circle_names": services.collections.circle_names,
             "old_trust": services.old_trust,
             "most_uploaded": MOST_COPIED_BYTES,
@@ -303,11 +304,14 @@ class Face:
             DomainError: its token is not this browser's.
         """
         fields = await request.post()
-        given = fields.get(TOKEN_FIELD, "")
-        expected = self.gate.form_token(request[COOKIE])
-        if not isinstance(given, str) or not hmac.compare_digest(given.encode(), expected.encode()):
-            raise DomainError(ErrorCode.BAD_REQUEST, "this form is too old", "open the page again")
+        self.check_token(request, fields.get(TOKEN_FIELD, ""))
         return fields
+
+    def check_token(self, request: web.Request, given: object) -> None:
+        """Refuse a form or a socket that does not bring this browser's token."""
+        expected = self.gate.form_token(request[COOKIE])
+        if not isinstance(given, str) or not hmac.compare_digest(given.encode(errors="replace"), expected.encode()):
+            raise DomainError(ErrorCode.BAD_REQUEST, "this form is too old", "open the page again")
 
 
 FACE = web.AppKey("face", Face)

@@ -15,6 +15,7 @@ _READ = (
     *("/circle", "/mine", "/people/{person}", "/folder", "/recent", "/trash"),
     *("/circle/people", "/tree", "/tree/events", "/sidebar", "/viewed", "/templates"),
     "/items/{item}/pictures/{number}",
+    *("/items/{item}/writers", "/items/{item}/live"),
     *("/complete/titles", "/complete/people", "/complete/question", "/pending/{key}/content"),
     *("/items/{item}" + part for part in ("", "/events", "/content", "/small", "/changes")),
     *("/items/{item}/" + part for part in ("history", "links", "similar", "signed", "since")),
@@ -27,6 +28,7 @@ _FORMS = (
 )
 _ACTS = (
     *("/items/{item}/" + part for part in ("sign", "approve", "remind", "end-request")),
+    *("/items/{item}/live/" + part for part in ("merge", "files", "forget")),
     *("/preview", "/news/seen", "/searches", "/searches/{name}/remove"),
     *("/items/{item}/" + part for part in ("comments", "rating", "tags", "tasks", "verdict")),
     *("/items/{item}/" + part for part in ("decline", "restore", "retract", "favourite", "pin", "template")),

@@ -42,8 +42,12 @@ export class Attachments {
   }
 
   // A screenshot that was taken out of the text again must not reach the readers.
-  isSent({ file, chosen }) {
-    return chosen || Attachments.names(this.field.value, file.name);
+  isSent(one) {
+    return one.chosen || Attachments.names(this.field.value, one.file.name);
+  }
+
+  isUnpublished(name) {
+    return this.all.some(({ file }) => file.name === name) || this.waiting().some(([kept]) => kept === name);
   }
 
   waiting() {

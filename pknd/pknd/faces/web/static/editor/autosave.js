@@ -3,7 +3,7 @@
 import * as drafts from "./drafts.js";
 import { action, element, showState } from "./tools.js";
 
-const NOT_KEPT = ["", "token", "draft", "item", "files", "kept", "widen", "secret", "editor"];
+const NOT_KEPT = ["", "token", "draft", "item", "files", "kept", "widen", "secret", "editor", "head"];
 const isChoice = (field) => field.type === "radio" || field.type === "checkbox";
 const fieldsOf = (form) => [...form.querySelectorAll("input, textarea, select")].filter((one) => !NOT_KEPT.includes(one.name));
 const valuesOf = (form) => fieldsOf(form).filter((one) => !isChoice(one) || one.checked).map((one) => [one.name, one.value]);
@@ -28,6 +28,11 @@ function linkTo(draft, path) {
   return element("a", { href: addressOf(draft.id, path) }, (title || text).trim().slice(0, 40) || "Untitled");
 }
 
+export function discard(form) {
+  form.dispatchEvent(new Event("discard"));
+  drafts.forget(form.elements.draft.value).finally(() => location.replace(addressOf(drafts.newId())));
+}
+
 // Fill a fresh form with its draft, and offer the other drafts of this place.
 function resume(form, place) {
   const note = form.querySelector("[data-draft]");
@@ -42,12 +47,9 @@ function resume(form, place) {
     fill(form, draft.values);
     const time = new Date(draft.time).toLocaleString("en-GB", { dateStyle: "long", timeStyle: "short" });
     const since = base === form.elements.base?.value ? "" : " The text was changed meanwhile; those changes are kept when you publish.";
-    const discard = () => {
-      form.dispatchEvent(new Event("discard"));
-      drafts.forget(form.elements.draft.value).finally(() => location.replace(addressOf(drafts.newId())));
-    };
     const anew = element("a", { href: addressOf(drafts.newId()) }, "Keep it for later");
-    note.append(element("p", {}, element("span", {}, `This is your draft of ${time}.${since}`), anew, action("Discard it", discard)));
+    note.append(element("p", {}, element("span", {}, `This is your draft of ${time}.${since}`), anew, action("Discard it", () => discard(form))));
+    note.lastChild.dataset.resumed = "";
   }
   const links = own.filter((one) => one !== draft).map((one) => linkTo(one));
   if (links.length) note.append(element("p", {}, draft ? "Other drafts:" : "Drafts:", ...links));
@@ -58,6 +60,7 @@ function resume(form, place) {
   return draft;
 }
 
+// Resolves to what the form begins with: a "draft", the "page", or the page "apart" from the drafts.
 export async function autosave(form, attachments) {
   // Two homes may use one port in turn.
   const place = form.dataset.editor + location.pathname;
@@ -69,10 +72,12 @@ export async function autosave(form, attachments) {
   let loading = [];
   let safe = false;
   let leaving = false;
+  let discarded = false;
   const isChanged = () => wordsOf(form) !== untouched || attachments.all.length > 0 || loading.length > 0;
   const isOurs = () => JSON.stringify(drafts.read(id.value)?.values) === JSON.stringify(draft?.values);
 
   async function save() {
+    if (discarded) return;
     safe = leaving = false;
     try {
       // Another tab has gone on with this draft: both texts are kept.
@@ -109,13 +114,13 @@ export async function autosave(form, attachments) {
   form.autocomplete = "off";
   form.addEventListener("input", save);
   form.addEventListener("submit", (event) => (loading.length ? event.preventDefault() : (leaving = true)));
-  form.addEventListener("discard", () => (leaving = true));
+  form.addEventListener("discard", () => (leaving = discarded = true));
   addEventListener("beforeunload", (event) => {
     if (!leaving && isChanged() && !(safe && isOurs())) event.preventDefault();
   });
 
   draft = returned ? drafts.read(id.value) : resume(form, place);
-  if (!draft) return;
+  if (!draft) return returned ? "draft" : new URLSearchParams(location.search).has("draft") ? "apart" : "page";
   id.value = draft.id;
   loading = draft.files;
   const files = await Promise.all(loading.map(async (one) => ({ ...one, file: await drafts.readFile(one.id).catch(() => null) })));
@@ -124,4 +129,5 @@ export async function autosave(form, attachments) {
   for (const one of files) stored.add(one.id);
   loading = [];
   attachments.restore(files.filter((one) => one.file));
+  return "draft";
 }

@@ -18,7 +18,7 @@ preview(text, attachments);
 warnings(form, attachments);
 readers(form);
 // The visual editor shows the pictures of a draft, so it waits for them.
-restored.finally(() => switching(form, attachments));
+restored.catch((error) => (reportError(error), "draft")).then((opening) => switching(form, attachments, opening));
 
 for (const button of form.querySelectorAll("[data-attach]")) button.addEventListener("click", () => attachments.input.click());
 title?.addEventListener("keydown", (event) => {

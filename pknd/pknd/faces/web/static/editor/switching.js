@@ -1,6 +1,7 @@
 // The switch between the visual editor and Markdown.
 // The form always sends its textarea. The visual editor writes into it when typing pauses, and before anything reads it.
 import { rendered } from "./preview.js";
+import { Together } from "./together.js";
 import { action, element, inCodeBlock, replace, showState } from "./tools.js";
 
 const CHOICE = "editor";
@@ -49,6 +50,7 @@ class Visual {
       },
       chooseFiles: () => attachments.input.click(),
       attach: (file) => attachments.add([file], false, true)[0],
+      isUnpublished: (name) => attachments.isUnpublished(name),
       pictureOf: (name) => attachments.pictureOf(name),
     });
   }
@@ -129,11 +131,13 @@ function pasteAsMarkdown(field, { markdownOfClipboard }) {
   });
 }
 
-export async function switching(form, attachments) {
+export async function switching(form, attachments, opening) {
   const { text, title } = form.elements;
   const radios = [...document.querySelectorAll("input[name=editor]")];
   const built = radios.length ? import("/static/built/editor.js") : null;
+  const together = form.elements.live ? new Together(form, attachments, opening) : null;
   let visual = null;
+  let entered = null;
   built?.then((module) => pasteAsMarkdown(text, module), () => {});
 
   function show(mode) {
@@ -146,13 +150,16 @@ export async function switching(form, attachments) {
   async function choose(mode) {
     if (mode === "markdown") {
       attachments.visual?.flush();
-      return show(attachments.visual?.readsBack() === false ? "visual" : mode);
+      if (attachments.visual?.readsBack() === false) return show("visual");
+      show(mode);
+      return together?.leave();
     }
     try {
       const module = await built;
       visual ??= new Visual(module, form, attachments);
       visual.follow();
       show(mode);
+      entered = together?.enter(module, visual);
     } catch (error) {
       attachments.say("The visual editor cannot open this text. You can edit its Markdown.");
       show("markdown");
@@ -166,7 +173,7 @@ export async function switching(form, attachments) {
   addEventListener("beforeunload", (event) => attachments.visual?.changedAt && event.preventDefault());
   form.addEventListener("submit", (event) => {
     flush();
-    if (attachments.visual?.readsBack() !== false) return;
+    if (attachments.visual?.readsBack() !== false && together?.mayPublish(event) !== false) return;
     event.preventDefault();
     event.stopImmediatePropagation();
   }, true);
@@ -183,6 +190,11 @@ export async function switching(form, attachments) {
     });
   }
 
+  if (together?.isResumed && remembered() === "markdown") {
+    // The kept text is a copy of the shared draft, which may have been published since.
+    await choose("visual");
+    await entered;
+  }
   await choose(radios.length && remembered() !== "markdown" ? "visual" : "markdown");
   // Only a new text takes the caret. A phone's keyboard would cover an old one.
   if (document.activeElement === document.body && !text.value) (title?.value === "" ? title : (attachments.visual ?? text)).focus();

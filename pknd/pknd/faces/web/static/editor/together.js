@@ -1,6 +1,8 @@
 // Writing together: the form's part. It connects the visual editor to the daemon's shared draft of a page.
 // A text that was written apart, in an earlier draft or as Markdown, stays apart until its writer brings it in.
 import { connect, namesOf, showFaces, watchWriters } from "../workplace/writers.js";
+import { discard } from "./autosave.js";
+import { newId } from "./drafts.js";
 import { action, element } from "./tools.js";
 
 const SETTLE_MS = 15000; // longer than a takeover
@@ -14,7 +16,6 @@ const ENDED = {
   discarded: "The shared draft was discarded.",
 };
 
-const newTab = () => Array.from(crypto.getRandomValues(new Uint8Array(8)), (byte) => byte.toString(16).padStart(2, "0")).join("");
 const line = (...parts) => element("p", {}, ...parts);
 
 export class Together {
@@ -29,7 +30,7 @@ export class Together {
 
   // `opening` says what the form began with: "page", "draft", or "apart" for a text beside a kept draft.
   constructor(form, attachments, opening) {
-    Object.assign(this, { form, attachments });
+    Object.assign(this, { form, attachments, opening });
     const { text, live, item } = form.elements;
     this.address = `/items/${item.value}/live`;
     this.notice = form.querySelector("[data-together]");
@@ -63,8 +64,9 @@ export class Together {
     if (this.isApart || this.session) return Promise.resolve();
     this.watching?.close();
     this.watching = null;
-    const { promise, resolve } = withResolvers();
-    const session = new module.Session(visual.editor, { tab: newTab(), seq: 0 }, {
+    let resolve;
+    const promise = new Promise((done) => (resolve = done));
+    const session = new module.Session(visual.editor, {
       send: (message) => this.socket?.readyState === WebSocket.OPEN && this.socket.send(JSON.stringify(message)),
       merge: async (texts) => (await this.post("merge", { ...texts, base: this.form.elements.base.value })).text,
       ready: () => this.join().catch((error) => this.fail(error)).finally(resolve),
@@ -79,7 +81,7 @@ export class Together {
   connect(session, closed, resumes = false) {
     const socket = connect(this.address);
     this.socket = socket;
-    socket.onopen = () => socket.send(JSON.stringify({ token: this.form.elements.token.value, tab: session.author.tab, resumes }));
+    socket.onopen = () => socket.send(JSON.stringify({ token: this.form.elements.token.value, tab: session.tab, resumes }));
     socket.onmessage = ({ data }) => {
       try {
         if (session === this.session) this.take(JSON.parse(data));
@@ -99,8 +101,12 @@ export class Together {
 
   take(event) {
     if (event.type === "ended") {
-      const wasShared = this.session.draft !== null;
-      return this.stop(wasShared ? `${ENDED[event.reason] ?? "pkn cannot share this draft any longer."} Your text stays in this tab.` : "");
+      // A daemon that stops may be back soon.
+      if (event.reason === "closed") return;
+      const why = ENDED[event.reason] ?? `You go on alone: ${event.message}.`;
+      const wasShared = this.session.isBound;
+      if (wasShared) this.keepOwn();
+      return this.stop(wasShared ? `${why} Your text stays in this tab.` : "");
     }
     if (event.type === "earlier") {
       this.earlier = event.drafts;
@@ -123,6 +129,7 @@ export class Together {
     const { text, base } = form.elements;
     const own = FIELDS.filter((name) => form.elements[name].value !== (this.fields?.[name] ?? form.elements[name].defaultValue));
     const fields = Object.fromEntries((this.isResumed ? [] : own).map((name) => [name, form.elements[name].value]));
+    const hadBatches = session.draft.line.entries.length > 0 && !this.isOwn;
     if (this.isOwn) {
       const read = () => (visual.flush(), text.value);
       const load = (merged) => {
@@ -136,7 +143,8 @@ export class Together {
     session.set(fields);
     this.follow();
     visual.flush();
-    this.isUnpublished = FIELDS.concat("text").some((name) => form.elements[name].value !== form.elements[name].defaultValue);
+    const differs = ["text", ...FIELDS].some((name) => form.elements[name].value !== form.elements[name].defaultValue);
+    this.isUnpublished ??= differs && (hadBatches || this.opening === "draft");
     this.show();
     this.shareFiles();
   }
@@ -201,6 +209,14 @@ export class Together {
     this.show();
   }
 
+  // The shared draft is gone or lacks a change, so the form's own copy counts.
+  keepOwn() {
+    this.session?.leave();
+    this.isOwn = true;
+    if (this.note) this.note.ahead = true;
+    this.attachments.changed();
+  }
+
   stop(trouble) {
     this.isApart = true;
     this.trouble = trouble;
@@ -209,9 +225,7 @@ export class Together {
 
   fail(error) {
     if (!(error instanceof RangeError)) reportError(error);
-    // The editor has a change that the draft has refused.
-    if (this.note) this.note.ahead = true;
-    this.isOwn = true;
+    this.keepOwn();
     this.stop(this.others.length ? "Your last change cannot be shared, so you go on alone. Done merges your text with the others’." : "");
   }
 
@@ -244,7 +258,8 @@ export class Together {
   }
 
   discard() {
-    if (this.note) this.post("forget", { live: JSON.stringify(this.note) }, { keepalive: true }).catch(() => {});
+    if (this.session?.isBound) this.socket.send(JSON.stringify({ type: "forget", key: this.session.draft.key }));
+    else if (this.note) this.post("forget", { live: JSON.stringify(this.note) }, { keepalive: true }).catch(() => {});
     this.session = null;
   }
 
@@ -257,7 +272,7 @@ export class Together {
     else if (others.length && this.session) lines.push(line(element("span", {}, who, "Readers see the changes when one of you presses Done.")));
     else if (others.length && !this.attachments.visual) lines.push(line(element("span", {}, who, "In the visual editor you write together. Here your texts are merged afterwards.")));
     else if (others.length && this.isOwn) {
-      const later = element("a", { href: `${location.pathname}?draft=${newTab()}` }, "Join without it");
+      const later = element("a", { href: `${location.pathname}?draft=${newId()}` }, "Join without it");
       lines.push(line(element("span", {}, who, "Only you see your draft. Shall it join the shared text?"), action("Add my draft", () => this.bringOwn()), later));
     }
     for (const one of this.earlier.filter(({ ask, key }) => ask && !this.agreed.has(key))) {
@@ -269,9 +284,8 @@ export class Together {
       // The form's own words on its draft are true only of a text that nobody else is writing.
       if (others.length || !this.isUnpublished) kept.querySelector("[data-resumed]")?.remove();
       if (others.length) this.isUnpublished = false;
-      if (this.isUnpublished && !kept.querySelector("[data-resumed]") && this.note && !this.wasOwn) {
-        const discard = () => form.dispatchEvent(new Event("discarding"));
-        lines.push(line(element("span", {}, "This draft has changes that are not published."), action("Discard it", discard)));
+      if (this.isUnpublished && this.opening === "page") {
+        lines.push(line(element("span", {}, "This draft has changes that are not published."), action("Discard it", () => discard(form))));
       }
     }
     this.shownTrouble = this.trouble;
@@ -281,9 +295,9 @@ export class Together {
 
   // Colleagues can show only a published file. A lone writer's files wait for Done.
   shareFiles() {
-    const named = () => this.attachments.all.filter((one) => !one.tried && this.attachments.isShown(one));
-    if (!this.session?.isBound || !this.others.length || !named().length) return this.sharing;
-    const files = named();
+    if (!this.session?.isBound || !this.others.length) return this.sharing;
+    const files = this.attachments.all.filter((one) => !one.tried && this.visual.editor.hasFile(one.file.name));
+    if (!files.length) return this.sharing;
     for (const one of files) one.tried = true;
     this.sharing = Promise.all([this.sharing, ...files.map((one) => this.shareFile(one))]);
     return this.sharing;
@@ -320,29 +334,21 @@ export class Together {
 
   async prepare() {
     const { session, attachments } = this;
-    const { promise, resolve } = withResolvers();
     this.waiting = () => {};
-    if (this.others.length) for (const one of attachments.all) if (one.chosen && !attachments.isShown(one)) attachments.insert(one);
+    if (this.others.length) for (const one of attachments.all) if (one.chosen && !this.visual.editor.hasFile(one.file.name)) attachments.insert(one);
     await Promise.all([this.shareFiles(), session.spelled]);
-    // A batch may come between an answer and its reader, so the form is sent from within the event.
+    // The form is sent at the very moment that nothing is pending.
     const send = () => {
-      if (!this.waiting) return;
+      clearTimeout(timer);
       this.waiting = null;
       this.isPrepared = true;
       this.form.requestSubmit();
       this.isPrepared = false;
-      resolve();
     };
     this.waiting = send;
     const timer = setTimeout(send, SETTLE_MS);
-    if (session.isSettled || session !== this.session) send();
-    await promise;
-    clearTimeout(timer);
+    // A form ignores a request from within its own event.
+    setTimeout(() => (session.isSettled || session !== this.session) && this.waiting?.());
   }
 }
 
-function withResolvers() {
-  let resolve;
-  const promise = new Promise((done) => (resolve = done));
-  return { promise, resolve };
-}

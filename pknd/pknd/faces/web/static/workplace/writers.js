@@ -42,7 +42,11 @@ export function watchWriters(item, show) {
 export function showFaces(place, writers) {
   const faces = writers.slice(0, MOST_FACES).map(({ name, hue }) => {
     const letter = (/[\p{L}\p{N}]/u.exec(name)?.[0] ?? "?").toUpperCase();
-    return Object.assign(document.createElement("span"), { className: `avatar ${hue}`, textContent: letter, title: name });
+    return Object.assign(document.createElement("span"), {
+      className: `avatar ${hue}`,
+      textContent: letter,
+      title: name,
+    });
   });
   place.replaceChildren(...faces);
 }

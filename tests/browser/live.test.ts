@@ -1,0 +1,243 @@
+// Writing together without a browser: editors, and hosts that number batches as the daemon does.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { joinBackward, splitBlock, toggleMark, wrapIn } from "prosemirror-commands";
+import { closeHistory, history, undo } from "prosemirror-history";
+import type { Node } from "prosemirror-model";
+import { type Command, EditorState, TextSelection, type Transaction } from "prosemirror-state";
+import { addColumnAfter, addRowAfter, tableEditing } from "prosemirror-tables";
+import type { Batch } from "../../pknd/browser/editor/live/batches.ts";
+import { Binding } from "../../pknd/browser/editor/live/binding.ts";
+import { Line, type Update } from "../../pknd/browser/editor/live/line.ts";
+import { open, parse, type Source, schema } from "../../pknd/browser/editor/markdown/index.ts";
+
+const ROUNDS = Number(process.argv[2] ?? 12);
+const TEXT = "Agenda  __first__.\n\n* one\n* two\n\n|A|B|\n|-|-|\n|left|right|\n\nThe end.\n";
+
+class Host {
+  static sent: string[] = [];
+  constructor(readonly batches: Batch[] = []) {}
+  get head(): string {
+    return `head ${this.batches.map(({ tab, seq, steps }) => tab + seq + steps.length)}`;
+  }
+}
+
+class Tab {
+  readonly binding = new Binding((name) => name === "flock.png");
+  readonly line: Line;
+  readonly source: Source;
+  state: EditorState;
+
+  constructor(
+    public host: Host,
+    own = TEXT,
+    shared = TEXT,
+  ) {
+    this.source = open(own);
+    this.line = new Line(parse(shared), { title: "", tags: "" });
+    const plugins = [this.binding.plugin, history(), tableEditing()];
+    this.state = EditorState.create({ doc: this.source.doc, plugins });
+    this.binding.onTyped = assert.ifError;
+    this.line.receive(0, host.batches, host.head);
+    this.binding.bind(this, this.line, host.batches.length ? null : this.line.start);
+  }
+
+  dispatch = (tr: Transaction) => {
+    this.state = this.binding.apply(this.state, tr);
+  };
+  run = (command: Command) => command(this.state, this.dispatch);
+  text = () => this.source.save(this.state.doc).text;
+  show = (update: Update | null) => update && this.binding.show(this, update);
+  pull = () => this.show(this.line.receive(0, this.host.batches, this.host.head));
+
+  push(): void {
+    const batches = this.line.offer();
+    Host.sent.push(...batches.map((one) => one.steps));
+    if (this.line.head === this.host.head) this.host.batches.push(...batches);
+  }
+
+  /** Put the caret behind some words, or select them. */
+  at(words: string, selects = false): this {
+    let found = -1;
+    this.state.doc.descendants((node, pos) => {
+      if (found < 0 && node.text?.includes(words)) found = pos + node.text.indexOf(words) + words.length;
+    });
+    assert.ok(found >= 0, `${words} in ${this.state.doc}`);
+    const selection = TextSelection.create(this.state.doc, selects ? found - words.length : found, found);
+    this.dispatch(closeHistory(this.state.tr.setSelection(selection)));
+    return this;
+  }
+
+  type(keys: string, between = () => {}): void {
+    for (const key of keys) {
+      if (key === "\n") this.run(splitBlock);
+      else this.dispatch(this.state.tr.insertText(key));
+      between();
+    }
+  }
+
+  put(node: Node): void {
+    this.dispatch(this.state.tr.replaceSelectionWith(node, false));
+  }
+}
+
+function settle(...tabs: Tab[]): void {
+  do
+    for (const tab of tabs) {
+      tab.pull();
+      tab.push();
+    }
+  while (tabs.some((tab) => tab.line.pending.length || tab.line.head !== tab.host.head));
+  for (const { binding, state, line } of tabs) {
+    assert.ok(line.doc.eq(tabs[0].line.doc));
+    assert.equal(binding.shared(state.doc).textContent, line.doc.textContent);
+  }
+}
+
+function pair(own = TEXT, shared = TEXT): [Tab, Tab] {
+  const host = new Host();
+  Host.sent = [];
+  return [new Tab(host, own, shared), new Tab(host, shared, shared)];
+}
+
+test("two people's words at one place stay whole, and undo takes back only one's own", () => {
+  const [ann, ben] = pair();
+  for (const tab of [ann, ben]) tab.at("end");
+  for (const [at, key] of [..." aaba"].entries()) {
+    ann.type(key);
+    ben.type(" abab"[at]);
+    settle(...(at % 2 ? [ann, ben] : [ben, ann]));
+  }
+  assert.equal(ann.text(), TEXT.replace("end", "end aaba abab"));
+  ann.run(undo);
+  settle(ann, ben);
+  assert.equal(ben.text(), TEXT.replace("end", "end abab"));
+});
+
+test("words outlive the deletion of their paragraph, whichever is numbered first", () => {
+  for (const first of [0, 1]) {
+    const tabs = pair();
+    tabs[0].at("Agenda").type(" for Monday");
+    tabs[1].dispatch(tabs[1].state.tr.delete(0, tabs[1].state.doc.child(0).nodeSize));
+    settle(tabs[first], tabs[1 - first]);
+    assert.equal(tabs[1].text(), TEXT.replace("Agenda  __first__.", "for Monday"));
+  }
+});
+
+test("a table that two people widen and lengthen is mended once", () => {
+  const [ann, ben] = pair();
+  ann.at("right").run(addRowAfter);
+  ben.at("right").run(addColumnAfter);
+  settle(ann, ben);
+  ann.at("left").type("!");
+  settle(ann, ben);
+  assert.deepEqual(
+    ben.state.doc.child(2).children.map((row) => row.childCount),
+    [3, 3, 3],
+  );
+});
+
+test("hidden comments and unpublished files stay with their writer, and keep their places", () => {
+  const own = "%%secret one%%\n\nAsk <!-- secret two --> Ben. %%secret 3%%\n\nline\n%%secret 4%%\nmore\n\n<div>\nx\n</div>\n";
+  const shared = "\nAsk Ben.\n\nline\nmore\n\n<div>\nx\n</div>\n";
+  const [ann, ben] = pair(own, shared);
+  settle(ann, ben);
+  assert.deepEqual([ann.text(), ann.host.batches], [own, []]);
+  ben.at("Ben").type(" and Cleo", () => settle(ann, ben));
+  assert.equal(ann.text(), own.replace("Ben", "Ben and Cleo"));
+
+  ann.at("x").type(" <!-- secret five --> y", () => settle(ann, ben));
+  ann.at("more").put(schema.node("comment", { text: "%%secret six%%" }));
+  ann.put(schema.node("image", { src: "flock.png", alt: "secret seven" }));
+  ann.at("line").type(" %%secret eight", () => {
+    ben.at("li").type("i");
+    ben.run((state, dispatch) => !dispatch?.(state.tr.delete(state.selection.from - 1, state.selection.from)));
+    settle(ann, ben);
+  });
+  ben.dispatch(ben.state.tr.delete(0, ben.state.doc.child(0).nodeSize));
+  settle(ann, ben);
+  assert.equal(ben.text(), "\nline\nmore\n\n<div>\nx  y\n</div>\n");
+  assert.equal(ann.text().match(/secret/g)?.length, 8);
+  assert.doesNotMatch(Host.sent.join(), /secret|comment|flock|%%|<!--/);
+});
+
+test("every tab skips a bad batch, and goes on", () => {
+  const insert = (node: object, at = 1) => ({ stepType: "replace", from: at, to: at, slice: { content: [node] } });
+  const word = insert({ type: "text", text: "bad" });
+  let deep: object = { type: "paragraph" };
+  for (let depth = 0; depth < 300; depth++) deep = { type: "blockquote", content: [deep] };
+  const steps = [
+    insert({ type: "script" }),
+    insert({ type: "comment", attrs: { text: "%%x%%" } }),
+    insert({ type: "heading", attrs: { level: "1 onclick=x" } }, 0),
+    insert({ type: "bullet_list", content: [{ type: "text", text: "x" }] }, 0),
+    insert({ type: "text", text: "x", marks: [{ type: "tag", attrs: { name: "iframe" } }] }),
+    insert(deep, 0),
+    { stepType: "attr", pos: 18, attr: "checked", value: "yes" },
+    { stepType: "docAttr", attr: "x", value: 1 },
+    { ...word, from: 1.5, to: 1.5 },
+    { ...word, from: 5, to: 2 },
+    { ...word, from: 9999, to: 9999 },
+  ];
+  const [ann, ben] = pair();
+  ann.dispatch(ann.state.tr);
+  const texts = [...steps.map((one) => JSON.stringify({ steps: [insert({ type: "text", text: "b" }), one] })), "{", "null", '{"title":1}', '{"steps":"x"}'];
+  for (const [at, text] of texts.entries()) {
+    ann.at("end").type("!");
+    ann.host.batches.push({ tab: "bad", seq: at + 1, steps: text });
+    settle(ann, ben);
+    assert.equal(ben.text(), TEXT.replace("end", `end${"!".repeat(at + 1)}`), text.slice(0, 200));
+  }
+});
+
+test("after takeovers and splits every typed word is there once", () => {
+  for (let round = 1; round <= ROUNDS; round++) {
+    let seed = round * 7919;
+    const below = (count: number) => {
+      seed = (seed * 48271) % 2147483647;
+      return seed % count;
+    };
+    Host.sent = [];
+    const main = new Host();
+    const tabs = [0, 1, 2, 3].map((at) => new Tab(main, at % 2 ? TEXT.replace("two", "two %%secret%%") : TEXT));
+    const words: string[] = [];
+    const exchange = () => tabs[below(4)][below(2) ? "push" : "pull"]();
+    const act = (tab: Tab) => {
+      const kind = below(12);
+      if (kind < 3) tab.at(["Agenda", "one", "left", "end"][below(4)]);
+      else if (kind === 3) tab.type("\n");
+      else if (kind === 4 && !tab.state.selection.$from.parentOffset) tab.run(joinBackward);
+      else if (kind === 5 && !below(4)) tab.run(wrapIn(schema.nodes.blockquote));
+      else if (kind === 6) tab.at("first", true).run(toggleMark(schema.marks.em)) && tab.at("first");
+      else if (kind === 7) tab.put(schema.node("comment", { text: "%%secret%%" }));
+      else tab.type(` w${words.push(`w${words.length + 1}x`)}x`, exchange);
+    };
+    const work = () => {
+      for (let turn = 0; turn < 25; turn++) act(tabs[below(4)]);
+    };
+    for (const tab of tabs) tab.at("end");
+    work();
+    // The next host lacks the last batches.
+    for (const tab of tabs) tab.pull();
+    const next = new Host(main.batches.slice(0, Math.max(0, main.batches.length - below(6))));
+    for (const tab of tabs) tab.host = next;
+    work();
+    const apart = new Host([...next.batches]);
+    const common = next.batches.length;
+    tabs[2].host = tabs[3].host = apart;
+    work();
+    if (below(2)) {
+      // The losing side has left, and the daemon has its branch.
+      settle(tabs[2], tabs[3]);
+      tabs.splice(2, 2, tabs[0], tabs[1]);
+      settle(tabs[0], tabs[1]);
+      for (const tab of tabs) tab.show(tab.line.adopt(common, apart.batches.slice(common)));
+    } else for (const tab of tabs) tab.host = next;
+    work();
+    settle(...tabs);
+    const text = tabs[0].text();
+    assert.deepEqual(text.match(/w\d+x/g)?.sort(), words.sort(), `round ${round}: ${text}`);
+    assert.doesNotMatch(Host.sent.join(), /secret/);
+  }
+});
