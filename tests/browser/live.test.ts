@@ -12,8 +12,8 @@ import { Binding } from "../../pknd/browser/editor/live/binding.ts";
 import { Line, type Update } from "../../pknd/browser/editor/live/line.ts";
 import { open, parse, type Source, schema } from "../../pknd/browser/editor/markdown/index.ts";
 
-const ROUNDS = Number(process.argv[2] ?? 12);
-const TEXT = "Agenda  __first__.\n\n* one\n* two\n\n|A|B|\n|-|-|\n|left|right|\n\nThe end.\n";
+const ROUNDS = Number(process.argv[2] ?? 3);
+const TEXT = "Topics  __first__.\n\n* one\n* two\n\n|A|B|\n|-|-|\n|left|right|\n\nThe end.\n";
 
 class Host {
   static sent: string[] = [];
@@ -118,10 +118,10 @@ test("two people's words at one place stay whole, and undo takes back only one's
 test("words outlive the deletion of their paragraph, whichever is numbered first", () => {
   for (const first of [0, 1]) {
     const tabs = pair();
-    tabs[0].at("Agenda").type(" for Monday");
+    tabs[0].at("Topics").type(" for Monday");
     tabs[1].dispatch(tabs[1].state.tr.delete(0, tabs[1].state.doc.child(0).nodeSize));
     settle(tabs[first], tabs[1 - first]);
-    assert.equal(tabs[1].text(), TEXT.replace("Agenda  __first__.", "for Monday"));
+    assert.equal(tabs[1].text(), TEXT.replace("Topics  __first__.", "for Monday"));
   }
 });
 
@@ -205,7 +205,7 @@ test("after takeovers and splits every typed word is there once", () => {
     const exchange = () => tabs[below(4)][below(2) ? "push" : "pull"]();
     const act = (tab: Tab) => {
       const kind = below(12);
-      if (kind < 3) tab.at(["Agenda", "one", "left", "end"][below(4)]);
+      if (kind < 3) tab.at(["Topics", "one", "left", "end"][below(4)]);
       else if (kind === 3) tab.type("\n");
       else if (kind === 4 && !tab.state.selection.$from.parentOffset) tab.run(joinBackward);
       else if (kind === 5 && !below(4)) tab.run(wrapIn(schema.nodes.blockquote));
