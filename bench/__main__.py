@@ -51,6 +51,7 @@ BENCHMARKS = (
     "wiki",
     "quotes",
     "editor",
+    "live",
 )
 
 

@@ -27,6 +27,11 @@ def test_an_edit_changes_only_what_it_touched(tmp_path: Path) -> None:
     assert "fail 0" in _run("markdown.test.ts", tmp_path)
 
 
+@pytest.mark.parametrize("rounds", [3, pytest.param(100, marks=pytest.mark.long)])
+def test_editors_that_share_a_draft_agree(tmp_path: Path, rounds: int) -> None:
+    assert "fail 0" in _run("live.test.ts", tmp_path, str(rounds))
+
+
 @pytest.mark.parametrize("count", [80, pytest.param(2000, marks=pytest.mark.long)])
 def test_the_daemon_renders_and_hides_what_the_editor_does(tmp_path: Path, count: int) -> None:
     made = json.loads(_run("agreement.ts", tmp_path, str(count)))

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from playwright.sync_api import Locator, Page, expect
 
+from tests.support.harness import AnyNode, wait_for
+
 _PASTE = """(place, formats) => {
     const clipboardData = new DataTransfer();
     for (const [type, content] of Object.entries(formats)) clipboardData.setData(type, content);
@@ -51,3 +53,14 @@ def choose_readers(page: Page, name: str) -> None:
     expect(page.locator("#readers.more")).to_be_visible()
     page.locator("#readers summary").click()
     page.get_by_role("radio", name=name).check()
+
+
+def team_page(text: str, admin: AnyNode, *others: AnyNode) -> str:
+    """Found a team, and return its first page once all members have it."""
+    admin.pkn("circle", "new", "aero")
+    for one in others:
+        one.pkn("join", admin.run("invite", "--circle", "aero").stdout.strip())
+    item = admin.publish(text, "--to", "aero")
+    for one in others:
+        wait_for("the page", lambda one=one: bool(one.run("get", item).stdout))  # type: ignore[misc]
+    return item

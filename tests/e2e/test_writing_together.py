@@ -1,0 +1,236 @@
+"""Colleagues type in one page at the same time, in real browsers."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import AsyncExitStack, ExitStack, closing, contextmanager
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Browser, Page, expect
+
+from tests.support.chromium import PASTE, Visit, go
+from tests.support.chromium import chromium as chromium
+from tests.support.harness import AnyNode, Node, running, wait_for
+from tests.support.inside_node import Background, InsideNode, settle
+from tests.support.live import apart, delay
+from tests.support.photos import photo
+from tests.support.writing import caret_behind, markdown, paste, select, team_page, visual
+
+pytestmark = [pytest.mark.needs("chromium"), pytest.mark.needs("editor")]
+
+SHARED = "# Minutes\n\nHeat it  __slowly__.\n\n* Oven\n* Pump\n\n|Who|Day|\n|-|-|\n|Tom|Friday|\n\nThe end.\n"
+OWN = SHARED.replace("Pump", "Pump %%secret one%%")
+
+
+@contextmanager
+def tab(chromium: Browser, node: AnyNode, path: str) -> Iterator[Page]:
+    with closing(Visit(chromium, node)) as visit:
+        go(visit.page, visit.page.url + path)
+        yield visit.page
+
+
+def done(page: Page) -> None:
+    page.get_by_role("button", name="Done", exact=True).click()
+    page.wait_for_url(lambda url: "/edit" not in url)
+
+
+def own_text(node: AnyNode, item: str) -> str:
+    return node.run("get", item, "--with-comments").stdout
+
+
+def test_two_colleagues_write_one_page(chromium: Browser, tmp_path: Path) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    with running(anna, bruno):
+        item = team_page(OWN, anna, bruno)
+        with tab(chromium, anna, f"items/{item}/edit") as hers, tab(chromium, bruno, f"items/{item}") as his:
+            caret_behind(hers, "Oven")
+            hers.keyboard.type(" door")
+            expect(his.get_by_text("Anna is writing.")).to_be_visible()
+            go(his, f"{his.url}/edit")
+            expect(visual(his)).to_contain_text("Oven door")
+            expect(hers.get_by_text("Bruno is editing too.")).to_be_visible()
+
+            caret_behind(his, "The end")
+            his.keyboard.type(" of it %%secret two%% all")
+            paste(visual(hers), " <!-- secret three -->seal")
+            hers.get_by_label("Title").fill("Weekly minutes")
+            select(hers, "Friday")
+            expect(visual(his).locator(".theirs")).to_have_text("Friday")
+            expect(visual(hers).locator(".cursor")).to_have_attribute("data-name", "Bruno")
+            expect(his.get_by_label("Title")).to_have_value("Weekly minutes")
+            visual(his).evaluate(PASTE, list(photo("PNG")))
+            expect(visual(hers).locator("img[src^='/items/']")).to_have_js_property("complete", True)
+            assert visual(hers).locator("img[src]").evaluate("picture => picture.naturalWidth") > 0
+
+            done(hers)
+            settle()
+            caret_behind(his, "Friday")
+            his.keyboard.type("s")
+            expect(his.get_by_role("status").get_by_text("Saved", exact=True)).to_be_visible()
+            his.reload()
+            expect(visual(his)).to_contain_text("secret two")
+            expect(his.get_by_text("This is your draft")).to_be_visible()
+            done(his)
+        settle()
+        shown = anna.pkn("show", item)
+        text = re.sub(r"pkn:\w+", "pkn:", shown["text"])
+        wanted = SHARED.replace("Minutes", "Weekly minutes").replace("door", "").replace("Friday", "Fridays")
+        wanted = wanted.replace("Oven", "Oven door seal").replace("end.", "end of it all.\n\n![flock](pkn:)")
+        assert (text, shown["title"], len(shown["heads"])) == (wanted, "Weekly minutes", 1)
+        assert re.findall(r"secret \w+", own_text(anna, item)) == ["secret three", "secret one"]
+        assert re.findall(r"secret \w+", own_text(bruno, item)) == ["secret two"]
+        assert bruno.files_with(b"secret three") == anna.files_with(b"secret two") == []
+
+
+@pytest.mark.long
+def test_a_text_that_was_written_apart_joins_when_its_writer_says_so(
+    chromium: Browser, tmp_path: Path
+) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    with running(anna, bruno):
+        item = team_page(OWN, anna, bruno)
+        edit = f"items/{item}/edit"
+        with tab(chromium, anna, edit) as hers, tab(chromium, bruno, "") as his:
+            # Anna closes a draft, and Bruno begins without it.
+            caret_behind(hers, "Oven")
+            hers.keyboard.type(" door")
+            expect(hers.get_by_role("status").get_by_text("Saved", exact=True)).to_be_visible()
+            address = hers.url
+            hers.get_by_text("Leave without publishing").click()
+            settle()
+            go(his, his.url + edit)
+            caret_behind(his, "The end")
+            his.keyboard.type(" of it")
+            expect(hers.get_by_text("Bruno is writing.")).to_be_visible()
+            go(hers, address)
+            expect(visual(hers)).to_contain_text("The end of it")
+            expect(hers.get_by_text("You have an earlier draft")).to_be_visible()
+            expect(visual(his)).not_to_contain_text("door")
+            hers.get_by_role("button", name="Add my draft").click()
+            expect(visual(his)).to_contain_text("Oven door")
+
+            # Markdown is written apart, and comes along with the switch back.
+            field = markdown(hers)
+            expect(hers.get_by_text("Here your texts are merged afterwards.")).to_be_visible()
+            field.fill(field.input_value().replace("Tom", "Tim"))
+            his.keyboard.type(" all")
+            hers.get_by_role("radiogroup", name="Editor").get_by_text("Visual").click()
+            expect(visual(his)).to_contain_text("Tim")
+            expect(visual(hers)).to_contain_text("The end of it all")
+
+            # A kept Markdown draft waits for a yes.
+            field = markdown(hers)
+            field.fill(field.input_value().replace("Heat", "Warm"))
+            hers.evaluate("localStorage.setItem('editor', 'visual')")
+            hers.reload()
+            expect(hers.get_by_text("Only you see your draft.")).to_be_visible()
+            expect(visual(his)).not_to_contain_text("Warm")
+            hers.get_by_role("button", name="Add my draft").click()
+            expect(visual(his)).to_contain_text("Warm")
+            done(his)
+            done(hers)
+            settle()
+            wanted = OWN.replace("Oven", "Oven door").replace("end", "end of it all")
+            wanted = wanted.replace("Tom", "Tim").replace("Heat", "Warm")
+            assert (own_text(anna, item), anna.pkn("show", item)["versions"]) == (wanted, 2)
+
+            # Alone: a discarded draft is gone, and so is one that went on as Markdown.
+            go(hers, address)
+            caret_behind(hers, "door")
+            hers.keyboard.type(" mistake")
+            expect(hers.get_by_role("status").get_by_text("Saved", exact=True)).to_be_visible()
+            hers.reload()
+            hers.get_by_role("button", name="Discard it").click()
+            hers.wait_for_url("**draft=*")
+            settle()
+            go(hers, address)
+            caret_behind(hers, "door")
+            hers.keyboard.type(" seal")
+            field = markdown(hers)
+            field.fill(field.input_value().replace("seal", "hinge"))
+            done(hers)
+            settle()
+            assert own_text(anna, item) == wanted.replace("door", "door hinge")
+            hers.evaluate("localStorage.setItem('editor', 'visual')")
+            go(hers, address)
+            caret_behind(hers, "Pump")
+            hers.keyboard.type("s")
+            done(hers)
+            assert own_text(anna, item) == wanted.replace("door", "door hinge").replace("Pump", "Pumps")
+
+
+class Meeting:
+    """Tabs that type numbered words, key by key and in turns."""
+
+    def __init__(self, pages: Sequence[Page]) -> None:
+        self.pages, self.words = list(pages), list[str]()
+
+    def type(self, rounds: int) -> None:
+        for _ in range(rounds):
+            words = [f"w{len(self.words) + at:03}x" for at in range(len(self.pages))]
+            self.words += words
+            for keys in zip(*(f" {word}" for word in words), strict=True):
+                for page, key in zip(self.pages, keys, strict=True):
+                    page.keyboard.type(key)
+
+    def texts(self) -> list[str]:
+        return [visual(page).text_content() or "" for page in self.pages]
+
+    def wait_until_agreed(self) -> None:
+        def is_agreed() -> bool:
+            first, *others = self.texts()
+            return all(one == first for one in others) and all(word in first for word in self.words)
+
+        wait_for("the same words in all tabs", is_agreed, seconds=120)
+        assert sorted(re.findall(r"w\d+x", self.texts()[0])) == self.words
+
+
+@pytest.mark.long
+def test_five_tabs_outlive_a_killed_host_and_a_split(chromium: Browser, tmp_path: Path) -> None:
+    host = Node("Hanna", tmp_path)
+    others = [InsideNode(name, tmp_path) for name in ("Anna", "Bruno", "Chiara", "Dora")]
+    insides = [one.inside for one in others]
+
+    async def slow_down() -> None:
+        for one in insides:
+            delay(one, 0.15)
+
+    with running(*others, host), ExitStack() as tabs:
+        item = team_page(SHARED, *others, host)
+        run, split = Background.current().run, AsyncExitStack()
+        run(slow_down())
+        # The first to open the page numbers the steps. Its browser will complain of the lost daemon.
+        first = Visit(chromium, host).page
+        go(first, f"{first.url}items/{item}/edit")
+        caret_behind(first, "The end")
+        wait_for("the host", lambda: bool(insides[0].daemon.library.live.writing(item)))
+        pages = [tabs.enter_context(tab(chromium, one, f"items/{item}/edit")) for one in others]
+        for page, place in zip(pages, ("The end", "Oven", "The end", "Friday"), strict=True):
+            caret_behind(page, place)
+        meeting = Meeting([first, *pages])
+        meeting.type(3)
+        meeting.wait_until_agreed()
+
+        meeting.pages.remove(first)
+        meeting.type(2)
+        host.kill()
+        meeting.type(3)
+        run(split.enter_async_context(apart(insides[:2], insides[2:])))
+        meeting.type(4)
+        assert len(set(meeting.texts())) > 1
+        run(split.aclose())
+        meeting.type(2)
+        # Its tab has stayed open, and has typed on without a daemon.
+        meeting.pages.append(first)
+        meeting.type(1)
+        host.start()
+        host.pkn("web")
+        meeting.wait_until_agreed()
+
+        done(pages[1])
+        shown = others[1].pkn("show", item)
+        assert sorted(re.findall(r"w\d+x", shown["text"])) == meeting.words
+        assert (re.sub(r" w\d+x", "", shown["text"]), shown["versions"]) == (SHARED, 2)
+        first.context.close()
