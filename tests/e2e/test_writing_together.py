@@ -36,8 +36,9 @@ def done(page: Page) -> None:
     page.wait_for_url(lambda url: "/edit" not in url)
 
 
-def own_text(node: AnyNode, item: str) -> str:
-    return node.run("get", item, "--with-comments").stdout
+def own_text(node: InsideNode, item: str) -> str:
+    showing = node.inside.daemon.library.items.show(item, fetch=True, timeout_s=10, hidden=True)
+    return Background.current().run(showing).text or ""
 
 
 def test_two_colleagues_write_one_page(chromium: Browser, tmp_path: Path) -> None:
@@ -76,7 +77,7 @@ def test_two_colleagues_write_one_page(chromium: Browser, tmp_path: Path) -> Non
         settle()
         shown = anna.pkn("show", item)
         text = re.sub(r"pkn:\w+", "pkn:", shown["text"])
-        wanted = SHARED.replace("Minutes", "Weekly minutes").replace("door", "").replace("Friday", "Fridays")
+        wanted = SHARED.replace("Minutes", "Weekly minutes").replace("Friday", "Fridays")
         wanted = wanted.replace("Oven", "Oven door seal").replace("end.", "end of it all.\n\n![flock](pkn:)")
         assert (text, shown["title"], len(shown["heads"])) == (wanted, "Weekly minutes", 1)
         assert re.findall(r"secret \w+", own_text(anna, item)) == ["secret three", "secret one"]
