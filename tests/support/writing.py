@@ -60,7 +60,7 @@ def team_page(text: str, admin: AnyNode, *others: AnyNode) -> str:
     admin.pkn("circle", "new", "aero")
     for one in others:
         one.pkn("join", admin.run("invite", "--circle", "aero").stdout.strip())
-    item = admin.publish(text, "--to", "aero")
+    item = admin.publish(text, "--to", "aero", "--kind", "page")
     for one in others:
         wait_for("the page", lambda one=one: bool(one.run("get", item).stdout))  # type: ignore[misc]
     return item

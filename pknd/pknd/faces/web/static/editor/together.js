@@ -31,8 +31,9 @@ export class Together {
   // `opening` says what the form began with: "page", "draft", or "apart" for a text beside a kept draft.
   constructor(form, attachments, opening) {
     Object.assign(this, { form, attachments, opening });
-    const { text, live, item } = form.elements;
-    this.address = `/items/${item.value}/live`;
+    const { text, live } = form.elements;
+    this.item = form.elements.namedItem("item").value;
+    this.address = `/items/${this.item}/live`;
     this.notice = form.querySelector("[data-together]");
     this.note = opening === "draft" && live.value ? JSON.parse(live.value) : null;
     this.isResumed = this.note?.ahead === false;
@@ -44,7 +45,6 @@ export class Together {
     form.addEventListener("discard", () => this.discard());
     if (!this.note) live.value = "";
     text.addEventListener("input", () => this.shareFiles());
-    this.watch();
   }
 
   words() {
@@ -61,6 +61,7 @@ export class Together {
   enter(module, visual) {
     Object.assign(this, { module, visual });
     this.show();
+    if (this.isApart) this.watch();
     if (this.isApart || this.session) return Promise.resolve();
     this.watching?.close();
     this.watching = null;
@@ -117,9 +118,8 @@ export class Together {
     this.session.take(event);
     if (event.type === "draft") this.trouble = "";
     if (event.type !== "people") return;
-    const others = event.people.filter((one) => !one.own);
-    if (JSON.stringify(others) === JSON.stringify(this.others) && this.shownTrouble === this.trouble) return;
-    this.others = others;
+    this.others = event.people.filter((one) => !one.own);
+    this.isBehind = event.behind;
     this.show();
     this.shareFiles();
   }
@@ -163,6 +163,7 @@ export class Together {
       field.value = field.dataset.shared = this.fields[name];
       if (document.activeElement === field) field.setSelectionRange(start, end);
       this.visual.changed();
+      this.visual.flush();
     }
     if (!session.isSettled) return;
     // The kept draft must not claim words that the shared one has too.
@@ -214,6 +215,7 @@ export class Together {
     this.session?.leave();
     this.isOwn = true;
     if (this.note) this.note.ahead = true;
+    this.visual.flush();
     this.attachments.changed();
   }
 
@@ -230,7 +232,7 @@ export class Together {
   }
 
   watch() {
-    this.watching ??= watchWriters(this.form.elements.item.value, (writers) => {
+    this.watching ??= watchWriters(this.item, (writers) => {
       if (this.session) return;
       this.others = writers.filter((one) => !one.own);
       // With nothing of its own, the tab has nothing to ask.
@@ -288,7 +290,11 @@ export class Together {
         lines.push(line(element("span", {}, "This draft has changes that are not published."), action("Discard it", () => discard(form))));
       }
     }
-    this.shownTrouble = this.trouble;
+    if (this.session && this.isBehind) lines.push(line(element("span", {}, "The page was changed outside this draft. Those changes are kept when you press Done.")));
+    // Each move of a cursor comes here, and a screen reader would repeat the notice.
+    const shown = JSON.stringify([lines.map((one) => one.textContent), others, this.earlier.map((one) => one.key)]);
+    if (shown === this.shown) return;
+    this.shown = shown;
     this.notice.replaceChildren(...lines);
     showFaces(document.querySelector("[data-faces]"), others);
   }
