@@ -17,6 +17,8 @@ from tests.support.harness import WAIT_SECONDS, AnyNode
 
 expect.set_options(timeout=WAIT_SECONDS * 1000)
 
+PROGRAM = shutil.which("chromium-headless-shell") or shutil.which("chromium")
+"""The shell is the same engine without the browser's windows. A new context costs it a third."""
 # Chromium itself would speak to its maker's hosts.
 _QUIET = ["--disable-background-networking", "--disable-component-update", "--disable-sync", "--disable-quic"]
 _HOLD = """() => {
@@ -50,7 +52,7 @@ def _shared(config: pytest.Config) -> tuple[Browser, asyncio.AbstractEventLoop]:
     # Not a fixture of the session: each module that imports one gets its own.
     closing = ExitStack()
     config.add_cleanup(closing.close)
-    browser = closing.enter_context(launched(shutil.which("chromium")))
+    browser = closing.enter_context(launched(PROGRAM))
     loop = asyncio.get_running_loop()
     closing.callback(asyncio._set_running_loop, loop)
     return browser, loop
@@ -59,7 +61,7 @@ def _shared(config: pytest.Config) -> tuple[Browser, asyncio.AbstractEventLoop]:
 def chromium_in(namespace: str, folder: Path, *flags: str) -> AbstractContextManager[Browser]:
     """A browser on another host."""
     program = folder / "chromium"
-    program.write_text(f'#!/bin/sh\nexec ip netns exec {namespace} {shutil.which("chromium")} "$@"\n')
+    program.write_text(f'#!/bin/sh\nexec ip netns exec {namespace} {PROGRAM} "$@"\n')
     program.chmod(0o755)
     return launched(str(program), "--no-proxy-server", *flags)
 
