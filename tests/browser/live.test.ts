@@ -139,7 +139,8 @@ test("a table that two people widen and lengthen is mended once", () => {
 });
 
 test("hidden comments and unpublished files stay with their writer, and keep their places", () => {
-  const own = "%%secret one%%\n\nAsk <!-- secret two --> Ben. %%secret 3%%\n\nline\n%%secret 4%%\nmore\n\n<div>\nx\n</div>\n";
+  const own =
+    "%%secret one%%\n\nAsk <!-- secret two --> Ben. %%secret 3%%\n\nline\n%%secret 4%%\nmore\n\n<div>\nx\n</div>\n";
   const shared = "\nAsk Ben.\n\nline\nmore\n\n<div>\nx\n</div>\n";
   const [ann, ben] = pair(own, shared);
   settle(ann, ben);
@@ -152,7 +153,9 @@ test("hidden comments and unpublished files stay with their writer, and keep the
   ann.put(schema.node("image", { src: "flock.png", alt: "secret seven" }));
   ann.at("line").type(" %%secret eight", () => {
     ben.at("li").type("i");
-    ben.run((state, dispatch) => !dispatch?.(state.tr.delete(state.selection.from - 1, state.selection.from)));
+    ben.run(
+      (state, dispatch) => !dispatch?.(state.tr.delete(state.selection.from - 1, state.selection.from)),
+    );
     settle(ann, ben);
   });
   ben.dispatch(ben.state.tr.delete(0, ben.state.doc.child(0).nodeSize));
@@ -163,7 +166,12 @@ test("hidden comments and unpublished files stay with their writer, and keep the
 });
 
 test("every tab skips a bad batch, and goes on", () => {
-  const insert = (node: object, at = 1) => ({ stepType: "replace", from: at, to: at, slice: { content: [node] } });
+  const insert = (node: object, at = 1) => ({
+    stepType: "replace",
+    from: at,
+    to: at,
+    slice: { content: [node] },
+  });
   const word = insert({ type: "text", text: "bad" });
   let deep: object = { type: "paragraph" };
   for (let depth = 0; depth < 300; depth++) deep = { type: "blockquote", content: [deep] };
@@ -182,7 +190,13 @@ test("every tab skips a bad batch, and goes on", () => {
   ];
   const [ann, ben] = pair();
   ann.dispatch(ann.state.tr);
-  const texts = [...steps.map((one) => JSON.stringify({ steps: [insert({ type: "text", text: "b" }), one] })), "{", "null", '{"title":1}', '{"steps":"x"}'];
+  const texts = [
+    ...steps.map((one) => JSON.stringify({ steps: [insert({ type: "text", text: "b" }), one] })),
+    "{",
+    "null",
+    '{"title":1}',
+    '{"steps":"x"}',
+  ];
   for (const [at, text] of texts.entries()) {
     ann.at("end").type("!");
     ann.host.batches.push({ tab: "bad", seq: at + 1, steps: text });
@@ -200,7 +214,9 @@ test("after takeovers and splits every typed word is there once", () => {
     };
     Host.sent = [];
     const main = new Host();
-    const tabs = [0, 1, 2, 3].map((at) => new Tab(main, at % 2 ? TEXT.replace("two", "two %%secret%%") : TEXT));
+    const tabs = [0, 1, 2, 3].map(
+      (at) => new Tab(main, at % 2 ? TEXT.replace("two", "two %%secret%%") : TEXT),
+    );
     const words: string[] = [];
     const exchange = () => tabs[below(4)][below(2) ? "push" : "pull"]();
     const act = (tab: Tab) => {

@@ -76,12 +76,13 @@ def test_two_colleagues_write_one_page(chromium: Browser, tmp_path: Path) -> Non
             done(his)
         settle()
         shown = anna.pkn("show", item)
-        text = re.sub(r"pkn:\w+", "pkn:", shown["text"])
+        assert (shown["title"], len(shown["heads"]), shown["versions"]) == ("Weekly minutes", 1, 3)
         wanted = SHARED.replace("Minutes", "Weekly minutes").replace("Friday", "Fridays")
         wanted = wanted.replace("Oven", "Oven door seal").replace("end.", "end of it all.\n\n![flock](pkn:)")
-        assert (text, shown["title"], len(shown["heads"])) == (wanted, "Weekly minutes", 1)
-        assert re.findall(r"secret \w+", own_text(anna, item)) == ["secret three", "secret one"]
-        assert re.findall(r"secret \w+", own_text(bruno, item)) == ["secret two"]
+        assert [re.sub(r"pkn:\w+", "pkn:", own_text(one, item)) for one in (anna, bruno)] == [
+            wanted.replace("seal", "<!-- secret three -->seal").replace("Pump", "Pump %%secret one%%"),
+            wanted.replace("it all", "it %%secret two%% all"),
+        ]
         assert bruno.files_with(b"secret three") == anna.files_with(b"secret two") == []
 
 

@@ -142,8 +142,13 @@ export function rejoined(
   const found = old.map((one) => placed(shared, one, mapping.map(one.at, -1)));
   const pieces = found.toSorted((one, other) => one.at - other.at);
   const [before, after] = [rangesOf(old), rangesOf(pieces)];
-  const doc = pieces.reduce((all, { content }, at) => all.replace(after[at][0], after[at][0], closed(content)), shared);
-  const spans = pieces.flatMap((one, at) => one.spans.map(([from, to]): Span => [after[at][0] + from, after[at][0] + to]));
+  const doc = pieces.reduce(
+    (all, { content }, at) => all.replace(after[at][0], after[at][0], closed(content)),
+    shared,
+  );
+  const spans = pieces.flatMap((one, at) =>
+    one.spans.map(([from, to]): Span => [after[at][0] + from, after[at][0] + to]),
+  );
   const moved = (pos: number, side: number) => {
     const within = before.findIndex(([from, to]) => from < pos && pos <= to);
     if (within < 0) return toShown(pieces, mapping.map(toShared(old, pos), side), -1);

@@ -24,8 +24,8 @@ export interface Rebased<T> {
 function insertedSizes(map: StepMap): string {
   const sizes: number[] = [];
   map.forEach((_from, _to, from, to) => {
- sizes.push(to - from);
-});
+    sizes.push(to - from);
+  });
   return sizes.join();
 }
 
