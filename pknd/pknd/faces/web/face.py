@@ -310,7 +310,7 @@ class Face:
     def check_token(self, request: web.Request, given: object) -> None:
         """Refuse a form or a socket that does not bring this browser's token."""
         expected = self.gate.form_token(request[COOKIE])
-        if not isinstance(given, str) or not hmac.compare_digest(given.encode(errors="replace"), expected.encode()):
+        if not (isinstance(given, str) and given.isascii() and hmac.compare_digest(given, expected)):
             raise DomainError(ErrorCode.BAD_REQUEST, "this form is too old", "open the page again")
 
 
