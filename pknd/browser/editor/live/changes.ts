@@ -104,6 +104,13 @@ export function compared(doc: Node, target: Node): { blocks: Change; words: Chan
   });
 }
 
+/** Replace each run of changed blocks in one step. */
+export function fewSteps(doc: Node, target: Node): Step[] {
+  const tr = new Transform(doc);
+  make(tr, target, compared(doc, target).map((run) => run.blocks));
+  return tr.steps;
+}
+
 /** Find the steps. `expected` are tried first, since a comparison cannot tell which of two equal letters is new. */
 export function stepsBetween(doc: Node, target: Node, expected: readonly Change[] = []): Step[] {
   let tr = new Transform(doc);

@@ -2,7 +2,8 @@
 
 import type { Node } from "prosemirror-model";
 import type { Editor } from "../editor.ts";
-import { type Batch, encoded, type Fields } from "./batches.ts";
+import { applied, type Batch, encoded, type Fields, MOST_STEPS } from "./batches.ts";
+import { fewSteps } from "./changes.ts";
 import { type Cursor, cursorOf, cursorsKey, drawn } from "./cursors.ts";
 import { Draft, type Start } from "./draft.ts";
 import { carried, newName, type Update } from "./line.ts";
@@ -156,11 +157,15 @@ export class Session {
       const { head, confirmed } = draft.line;
       if (draft !== this.draft || offered === head) return;
       offered = head;
-      const [{ steps }] = carried(draft.docOf(theirs, title), draft.docOf(merged, title), confirmed).runs;
-      this.desk.send({ type: "join", key: earlier.key, head, steps: encoded({ steps, fields }) });
+      const { runs, doc } = carried(draft.docOf(theirs, title), draft.docOf(merged, title), confirmed);
+      const steps = runs[0].steps.length > MOST_STEPS ? fewSteps(confirmed, doc) : runs[0].steps;
+      const batch = { tab: "", seq: 0, steps: encoded({ steps, fields }) };
+      // A batch that every tab skips would still count as the joined draft.
+      if (!applied(confirmed, batch).doc.eq(doc)) throw new RangeError("the earlier draft does not fit");
+      this.desk.send({ type: "join", key: earlier.key, head, steps: batch.steps });
     };
-    this.joining.set(earlier.key, offer);
     offer();
+    this.joining.set(earlier.key, offer);
   }
 
   /** The earlier drafts that are offered at each head, until the daemon no longer lists them. */

@@ -19,6 +19,7 @@ from yarl import URL
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.references import PAGE_PORT
 from pkn_protocol.control.summaries import ListFilter
 from pknd.base.errors import DomainError
@@ -81,6 +82,27 @@ async def test_every_route_needs_pairing_and_is_closed_unless_it_is_listed(anna)
         await anna.daemon.social.circles.new("aero", CircleRequest())
         for path in ("/static/none", "/pair/a/b", "/none"):
             assert "aero" not in (await stranger.get(path))[1]
+
+
+async def test_only_an_own_editor_attends_a_shared_draft_on_a_phone_too(anna, browser):
+    await anna.daemon.social.circles.new("aero", CircleRequest())
+    request = PublishRequest(text="# Oven\n\nHot. %%ask Ben%%\n", kind=Kind.PAGE, audience="aero")
+    item = (await anna.daemon.library.items.publish(request)).item
+    async with phone_of(anna) as phone:
+        for one in (browser, phone):
+            address, connect = f"{one.address}/items/{item}/live", one.session.ws_connect
+            [token] = re.findall(r'name="token" value="(.+?)"', (await one.get(f"/items/{item}/edit"))[1])[:1]
+            for origin in (None, "http://127.0.0.1:1"):
+                with pytest.raises(aiohttp.WSServerHandshakeError):
+                    await connect(address, origin=origin)
+            async with connect(address, origin=one.address) as link:
+                await link.send_json({"token": "old", "tab": "0123456789abcdef"})
+                assert (await link.receive_json())["type"] == "ended"
+            async with connect(address, origin=one.address) as link:
+                await link.send_json({"token": token, "tab": "0123456789abcdef"})
+                assert (await link.receive_json())["text"] == "# Oven\n\nHot.\n"
+                await link.send_json({"type": "offer", "head": "", "batches": [None]})
+                assert [message.json()["type"] async for message in link][-1] == "ended"
 
 
 async def test_a_wording_is_chosen_with_one_tap(anna):

@@ -51,7 +51,7 @@ export class Attachments {
   }
 
   waiting() {
-    return [...this.field.form.querySelectorAll("[name=kept]")].map((box) => [box.value.replace(/^\w+\//, ""), box]);
+    return [...this.list.parentElement.querySelectorAll("[name=kept]")].map((box) => [box.value.replace(/^\w+\//, ""), box]);
   }
 
   say(words) {

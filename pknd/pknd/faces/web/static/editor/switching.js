@@ -190,12 +190,14 @@ export async function switching(form, attachments, opening) {
     });
   }
 
-  if (together?.isResumed && remembered() === "markdown") {
+  let first = radios.length && remembered() !== "markdown" ? "visual" : "markdown";
+  if (together?.isResumed && first === "markdown") {
     // The kept text is a copy of the shared draft, which may have been published since.
     await choose("visual");
     await entered;
+    if (together.hasMoved()) first = "visual";
   }
-  await choose(radios.length && remembered() !== "markdown" ? "visual" : "markdown");
+  await choose(first);
   // Only a new text takes the caret. A phone's keyboard would cover an old one.
   if (document.activeElement === document.body && !text.value) (title?.value === "" ? title : (attachments.visual ?? text)).focus();
 }

@@ -3,7 +3,7 @@
 import { connect, namesOf, showFaces, watchWriters } from "../workplace/writers.js";
 import { discard } from "./autosave.js";
 import { newId } from "./drafts.js";
-import { action, element } from "./tools.js";
+import { action, element, showState } from "./tools.js";
 
 const SETTLE_MS = 15000; // longer than a takeover
 const RETRY_MS = 1000;
@@ -36,6 +36,7 @@ export class Together {
     this.address = `/items/${this.item}/live`;
     this.notice = form.querySelector("[data-together]");
     this.note = opening === "draft" && live.value ? JSON.parse(live.value) : null;
+    this.firstKey = this.note?.key;
     this.isResumed = this.note?.ahead === false;
     // The text has changes that no shared draft has.
     this.isOwn = opening === "draft" && !this.isResumed;
@@ -77,6 +78,11 @@ export class Together {
     this.session = session;
     this.connect(session, resolve);
     return promise;
+  }
+
+  // Tell whether the kept text came from another draft than the running one. That one may wait for a yes.
+  hasMoved() {
+    return this.session?.draft?.key !== this.firstKey;
   }
 
   connect(session, closed, resumes = false) {
@@ -341,6 +347,7 @@ export class Together {
   async prepare() {
     const { session, attachments } = this;
     this.waiting = () => {};
+    showState("Sending…");
     if (this.others.length) for (const one of attachments.all) if (one.chosen && !this.visual.editor.hasFile(one.file.name)) attachments.insert(one);
     await Promise.all([this.shareFiles(), session.spelled]);
     // The form is sent at the very moment that nothing is pending.
@@ -357,4 +364,3 @@ export class Together {
     setTimeout(() => (session.isSettled || session !== this.session) && this.waiting?.());
   }
 }
-
