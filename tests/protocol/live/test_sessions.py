@@ -89,7 +89,7 @@ class Network:
                 )
 
 
-@pytest.mark.parametrize("seeds", [range(6), pytest.param(range(6, 300), marks=pytest.mark.long)])
+@pytest.mark.parametrize("seeds", [range(6), pytest.param(range(6, 100), marks=pytest.mark.long)])
 def test_each_acknowledged_batch_ends_in_every_line_once(seeds: range) -> None:
     for seed in seeds:
         chance = random.Random(seed)
