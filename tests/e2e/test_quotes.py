@@ -10,7 +10,9 @@ from lxml import html
 
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PAGE_LENGTH, EditRequest
+from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
+from pknd.library.remarks.seen_readers import ReadersChangedError
 from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.restore import restore
 from pknd.storage.home import open_home
@@ -19,7 +21,7 @@ from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode
 from tests.support.inside_node import settle as settle_nodes
 from tests.support.machines import another_machine, join, meet
-from tests.support.page import browser_of
+from tests.support.page import browser_of, published
 from tests.support.released import ReleasedNode
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, change, page, wiki
@@ -162,3 +164,18 @@ def test_the_last_release_sees_a_comment_that_quotes(tmp_path: Path) -> None:
         old.pkn("comment", room, "Both.")
         wait_for("the reply", lambda: len(ann.control.show(item).comments) == 3)
         assert ann.control.show(item).comments[0].resolved
+
+
+async def test_a_quote_is_not_sent_to_readers_whom_its_writer_did_not_expect(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann") as (ann,):
+        library = ann.daemon.library
+        old = await published(ann, TEXT, "private")
+        await library.remarks.comment(old, CommentRequest("Mine.", quote=ROOM))
+        await library.readers.change(old, ReadersRequest(CIRCLE, confirmed=True))
+        await settle()
+        with pytest.raises(ReadersChangedError):
+            await library.remarks.comment(old, CommentRequest("Late.", quote=ROOM, base=(old,)))
+        new = (await library.items.show(old, fetch=False, timeout_s=0)).item
+        said = await library.remarks.comment(new, CommentRequest("Ours.", quote=ROOM, base=(new,)))
+        view = await view_of(ann, new)
+        assert marked(view, said.id) and "Mine." not in view.text_content()

@@ -232,7 +232,7 @@ def _write_comment(body: Comment) -> dict[str, Value]:
         base=[CidLink(cid) for cid in body.base] or None,
         patch=body.patch,
         mark=body.mark,
-        quote=body.quote and _write_quote(body.quote),
+        quote=None if body.quote is None else _write_quote(body.quote),
     )
 
 
