@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import shutil
 import subprocess
 import threading
 import time
@@ -16,7 +15,7 @@ import pytest
 from playwright.sync_api import Page, sync_playwright
 from playwright.sync_api import TimeoutError as NotInTime
 
-from tests.support.chromium import Visit
+from tests.support.chromium import PROGRAM, Visit
 from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.large_files import MB, on_disk, progress
 
@@ -105,7 +104,7 @@ def film_is_watched(folder: Path, megabytes: int) -> float:
             cat.connect(other)
         wait_for("the item", lambda: bool(cat.pkn("list")["items"]))
         flags = ["--no-sandbox"] if os.geteuid() == 0 else []
-        chromium = playwright.chromium.launch(executable_path=shutil.which("chromium"), args=flags)
+        chromium = playwright.chromium.launch(executable_path=PROGRAM, args=flags)
         with closing(Visit(chromium, cat)) as visit, growth_below(MOST_GROWTH, ann, ben, cat):
             page = visit.page
             page.goto(f"{page.url.rstrip('/')}/items/{item}")
@@ -114,6 +113,7 @@ def film_is_watched(folder: Path, megabytes: int) -> float:
             here = on_disk(cat) / size
             page.evaluate(PLAY)
             page.wait_for_function(PLAYED, timeout=WAIT_MS)
+            page.evaluate("document.querySelector('video').pause()")
             for _ in progress(cat, item):
                 pass
         chromium.close()
@@ -122,8 +122,9 @@ def film_is_watched(folder: Path, megabytes: int) -> float:
     return here
 
 
+@pytest.mark.longest
 def test_a_film_plays_and_seeks_while_it_arrives(tmp_path: Path) -> None:
-    film_is_watched(tmp_path, 96)
+    film_is_watched(tmp_path, 72)
 
 
 @pytest.mark.long

@@ -14,6 +14,8 @@ from pkn_protocol.control.summaries import ITEMS, ListFilter
 from tests.support.harness import Node, running, trust_each_other, wait_for
 
 OF_ADA = ["Orchard", "Tin"]
+LOG = "".join(f"line {number} of the log\n{'.' * 600}\n" for number in range(2000))
+"""More than a block, with few words to index."""
 STRANGER = "legal winner thank year wave sausage worth useful " * 2 + (
     "legal winner thank year wave sausage worth title"
 )
@@ -92,7 +94,7 @@ def test_a_backup_brings_everything_back_and_friends_what_is_newer(
 ) -> None:
     ada, ben = two
     backup, log_book = tmp_path / "ada.backup", tmp_path / "log.txt"
-    log_book.write_text("".join(f"line {number} of the log\n" for number in range(60_000)))
+    log_book.write_text(LOG)
     [published] = [ada.pkn("publish", str(log_book), "--to", "private")]
     words = ada.pkn("identity", "recovery-words")["words"]
     ada.pkn("identity", "recovery-words", "--confirm")
@@ -132,7 +134,7 @@ def test_friends_give_back_a_lost_database_and_files_go_on_with_their_items(
         "one/copy.md": "# Copy\n\nThe same twice.\n",
         "two/copy.md": "# Copy\n\nThe same twice.\n",
         "empty.md": "",
-        "log.txt": "".join(f"line {number} of the log\n" for number in range(60_000)),
+        "log.txt": LOG,
     }
     for name, text in notes.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)

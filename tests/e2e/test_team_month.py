@@ -30,6 +30,7 @@ FROM_WORD = (
 PASSWORD = "plum-4711"
 
 
+@pytest.mark.longest
 def test_a_team_keeps_its_handbook(chromium: Browser, tmp_path: Path) -> None:
     nodes = [InsideNode(name, tmp_path) for name in ("Anna", "Bruno", "Chiara")]
     with running(*nodes):

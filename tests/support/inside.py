@@ -59,7 +59,8 @@ class Inside:
         self.daemon = Daemon(self.env, config, home, stop)
         task = asyncio.create_task(self.daemon.run())
         try:
-            await until("the daemon to answer", lambda: home.socket.exists() or task.done())
+            socket = home.socket
+            await until("the daemon to answer", lambda: socket.exists() or task.done())
             if task.done():
                 task.result()
             yield self.daemon
@@ -88,11 +89,12 @@ async def until_so(what: str, asked: Callable[[], Awaitable[object]], expected: 
 
     Only for a state midway, a real process or an event of the file system. Otherwise settle, then assert.
     """
-    deadline = time.monotonic() + DEADLINE_SECONDS
+    began = time.monotonic()
     while (answer := await _answer(asked)) != expected:
-        if time.monotonic() > deadline:
+        if time.monotonic() > began + DEADLINE_SECONDS:
             raise AssertionError(f"waited {DEADLINE_SECONDS:.0f} s in vain for {what}: {answer!r}")
-        await asyncio.sleep(0.005)
+        # Asking takes processor time from what is awaited, so the pauses grow.
+        await asyncio.sleep(min(0.005 + (time.monotonic() - began) / 10, 0.05))
 
 
 async def _answer(asked: Callable[[], Awaitable[object]]) -> object:

@@ -32,7 +32,9 @@ HORIZON_SECONDS = 3.0
 """Longer than the pauses in which a daemon gathers work, and shorter than its timeouts."""
 DEADLINE_SECONDS = 60.0
 _LOOK_SECONDS = 0.002
-"""Between two looks at work that may end without a word to the loop."""
+"""Between two looks at bytes on their way, which arrive without a word to the loop."""
+_RARE_LOOK_SECONDS = 0.05
+"""Between two looks at threads. They wake the loop as their work ends, but a cancelled job does not."""
 _DELIVERY_SECONDS = 0 if sys.platform == "linux" else 0.01
 """Only Linux tells what is on its way between sockets. Elsewhere silence has to do."""
 _STANDING_THREADS = frozenset({"pkn-write", "pkn-watchdog", "folder events"})
@@ -43,6 +45,7 @@ _work: dict[object, threading.Thread | None] = {}
 """What is under way, and the thread that has it."""
 _pauses: dict[_Writes, float] = {}
 """Writers without work, and when they begin to erase and tidy."""
+_waiting_for_work: set[SettlingLoop] = set()
 
 
 async def settle(seconds: float = HORIZON_SECONDS) -> None:
@@ -73,6 +76,7 @@ class SettlingLoop(asyncio.SelectorEventLoop):
 
     _ready: Any
     _selector: Any
+    _write_to_self: Callable[[], None]
 
     def __init__(self) -> None:
         self.skipped = 0.0
@@ -108,12 +112,18 @@ class SettlingLoop(asyncio.SelectorEventLoop):
         next_timer = math.inf if timeout is None else timeout
         with _lock:
             # In this order: work tells the loop of its result before it ends.
-            if not _under_way() and not self._sending():
+            if is_working := bool(_under_way()):
+                _waiting_for_work.add(self)
+            elif not self._sending():
                 events = self._wait(_DELIVERY_SECONDS)
                 if not events and not self._ready:
                     self._rest(next_timer, waiters)
                 return events
-        return self._wait(min(next_timer, _LOOK_SECONDS))
+        try:
+            return self._wait(min(next_timer, _RARE_LOOK_SECONDS if is_working else _LOOK_SECONDS))
+        finally:
+            with _lock:
+                _waiting_for_work.discard(self)
 
     def _rest(self, next_timer: float, waiters: list[_Waiter]) -> None:
         now = time.monotonic()
@@ -192,6 +202,8 @@ def _begin(work: object, thread: threading.Thread | None) -> None:
 def _end(work: object) -> None:
     with _lock:
         _work.pop(work, None)
+        while _waiting_for_work and not _work:
+            _waiting_for_work.pop()._write_to_self()
 
 
 _PAUSE_IS_OVER = object()
