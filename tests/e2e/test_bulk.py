@@ -16,6 +16,7 @@ from tests.support.large_files import (
     digest_of,
     large_file,
     on_disk,
+    progress,
     until_some_came,
 )
 
@@ -45,6 +46,9 @@ def test_a_receiver_that_was_killed_fetches_only_what_is_missing(
         assert SLACK < kept < megabytes * MB
         ben.start()
         ben.connect(ann)
+        # On busy cores a gigabyte takes longer than a command may.
+        for _ in progress(ben, item):
+            pass
         ben.pkn("get", item, "-o", str(tmp_path / "got"))
         assert digest_of(tmp_path / "got") == digest_of(path)
         assert received(ben) < megabytes * MB * FRAMED - kept + SLACK
