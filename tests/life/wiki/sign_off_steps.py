@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
+
 from tests.life.wiki.checks import meet
 from tests.life.wiki.steps import need, note_rewrite, refusable
-from tests.life.wiki.team import CIRCLE, Team, ask, is_released, show
+from tests.life.wiki.team import CIRCLE, NothingToDo, Team, ask, is_released, show
 from tests.support.harness import Node
 
 _GONE = ("conflict", "no-such-item", "retracted")
@@ -49,6 +51,8 @@ def approve(team: Team, at: Node) -> None:
 
 def export_record(team: Team, at: Node) -> None:
     """Compare the record with the inboxes. Then a stranger checks the export, whole and with a change."""
+    with suppress(NothingToDo):
+        sign(team, at)
     meet(team)
     admin = team.admin
     page = team.one_of(one for one in team.pages if one.signatures and one.deleted_by is None)

@@ -67,3 +67,12 @@ def test_a_long_life_of_a_wiki(tmp_path: Path, seed: int) -> None:
     live(
         tmp_path, seed, list(Counter(STEPS | LONG_STEPS).elements()) * LONG_ROUNDS, with_release=seed % 2 == 0
     )
+
+
+@pytest.mark.long
+@pytest.mark.needs("release")
+@pytest.mark.parametrize("seed", LONG_SEEDS[:2])
+def test_a_life_of_watching_signing_and_writing_together(tmp_path: Path, seed: int) -> None:
+    """Half of the steps are of these, so that they meet each other."""
+    steps = [*STEPS, *LONG_STEPS, *Counter(LONG_STEPS).elements()]
+    live(tmp_path, seed, steps, with_release=seed % 2 == 0)
