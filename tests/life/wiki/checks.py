@@ -82,7 +82,9 @@ def _misplaced_quotes(team: Team):
             # An erasure takes a comment along whose quote stands beside the erased words.
             if (quote := quotes.get(thread.id)) is None or seen["text"] is None:
                 continue
-            if (quote["state"] == "present") != (thread.word in seen["text"]):
+            # One word between new lines may count as gone, but it must not stand on another.
+            is_there = thread.word in seen["text"]
+            if quote["state"] == ("changed" if is_there else "present"):
                 yield f"the quote of {thread.word} is {quote['state']} in {seen['text']}"
 
 
