@@ -50,6 +50,7 @@ def take(world: World, step: Step) -> bool:
     return False
 
 
+@pytest.mark.longest
 def test_a_short_life(tmp_path: Path) -> None:
     assert live(tmp_path, seed=2889, steps=list(STEPS)) == set(STEPS), "choose a seed that takes every step"
 

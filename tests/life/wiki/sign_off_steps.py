@@ -71,6 +71,7 @@ def export_record(team: Team, at: Node) -> None:
     proof = admin.control.get(f"/v1/items/{page.id}/sign-offs/proof", (("version", " ".join(versions)),))
     file, stranger = team.folder / "signatures.jsonl", Node("Auditor", team.folder)
     file.write_bytes(content := proof["content"].encode())
+    team.tell(stranger, f"checks the signature of {name}")
     marks = stranger.pkn("verify", str(file))["marks"]
     assert key in {one["key"] for one in marks if one["mark"] == "read"}, (name, marks)
     at_byte = team.chance.randrange(len(content))

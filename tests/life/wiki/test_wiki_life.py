@@ -56,6 +56,7 @@ def live(folder: Path, seed: int, steps, *, with_release: bool) -> None:
         check_secrecy(team)
 
 
+@pytest.mark.longest
 def test_a_short_life_of_a_wiki(tmp_path: Path) -> None:
     live(tmp_path, 1, list(STEPS), with_release=False)
 
