@@ -34,6 +34,7 @@ class ReadingProcess:
             environment={**os.environ, "OPENBLAS_NUM_THREADS": "1"},
         )
         self._has_core = (cores or system.usable_cores()) > 1
+        self._is_stopping = False
 
     def is_worth(self, batch: Sequence[Unread]) -> bool:
         """Tell whether a batch is full of texts, so that more are likely to wait."""
@@ -46,13 +47,17 @@ class ReadingProcess:
         try:
             replies = pickle.loads(self._worker.ask(pickle.dumps(batch)))  # noqa: S301 - from our own process
         except WorkerFailed as error:
+            if self._is_stopping:
+                return []
             if not self._worker.closed:
                 log.event("index.process_lost", LogLevel.WARNING, why=str(error))
-                self.close()
+                self._worker.close()
             return changes_of(batch)
         return [Change(one, *reply) for one, reply in zip(batch, replies, strict=True)]
 
     def close(self) -> None:
+        """End the process. A batch in progress stays unread, so that the daemon stops at once."""
+        self._is_stopping = True
         self._worker.close()
 
 
