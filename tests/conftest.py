@@ -160,7 +160,7 @@ def _quick_starts(pytestconfig: pytest.Config, tmp_path_factory: pytest.TempPath
 
 @pytest.fixture
 def no_forks(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Start new interpreters, for a test about a process's parent, its command line or what it loads."""
+    """Start new interpreters, for a test about a process's parent, inherited limits or what it loads."""
     monkeypatch.setattr(ForkingPopen, "requests", None)
 
 

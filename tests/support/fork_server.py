@@ -63,7 +63,7 @@ def _serve(requests: socket.socket) -> list[int]:
     signal.signal(signal.SIGCHLD, lambda *_: None)
     signal.set_wakeup_fd(waking)
     while True:
-        if ended in select.select([requests, ended], [], [])[0]:
+        if ended in select.select([requests.fileno(), ended], [], [])[0]:
             os.read(ended, 4096)
             _report_ends(channels)
             continue
