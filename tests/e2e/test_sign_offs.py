@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import csv
+import re
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -62,7 +63,7 @@ Team = tuple[InsideNode, InsideNode, InsideNode, str]
 
 
 def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
-    team: Team, tmp_path: Path
+    team: Team, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     anna, bruno, chiara, item = team
     anna.publish("# Salaries\n\nqqother.\n", *AS_PAGE)
@@ -73,6 +74,7 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     assert "unchanged" in do(bruno, "comment", item, "--please-read")
     for _ in range(2):
         assert f"Bruno asks you to read Safety rules by {DAY}: New masks." in do(chiara, "news")
+    assert "to read 1 request" in do(chiara, "status")
     assert "@1 --read" in do(chiara, "show", item)
     assert "signed as read: version 1" in do(chiara, "comment", item, "--read")
     assert waiting(chiara) == [] and "unchanged" in do(chiara, "comment", item, "--read")
@@ -102,7 +104,10 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     assert not {"hood", "qqother"} & set(file.read_text("utf-8").replace(".", " ").split())
     auditor = InsideNode("Auditor", tmp_path / "elsewhere")
     checked = do(auditor, "verify", str(file))
-    assert "Chiara read it" in checked and "Anna approved" in checked and "intact" in checked
+    assert re.search(
+        r"read it \S+ \S+ did:\S+ Chiara approved \S+ \S+ did:\S+ Anna The file is intact", checked
+    )
+    assert "Only the exporter vouches" in auditor.run("verify", str(file)).stdout
     assert auditor.run("verify", str(file), "--text").stdout == RULES and not auditor.home.exists()
     file.write_bytes(file.read_bytes().replace(b'"Chiara"', b'"Dario"'))
     failed = auditor.run("verify", str(file))
@@ -118,7 +123,9 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
         ("Chiara", "signed", "version 1"),
         ("Anna", "approved", "version 1"),
     ]
-    assert rows[0]["Page"] == "'=1+1;'=2 \"Grüße\""
+    assert [one["Page"] for one in rows[:2]] == ["Safety rules", "'=1+1;'=2 \"Grüße\""]
+    monkeypatch.setattr("pkn_cli.commands.history.can_ask", lambda: True)
+    assert "can no longer be proven" in anna.run("history", item, "--drop-old", text="n\n").stderr
 
     # Asking again begins anew. The trash rests a request, and erasure ends it.
     do(bruno, "comment", item, "--please-read")
@@ -137,6 +144,7 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     assert "erased words of yours" not in do(chiara, "news")
 
 
+@pytest.mark.long
 def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path: Path) -> None:
     anna, bruno, chiara, item = team
     do(anna, "circle", "role", "aero", "Bruno", "admin", "--yes")
@@ -173,6 +181,7 @@ def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path
         do(anna, "circle", "add", "aero", "Elif", "--no-past")
         assert (waiting(dario), waiting(elif_)) == (["Safety rules"], [])
         assert "Elif joined without the past" in do(anna, "news")
+        assert "approved versions 3 and 4" in do(anna, "comment", item, "--approve")
         assert "--remind --share" in do(anna, "comment", item, "--remind") and not elif_.titles("gloves")
         do(anna, "comment", item, "--remind", "--share")
         assert waiting(elif_) == ["Safety rules"] and "gate" in elif_.pkn("show", item)["text"]

@@ -38,6 +38,14 @@ def test_requests_follow_from_the_records_in_any_order(vector: dict[str, Any]) -
         ]
 
 
+def test_a_member_who_poses_as_the_asker_ends_no_request_for_a_newcomer() -> None:
+    case = next(one for one in VECTORS["histories"] if one["name"] == "a member ends its repeat")
+    posing = next(one for one in VECTORS["histories"] if one["name"] == "a member repeats it")["blocks"][1]
+    marks = [sign_off_of(decode_record(bytes.fromhex(one))) for one in (posing, *case["blocks"])]
+    found = requests_among(filter(None, marks), lambda record: did_key(record.author) == case["admin"])
+    assert [one.newest.due for one in found if one.ended is None] == ["2025-12-08"]
+
+
 @pytest.mark.parametrize("vector", VECTORS["files"][1:], ids=lambda one: one["name"])
 def test_a_false_file_fails_at_its_line(vector: dict[str, Any]) -> None:
     with pytest.raises(BadProof) as error:
@@ -46,16 +54,16 @@ def test_a_false_file_fails_at_its_line(vector: dict[str, Any]) -> None:
 
 
 @pytest.mark.parametrize(
-    "flips",
-    [[1], pytest.param([1 << bit for bit in range(8)], marks=pytest.mark.long)],
-    ids=["one bit", "each bit"],
+    ("flips", "step"),
+    [([1], 11), pytest.param([1 << bit for bit in range(8)], 1, marks=pytest.mark.long)],
+    ids=["some bytes", "each bit"],
 )
-def test_every_changed_byte_fails_the_check_and_is_placed(flips: list[int]) -> None:
+def test_every_changed_byte_fails_the_check_and_is_placed(flips: list[int], step: int) -> None:
     proven = check_proof(VALID)
     assert proven.contents == (sign_offs.TEXT,)
     assert [(one.signer, one.name) for one in proven.file.marks] == [("Bruno", "Bruno Costa")]
     seal = VALID.count(b"\n") - 1
-    for at, byte in enumerate(VALID):
+    for at, byte in list(enumerate(VALID))[::step]:
         line = VALID.count(b"\n", 0, at) + 1
         for other in (*(bytes([byte ^ flip]) for flip in flips), b""):
             with pytest.raises(BadProof) as error:

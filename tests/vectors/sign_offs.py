@@ -73,12 +73,16 @@ def _histories() -> list[dict[str, object]]:
         case("the asker ends it", [asked, _mark("Bruno", 4, REQUEST_ENDED, **of)], day, ended=True),
         case("an admin ends it", [asked, _mark("Anna", 4, REQUEST_ENDED, **of)], day, ended=True),
         case("a member ends it", [asked, _mark("Chiara", 4, REQUEST_ENDED, **forged)], day),
+        case("a member ends its repeat", [repeat, _mark("Chiara", 4, REQUEST_ENDED, **forged)], "2025-12-08"),
     ]
 
 
-def _file(text: bytes = TEXT, on: Record = PAGE, devices: tuple[str, ...] = ("Anna", "Bruno")) -> str:
+def _file(
+    text: bytes = TEXT, on: Record = PAGE, devices: tuple[str, ...] = ("Anna", "Bruno"), **added: str
+) -> str:
     marks, names = [_mark("Bruno", 2, READ, on)], {_id("Bruno"): "Bruno Costa"}
     lines = proof_lines([(PAGE, text)], marks, [_device(one) for one in devices], names)
+    lines[1] |= added
     return sealed_proof(lines, exporter=_id("Anna"), name="Anna", key=_key("Anna's desk"), time=TIME).decode()
 
 
@@ -92,6 +96,7 @@ def files() -> dict[str, list[dict[str, object]]]:
         ("a signature taken out", "".join(one for one in valid.splitlines(True) if '"mark"' not in one), 3),
         ("the exporter seals another text", _file(TEXT.replace(b"mask", b"hood")), 2),
         ("the exporter seals a signature on another version", _file(on=later), 3),
+        ("the exporter adds a title", _file(title="Salaries"), 2),
         ("the signer's device is missing", _file(devices=("Anna",)), 3),
     ]
     return {

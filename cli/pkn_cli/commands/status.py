@@ -64,6 +64,7 @@ def status(app: App, review: bool, yes: bool) -> None:
                 f"by {count(about.authors, 'person', 'people')}",
             ),
             ("news", f"{count(about.news, 'item')}: {app.typed('news')}" if about.news else ""),
+            ("to read", f"{count(about.to_read, 'request')}: {app.typed('news')}" if about.to_read else ""),
             (
                 "disk",
                 f"{size(about.own_bytes)} of yours, {size(about.held_bytes)} for others "

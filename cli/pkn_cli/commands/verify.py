@@ -81,7 +81,7 @@ def _is_file_of_signatures(typed: str) -> bool:
     with Path(typed).open("rb") as file:
         start = file.read(_START_BYTES)
     # Either sign is enough, so a changed byte hides neither.
-    return typed.endswith(".jsonl") or b"pkn signatures" in start or b'{"version": "' in start
+    return typed.endswith(".jsonl") or b"pkn signatures" in start or b'}\n{"version": "' in start
 
 
 def _verify_file(app: App, path: str, *, text: bool) -> None:
@@ -107,18 +107,19 @@ def _verify_file(app: App, path: str, *, text: bool) -> None:
         app.note("These versions were written at the same time. The signers saw them merged into one text.")
     if text:
         return
-    rows = [[_signer(one), _ACTS.get(one.mark, "asked"), moment(one.time), one.key] for one in found.marks]
-    print_table(["name", "has", "when", "key"], rows, flexible=3)
+    rows = [[_ACTS.get(one.mark, "asked"), moment(one.time), one.key, _signer(one)] for one in found.marks]
+    # The name comes last, so that it cannot pose as the other columns.
+    print_table(["act", "when, as claimed", "key", "name"], rows, flexible=3)
     signatures = count(sum(one.mark in _ACTS for one in found.marks), "signature")
     exporter = f"{harmless(found.exporter_name)} ({found.exporter})"
     app.advise(f"The file is intact, with {signatures}. {exporter} exported it, {moment(found.exported)}.")
-    app.note(f"{CLAIMED_TIMES} {CHECK_PROVES}")
+    app.advise(f"{CLAIMED_TIMES} {CHECK_PROVES}")
 
 
 def _signer(one: CheckedMark) -> str:
-    """Show the name in a signature, and the circle's name for its key if that is another."""
-    is_same = one.name in ("", one.signer)
-    return harmless(one.signer if is_same else f"{one.name} (signed as '{one.signer}')")
+    """Show the name in a signature, which is proven, and the exporter's name for its key if that differs."""
+    signer, name = (" ".join(harmless(said).split()) for said in (one.signer, one.name))
+    return signer if name in ("", signer) else f"{signer or 'no name'} (the exporter says: {name})"
 
 
 def _problem(bad: BadThing) -> str:

@@ -10,6 +10,7 @@ from pkn_protocol.records.ids import did_key
 from pknd.base.version import VERSION
 from pknd.faces.review import old_trust
 from pknd.library.search.meaning.service import Meaning
+from pknd.library.sign_offs.service import SignOffs
 from pknd.network.channel.network import Network
 from pknd.network.peers.clocks import Clocks
 from pknd.network.peers.service import PeerDirectory, fetching_of
@@ -45,6 +46,7 @@ class StatusReport:
         clocks: Clocks,
         backups: NightlyBackups,
         meaning: Meaning,
+        sign_offs: SignOffs,
     ) -> None:
         self._env = env
         self._config = config
@@ -57,6 +59,7 @@ class StatusReport:
         self._clocks = clocks
         self._backups = backups
         self._meaning = meaning
+        self._sign_offs = sign_offs
         self._since = env.monotonic()
         self._checks: list[tuple[Check, bool]] = [(backups.alerts, False), (self._disputes, False)]
 
@@ -84,6 +87,7 @@ class StatusReport:
         held, used, news = await self._env.store.read(
             lambda db: (counts(db), usage(db, me), count_unseen(db, now=now))
         )
+        asked = () if self._env.store.is_damaged else (await self._sign_offs.to_read()).requests
         return Status(
             id=did_key(me),
             name=self._people.view.names.get(me, ""),
@@ -114,4 +118,5 @@ class StatusReport:
             alerts=await self.alerts(),
             old_trust=self.old_trust(),
             meaning=await self._meaning.state(),
+            to_read=sum(one.waits for one in asked),
         )

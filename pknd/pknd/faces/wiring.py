@@ -42,6 +42,7 @@ class FacesWing:
             network.clocks,
             storage.backups,
             library.meaning,
+            library.sign_offs,
         )
         report.add_check(library.editing.old_versions.alerts, slow=True)
         report.add_check(lambda: library.media.alerts(env.keys.author), slow=True)

@@ -403,7 +403,7 @@ class Items:
                 detail,
                 related=self._similar(db, held) if related else (),
                 sign_offs=standing_of(
-                    db, view, held.record.item_id, joined.ids if joined else [held.record.id]
+                    db, files, view, held.record.item_id, joined.ids if joined else [held.record.id]
                 ),
                 source_file=None if path is None else shown_path(path),
             )

@@ -15,14 +15,15 @@ SIGNED, WAITING, SHUT_OUT = "signed", "waiting", "shut-out"
 CLAIMED_TIMES = "Each time is its signer's claim: it comes from the clock of their own machine."
 TABLE_REVEALS = "The table shows the title, and each asked member's name and key, and when they signed."
 FILE_REVEALS = (
-    "The file shows this version's text, title, tags, folder and author, the team's name and its founder's "
-    "key, each request with its note, and each signer's name, key, machine name and time. It has no key of "
-    "the team, no other version or page, and no picture or file that the text embeds."
+    "The file shows this version's text, title, tags, folder, file name and writers, and hashes of its "
+    "earlier titles; the team's name and its founder's key; each request with its note and the people in it; "
+    "each signature with its time; and the name, key and machine name of each signer, asker, the author and "
+    "you. It has no key of the team, no other version or page, and no picture or file that the text embeds."
 )
 CHECK_PROVES = (
     "The check proves that these keys signed this text under these names. Only the exporter vouches that "
-    "each key is that member's, that an approver was an admin, and that no signature is left out. So compare "
-    "the exporter's key with one that you got from them in another way."
+    "each key is that member's, that an approver was an admin, and that no signature is left out or was "
+    "taken back. So compare the exporter's key with one that you got from them in another way."
 )
 
 
@@ -90,6 +91,7 @@ class Standing:
 
     `requests` are the open ones. `own` is the user's signature or confirmation, and `approval` an admin's:
     that of the shown text, or else the newest. `has_record`: `sign_offs.RECORD` has something for the user.
+    `is_on_record`: it may have signatures, which dropped versions would leave without proof.
     """
 
     requests: tuple[ReadRequest, ...] = ()
@@ -98,12 +100,7 @@ class Standing:
     may_ask: bool = False
     may_approve: bool = False
     has_record: bool = False
-
-    @property
-    def is_on_record(self) -> bool:
-        """Whether the user knows of signatures, which dropped versions would leave without proof."""
-        is_signed = self.own is not None and self.own.mark == READ
-        return bool(self.requests or self.approval or self.has_record or is_signed)
+    is_on_record: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -223,7 +220,7 @@ class ChangesSince:
 
 @dataclass(frozen=True, slots=True)
 class ProofRequest:
-    """`version` is the id of a version, or several with spaces. By default, the last text that was signed."""
+    """`version` is the id of a version, or several with spaces. By default, the latest with signatures."""
 
     version: str | None = None
 

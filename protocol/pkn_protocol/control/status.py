@@ -106,6 +106,8 @@ class Status:
     alerts: tuple[Alert, ...] = ()
     old_trust: str | None = None
     meaning: MeaningState | None = None
+    to_read: int = 0
+    """The number of requests to read that wait for the user."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -123,10 +123,14 @@ def age(one: SignOff) -> tuple[int, Cid]:
 
 def requests_among(marks: Iterable[SignOff], has_admin_right: Callable[[Record], bool]) -> list[Request]:
     """Find the requests on one item, newest first."""
-    named: dict[Cid, list[SignOff]] = {}
+    named: dict[tuple[Cid, AuthorId], list[SignOff]] = {}
+    askers: dict[Cid, AuthorId] = {}
     for one in sorted(marks, key=lambda one: (not one.is_first, age(one))):
         if one.mark in (PLEASE_READ, REQUEST_ENDED) and (not one.needs_admin or has_admin_right(one.record)):
-            named.setdefault(one.request, []).append(one)
+            if one.is_first:
+                askers[one.request] = one.asker
+            # Without the first record, a member who claims to be the asker must not take the request over.
+            named.setdefault((one.request, askers.get(one.request, one.asker)), []).append(one)
     found = []
     for group in named.values():
         first = next((one for one in group if one.mark == PLEASE_READ), None)

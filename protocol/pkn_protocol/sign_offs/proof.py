@@ -32,6 +32,7 @@ MOST_FILE_BYTES = 8 * MOST_CONTENT_BYTES
 _DOMAIN = b"pkn signatures v1\n"
 _DIGEST_BYTES = 32
 _LINES = {"format": "the heading", "version": "the text or its version", "device": "the key of a machine"}
+_KEYS = ({"version"}, {"version", "text"}, {"version", "content"}, {"mark", "name"}, {"device"})
 _NAME_CHARS = 60
 
 
@@ -87,7 +88,7 @@ def check_proof(data: bytes) -> Proven:
     body: list[dict[str, Any]] = []
     for number, line in enumerate(lines[:-2], 1):
         with _at(number):
-            body.append(dict(json.loads(line)))
+            body.append(dict(json.loads(line, object_pairs_hook=_once)))
     if not body or body[0] != {"format": FORMAT}:
         raise BadProof(1, f"the format is not {FORMAT!r}; a newer pkn may know it")
     records = _records(body)
@@ -157,6 +158,13 @@ def _checked_seal(lines: Sequence[bytes]) -> _Seal:
     return seal
 
 
+def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    """Refuse a key that stands twice. A person who reads the file could believe the unchecked value."""
+    if len(fields := dict(pairs)) < len(pairs):
+        raise ValueError
+    return fields
+
+
 def _called(line: bytes) -> str:
     try:
         fields = dict(json.loads(line))
@@ -176,7 +184,8 @@ def _records(body: Sequence[Mapping[str, Any]]) -> dict[int, Record]:
             [key] = fields.keys() & {"version", "mark", "device"}
             found[number] = record = decode_record(_bytes(fields[key]))
             verify_record(record)
-            if not record.understood or (key == "device") != isinstance(record.body, Device):
+            is_fitting = set(fields) in _KEYS and (key == "device") == isinstance(record.body, Device)
+            if not (is_fitting and record.understood):
                 raise ValueError
         if record.id in ids:
             raise BadProof(number, "the record stands in the file twice")
@@ -193,7 +202,7 @@ def _checked_version(number: int, version: Record, fields: Mapping[str, Any]) ->
     else:
         leaves = [ManifestEntry(raw_cid(one), len(one)) for one in cut(content, key=item.payload.key)]
         fits = (len(content), build_tree(leaves)[0]) == (item.payload.size, item.payload.cid)
-    if not fits or {"text", "content"} <= fields.keys():
+    if not fits:
         raise BadProof(number, "the text is not the one that its author signed")
     digest, author = sha256(content).hexdigest(), did_key(version.author)
     return CheckedVersion(

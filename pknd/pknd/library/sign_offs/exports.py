@@ -6,6 +6,7 @@ import csv
 import io
 import re
 from datetime import UTC, datetime, timedelta
+from functools import cache
 from unicodedata import category
 
 from pkn_protocol.amounts import count, size
@@ -17,16 +18,17 @@ from pkn_protocol.control.sign_offs import (
     TABLE_REVEALS,
     Exported,
     Signature,
+    SignedText,
     SignOffRecord,
 )
-from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.sign_offs.marks import age
 from pkn_protocol.sign_offs.proof import MOST_CONTENT_BYTES, SUFFIX, proof_lines, sealed_proof
 from pknd.base.errors import DomainError
 from pknd.library.sign_offs.ledger import Ledger
-from pknd.library.versions.item_text import held_versions
+from pknd.library.versions.item_text import held_versions, wording_for
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_whole
@@ -46,18 +48,25 @@ def table_of(record: SignOffRecord, ledger: Ledger) -> Exported:
     people = [*(one.record.author for one in ledger.approvals), *(one.first.asker for one in ledger.requests)]
     names |= {ledger.person(one).author: ledger.public_name(one) for one in people}
     asked = ("", "") if request is None else (_as_text(names[request.asker.author]), request.due or "")
-    about = (_as_text(record.title), _as_text(record.circle), *asked)
+    about = (_as_text(record.circle), *asked)
+
+    @cache
+    def title(text: SignedText) -> str:
+        """Name a text as its signers saw it, since any writer can rename the page."""
+        held = held_versions(ledger.db, list(map(parse_cid, text.versions))) if text.numbers else []
+        return _as_text(wording_for(ledger.db, held).title)
 
     def row(key: str, state: str, signed: Signature | None) -> tuple[str, ...]:
         name = _as_text(names[key])
         if signed is None:
-            return (name, state, "", "", "", *about, key, "", "")
+            return (name, state, "", "", "", _as_text(record.title), *about, key, "", "")
         times = _utc(signed.time), _utc(signed.received)
         return (
             name,
             state,
             *times,
             signed.text.words,
+            title(signed.text),
             *about,
             key,
             " ".join(signed.text.versions),
@@ -81,7 +90,10 @@ def _as_text(name: str) -> str:
     name = "".join(" " if category(char) in ("Cc", "Zl", "Zp") else char for char in name).strip()
     # A spreadsheet that parts cells at semicolons begins a new one after each.
     name = re.sub(r";(?=[\s\"]*[=+@-])", ";'", name)
-    is_text = not name or (name[0].isalpha() and name.upper() not in ("TRUE", "FALSE"))
+    # A word before numbers may be a month, in any language.
+    is_text = not name or (
+        name[0].isalpha() and not re.fullmatch(r"(?i)true|false|[^\W\d]+\W*\d[\W\d]*", name)
+    )
     return name if is_text else f"'{name}"
 
 
@@ -95,13 +107,14 @@ def _file_name(title: str, ending: str) -> str:
 
 
 def signed_versions(ledger: Ledger, named: set[str]) -> list[Held]:
-    """Find the versions of the signed text that the user means. By default, the last that was signed."""
+    """Find the versions of the signed text that the user means. By default, the latest with signatures."""
     ledger.check_may_see()
     bases = [set(one.base) for one in sorted(ledger.marks(READ) + ledger.approvals, key=age, reverse=True)]
     fitting = [one for one in bases if named <= set(map(cid_text, one))]
     if not fitting:
         raise DomainError(ErrorCode.CONFLICT, f"nobody has signed {'this version' if named else 'it yet'}")
-    base = min(fitting, key=len) if named else fitting[0]
+    latest = max(fitting, key=lambda one: max(ledger.text(one).numbers, default=0))
+    base = min(fitting, key=len) if named else latest
     held = [one for one in held_versions(ledger.db, sorted(base)) if one.record.item_id == ledger.state.item]
     if len(held) < len(base) or not all(one.record.is_item for one in held):
         raise DomainError(

@@ -27,13 +27,14 @@ from pkn_protocol.control.sign_offs import (
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.control.verdicts import STILL_TRUE
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
-from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.sign_offs.marks import Request, SignOff, age, requests_among, sign_off_of
 from pkn_protocol.teams.team import readers_of
 from pknd.base.errors import DomainError
 from pknd.library.remarks.verdicts import origins_of
-from pknd.library.versions.item_text import held_versions
+from pknd.library.versions.item_text import held_versions, text_of
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.sign_offs import asked_items, marked
@@ -45,9 +46,14 @@ class Ledger:
     """Reader of one item's sign-offs within one transaction. `shown` are the versions that the user sees."""
 
     def __init__(
-        self, db: sqlite3.Connection, view: PeopleView, item: Cid, shown: Collection[Cid] = ()
+        self,
+        db: sqlite3.Connection,
+        files: BlockFiles,
+        view: PeopleView,
+        item: Cid,
+        shown: Collection[Cid] = (),
     ) -> None:
-        self.db, self.view = db, view
+        self.db, self.view, self._files = db, view, files
         self.state = state = state_of(db, item)
         self.circle = view.circles.get(state.circle or "")
         self.members = view.members(state.circle or "")
@@ -155,9 +161,26 @@ class Ledger:
             self._texts[key] = SignedText(
                 tuple(map(cid_text, sorted(key))),
                 tuple(numbers) if len(held) == len(key) and all(numbers) else (),
-                key == set(self._shown) or origins_of(self.db, key) == origins_of(self.db, self._shown),
+                key == set(self._shown) or self._is_restated(key),
             )
         return self._texts[key]
+
+    def _is_restated(self, base: Collection[Cid]) -> bool:
+        """Tell whether only joins and moves lie between some versions and the shown ones."""
+        if origins_of(self.db, base) != origins_of(self.db, self._shown):
+            return False
+        # Any writer can call a version a join, so the words are compared.
+        words = self._words(base)
+        return words is not None and words == self._words(self._shown)
+
+    def _words(self, versions: Collection[Cid]) -> object:
+        held = held_versions(self.db, versions)
+        bodies = [one.record.body for one in held if isinstance(one.record.body, Item)]
+        if not bodies or len(bodies) < len(versions):
+            return None
+        if (text := text_of(self.db, self._files, held)) is not None:
+            return text.title, text.media_type, text.text, bodies[0].url
+        return None if bodies[1:] else (bodies[0].title, bodies[0].payload, bodies[0].url)
 
     def signature(self, record: Record) -> Signature:
         body = record.body if isinstance(record.body, Comment) else Comment(record.id, "")
@@ -209,14 +232,15 @@ class Ledger:
         if own is None or not own.text.is_current:
             based = [one.record for one in confirmed if getattr(one.record.body, "base", ())]
             own = self._telling([*(one.record for one in self.own_reads), *based])
-        manages = any(map(self.manages, self.requests))
+        is_signed = self.is_admin and not self.requests and bool(self.approvals or self.marks(READ))
         return Standing(
             tuple(map(self.counted, self.open_requests)),
             own,
             self._telling(one.record for one in self.approvals),
             self.may_ask,
             self.may_ask and self.is_admin,
-            manages or (self.is_admin and bool(self.approvals or self.marks(READ))),
+            is_signed or any(map(self.manages, self.requests)),
+            is_signed or bool(self.requests or self.approvals or self.own_reads),
         )
 
     def check_may_see(self) -> None:
@@ -258,25 +282,27 @@ class Ledger:
 
 
 def standing_of(
-    db: sqlite3.Connection, view: PeopleView, item: Cid, shown: Collection[Cid]
+    db: sqlite3.Connection, files: BlockFiles, view: PeopleView, item: Cid, shown: Collection[Cid]
 ) -> Standing | None:
     """Describe the sign-offs for the reader of some versions. None if there is nothing to say or do."""
-    found = Ledger(db, view, item, shown).standing()
+    found = Ledger(db, files, view, item, shown).standing()
     return None if found == Standing() else found
 
 
-def to_read(db: sqlite3.Connection, view: PeopleView) -> ToRead:
+def to_read(db: sqlite3.Connection, files: BlockFiles, view: PeopleView) -> ToRead:
     """List the requests for the inbox."""
     found = []
     for item in asked_items(db):
-        ledger = Ledger(db, view, item)
+        ledger, askers = Ledger(db, files, view, item), set[AuthorId]()
         for request in ledger.open_requests:
             # An admin stands in for an asker who has left.
             asker = request.first.asker
             is_own = asker == view.me or (ledger.is_admin and asker not in ledger.members)
             if is_own and ledger.shut_out(request, ledger.asked(request)):
                 found.append(ledger.counted(request))
-            elif ledger.waits(request):
+            elif asker not in askers and ledger.waits(request):
+                # One signature answers them all, and nobody can fill an inbox from one page.
+                askers.add(asker)
                 found.append(ledger.described(request))
     waiting = (one for one in found if one.waits or one.shut_out)
     return ToRead(tuple(sorted(waiting, key=lambda one: (one.due is None, one.due, -one.time))))

@@ -97,7 +97,10 @@ class SignOffs:
         """List the requests for the inbox. Every view counts them, so they are read only after a change."""
         store = self._env.store
         if self._to_read[0] != (count := store.changes.count(*_CAUSES)):
-            self._to_read = count, await store.read(partial(to_read, view=self._publisher.people))
+            self._to_read = (
+                count,
+                await store.read(partial(to_read, files=store.files, view=self._publisher.people)),
+            )
         return self._to_read[1]
 
     async def members(self, ref: str) -> tuple[Contributor, ...]:
@@ -252,7 +255,7 @@ class SignOffs:
         view = self._publisher.people
 
         def read(db: sqlite3.Connection) -> _T:
-            return work(Ledger(db, view, find_item(db, ref).record.item_id))
+            return work(Ledger(db, self._env.store.files, view, find_item(db, ref).record.item_id))
 
         return await self._env.store.read(read)
 
@@ -298,7 +301,11 @@ class SignOffs:
 
     async def _as_one(self, ref: str, base: tuple[Cid, ...]) -> tuple[Cid, ...]:
         """Join merged versions, so that all who sign later sign one version with one text."""
-        joined = await self._restate(ref, base) if len(base) > 1 else None
+        # A join would give the text to members without the past, which needs the user's word.
+        is_due = len(base) > 1 and not await self._read(
+            ref, lambda ledger: ledger.without_text(ledger.members)
+        )
+        joined = await self._restate(ref, base) if is_due else None
         return base if joined is None else (joined,)
 
     async def _restate(self, ref: str, only: Collection[Cid] = ()) -> Cid | None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import os
 import shutil
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -30,6 +31,9 @@ from pkn_protocol.records.model import Comment, Device
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sign_offs.marks import WORDS
 from pkn_protocol.sign_offs.proof import check_proof
+from pknd.formats.capture.captured import ItemKind
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.library.publishing.publisher import Draft
 from pknd.social.circles.roles import Roles
 from pknd.storage.store.records.ingest import ingest
 from tests.support.authoring import refused, seen
@@ -102,13 +106,25 @@ async def test_files_confirmations_and_an_approval_without_the_right(tmp_path: P
             assert "<ins>Two" in (await browser.get(f"/items/{item}/since"))[1]
             assert (await browser.get(f"/items/{item}/signed"))[0] == 403
 
+        # Any writer can call a version a join. Only one with the same words keeps an approval.
+        [audience], version = ben.daemon.library.publisher.people.circles, parse_cid(item)
+        approved = await signing.approve(item, SignRequest())
+        for words, counts in (("Two", True), ("Forged", False)):
+            captured = capture_markdown(f"# Rules\n\n{words}.\n", fallback_title="")
+            heads = tuple(map(parse_cid, (await seen(ben.daemon, item)).heads))
+            draft = Draft(replace(captured, kind=ItemKind.PAGE), audience, version, heads, is_join=True)
+            await ben.daemon.library.publisher.publish([draft])
+            await settle()
+            standing = (await seen(ann.daemon, item)).sign_offs
+            assert standing and standing.approval and standing.approval.text.is_current is counts
+        await ann.daemon.library.items.retract(approved.id)
+
         # A demoted admin's program approves all the same. Their removal must not make that count.
         for role in ("admin", "writer"):
             await Roles(ann.env, ann.daemon.social.people, circles).set_role(
                 CIRCLE, RoleRequest("Ben", role, yes=True)
             )
             await settle()
-        [audience], version = ben.daemon.library.publisher.people.circles, parse_cid(item)
         approval = Comment(version, WORDS[APPROVED], base=(version,), mark=APPROVED)
         await ben.daemon.library.publisher.write_record("comment", approval, audience=audience, item=version)
         await settle()
