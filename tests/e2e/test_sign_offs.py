@@ -160,7 +160,7 @@ def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path
     bruno.pkn("edit", item, "-", text=RULES.replace("mask", "hood").replace("door", "gate"))
     bruno.stop()
     anna.start()
-    anna.pkn("edit", item, "-", text=RULES.replace("a mask", "a hood and gloves"))
+    anna.pkn("edit", item, "-", text=RULES.replace("a mask", "a hood and gloves") + "\n<!-- qqhidden -->\n")
     bruno.start()
     chiara.start()
     bruno.connect(anna)
@@ -173,6 +173,7 @@ def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path
     do(anna, "export", "signatures", item, str(file := tmp_path / "merged"))
     found, contents = check_signatures(file)
     assert [one.signer for one in found.marks] == ["Chiara"] and len(contents) == 2
+    assert "qqhidden" not in file.read_text("utf-8")
 
     with running(dario := InsideNode("Dario", tmp_path), elif_ := InsideNode("Elif", tmp_path)):
         befriend(anna, dario, elif_)
@@ -185,6 +186,8 @@ def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path
         assert "--remind --share" in do(anna, "comment", item, "--remind") and not elif_.titles("gloves")
         do(anna, "comment", item, "--remind", "--share")
         assert waiting(elif_) == ["Safety rules"] and "gate" in elif_.pkn("show", item)["text"]
+        assert "qqhidden" in do(anna, "show", item) and "qqhidden" not in do(elif_, "show", item)
+        assert dario.pkn("show", item)["sign_offs"]["approval"]["text"]["is_current"]
         do(elif_, "comment", item, "--read")
         assert waiting(elif_) == [] and states(anna, item)["Elif"] == "signed"
         assert "without the past" not in do(anna, "news")

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -23,8 +24,9 @@ from pkn_protocol.control.sign_offs import (
     SinceRequest,
 )
 from pkn_protocol.control.verdicts import STILL_TRUE
+from pkn_protocol.records.bodies import NONCE_BYTES
 from pkn_protocol.records.cbor import CidLink
-from pkn_protocol.records.circles import NONCE_BYTES, seal_record
+from pkn_protocol.records.circles import seal_record
 from pkn_protocol.records.codec import countersign_device, sign_record
 from pkn_protocol.records.ids import AuthorId, DeviceId, did_key, parse_cid
 from pkn_protocol.records.model import Comment, Device
@@ -163,12 +165,8 @@ async def test_500_members_sign_a_page_with_1000_versions(tmp_path: Path) -> Non
                 extra={"signer": f"Guest {number}", "answers": [CidLink(parse_cid(asked.id))]},
             )
             wire = seal_record(read, epoch=epoch, key=desk, nonce=os.urandom(NONCE_BYTES))
-            await ann.env.store.write(
-                lambda db, a=joining, b=wire, c=read: (
-                    ingest(db, a, now=now),
-                    ingest(db, b, now=now, inner=c),
-                )
-            )
+            await ann.env.store.write(partial(ingest, record=joining, now=now))
+            await ann.env.store.write(partial(ingest, record=wire, now=now, inner=read))
         await settle()
         detail = await seen(ann.daemon, item)
         assert detail.sign_offs is not None and (detail.versions, detail.comment_count) == (1000, 0)
