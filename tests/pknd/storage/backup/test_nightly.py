@@ -28,7 +28,6 @@ def test_a_backup_is_due_at_three_in_the_night() -> None:
     assert last_night(ms(18, 3, 0)) == last_night(ms(18, 23, 59)) == ms(18, 3, 0)
 
 
-@pytest.mark.usefixtures("no_forks")  # the backup program must inherit a limit
 async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path: Path) -> None:
     anna, folder = Inside("Anna", tmp_path), tmp_path / "drive"
     async with anna.running() as daemon:
