@@ -64,18 +64,23 @@ def ingest_many(
 ) -> list[Outcome]:
     """Ingest verified records in order, with the same outcomes as `ingest`."""
     outcomes: list[Outcome] = []
-    expect_versions(
-        db,
-        (one.cited.item_id for one in arrivals if one.cited.is_item and one.cited.item and one.text is None),
-    )
-    for new_items, group in groupby(arrivals, key=_is_new_item):
-        run = list(group)
-        if new_items and len(run) > 1:
-            outcomes += _Run(db, run, now, near).outcomes()
-        else:
-            outcomes += [_one(db, arrival, now, near) for arrival in run]
+    for _, stretch in groupby(arrivals, key=_needs_states):
+        some = list(stretch)
+        later = (one.cited for one in some if one.cited.is_item and one.text is None)
+        expect_versions(db, (one.item for one in later if one.item is not None))
+        for new_items, group in groupby(some, key=_is_new_item):
+            run = list(group)
+            if new_items and len(run) > 1:
+                outcomes += _Run(db, run, now, near).outcomes()
+            else:
+                outcomes += [_one(db, arrival, now, near) for arrival in run]
     refresh_stale(db, near)
     return outcomes
+
+
+def _needs_states(arrival: Arrival) -> bool:
+    """Tell whether a record may act on an item's state. Versions and comments leave it stale until then."""
+    return not arrival.cited.is_item and arrival.cited.kind != "comment"
 
 
 def _is_new_item(arrival: Arrival) -> bool:
@@ -90,8 +95,7 @@ def _is_new_item(arrival: Arrival) -> bool:
 
 
 def _one(db: sqlite3.Connection, arrival: Arrival, now: int, near: Collection[AuthorId]) -> Outcome:
-    if not arrival.cited.is_item and arrival.cited.kind != "comment":
-        # Versions and comments in any order cost one computation of their item. Others may act on its state.
+    if _needs_states(arrival):
         refresh_stale(db, near)
     outcome = ingest_unrefreshed(db, arrival.record, now, arrival.inner, near, arrival.text)
     if arrival.complete and outcome.status in (Status.ADDED, Status.KNOWN):
