@@ -13,13 +13,14 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.news import WatchedRequest
 from pkn_protocol.control.readers import ReadersRequest
 from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
 from pkn_protocol.control.work import RetractRequest
 from tests.support.authoring import refused
-from tests.support.harness import running
+from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode
 from tests.support.inside_node import settle as settle_nodes
-from tests.support.machines import another_machine, join, meet
+from tests.support.machines import another_machine, join, key, meet
 from tests.support.page import browser_of, part_of
 from tests.support.released import ReleasedNode
 from tests.support.settling import settle
@@ -121,6 +122,33 @@ async def test_a_watch_tells_of_changes_and_follows_its_folder_on_two_machines(t
         assert await watched(anna) == set()
 
 
+async def test_the_count_follows_a_block_and_the_trash_and_names_no_editor_as_author(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Anna", "Bruno", "Carl") as (anna, bruno, carl):
+        feed = bruno.daemon.library.news
+
+        async def entries() -> set[tuple[str, object]]:
+            await settle()
+            lines = [one for one in (await feed.news(limit=100, bundled=False)).lines if one.personal]
+            assert await feed.unread() == len(lines)
+            return {(one.item.title, one.event or one.changed) for one in lines}
+
+        await bruno.daemon.library.watching.begin(WatchedRequest(circle=CIRCLE))
+        rota, keys = await write(anna, "Rota", "/"), await write(anna, "Keys", "/")
+        await write(carl, "Menu", "/")
+        await settle()
+        await change(anna, keys, "apple", "fig")
+        await change(carl, rota, "apple", "fig")
+        assert await entries() == {("Rota", True), ("Keys", False), ("Menu", False)}
+        await delete(anna, keys)
+        assert await entries() == {("Rota", True), ("Keys", "trashed"), ("Menu", False)}
+        await anna.daemon.library.items.edit(keys, EditRequest(restore=True))
+        assert ("Keys", "restored") in await entries()
+        await delete(anna, keys, for_good=True)
+        assert ("Keys", False) not in await entries()
+        await bruno.daemon.social.people.block(key(carl))
+        assert ("Menu", False) not in await entries()
+
+
 async def test_a_watch_goes_along_to_other_readers_and_ends_with_erasure_or_leaving(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno), browser_of(bruno.daemon) as browser:
         await anna.daemon.social.circles.new("board", CircleRequest(people=("Bruno",), team=CIRCLE))
@@ -158,8 +186,7 @@ async def test_a_watch_goes_along_to_other_readers_and_ends_with_erasure_or_leav
         assert await watched(bruno) == set()
 
 
-@pytest.mark.needs("release")
-def test_the_terminal_watches_and_an_old_one_reads_the_news(tmp_path: Path) -> None:
+def test_the_terminal_watches(tmp_path: Path) -> None:
     anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
     with running(anna, bruno):
         anna.pkn("circle", "new", CIRCLE)
@@ -175,9 +202,6 @@ def test_the_terminal_watches_and_an_old_one_reads_the_news(tmp_path: Path) -> N
             anna.pkn("publish", str(text))
         anna.pkn("edit", item, "--folder", "lab")
         settle_nodes()
-        old = ReleasedNode("Bruno", tmp_path)
-        assert old.run("news", "--peek").stdout.count("Rota") == 2
-        assert old.run("watch", "list").returncode == 0
         news = bruno.run("news").stdout
         assert "It has left a folder that you watch." in news
         difference = bruno.run(
@@ -187,3 +211,33 @@ def test_the_terminal_watches_and_an_old_one_reads_the_news(tmp_path: Path) -> N
         assert "Rota" in bruno.run("watch", "list").stdout
         bruno.pkn("watch", "remove", "--page", item)
         assert bruno.pkn("watch", "list")["watched"] == []
+        assert 'watching the folder "ops"' in bruno.run("watch", "remove", "--folder", "ops").stdout
+
+
+@pytest.mark.long
+@pytest.mark.needs("release")
+def test_the_last_release_reads_the_news_and_watches_after_its_upgrade(tmp_path: Path) -> None:
+    anna, desk, laptop = (Node(name, tmp_path) for name in ("Anna", "Bruno", "Laptop"))
+    old_command, old_laptop = ReleasedNode("Bruno", tmp_path), ReleasedNode("Laptop", tmp_path)
+    with running(anna, desk):
+        anna.pkn("circle", "new", CIRCLE)
+        desk.pkn("join", anna.pkn("invite", "--circle", CIRCLE)["invitation"], "--yes")
+        item = anna.publish("# Rota\n\nMonday\n", "--to", CIRCLE, "--kind", "page")
+        wait_for("the page", lambda: desk.run("watch", "--page", item).returncode == 0)
+        anna.pkn("edit", item, "-", text="# Rota\n\nFriday\n")
+        anna.pkn("edit", item, "--folder", "lab")
+        wait_for("the news", lambda: "another folder" in desk.run("news", "--peek").stdout)
+        assert old_command.run("news", "--peek").stdout.count("Rota") == 2
+        assert old_command.run("watch", "list").returncode == 0
+
+        words = str(desk.control.json(RECOVERY_WORDS, RecoveryWordsRequest())["words"])
+        invitation = desk.pkn("device", "invite", text=words)["invitation"]
+        try:
+            old_laptop.pkn("up", "--join", invitation, "--listen", "127.0.0.1:0", "--no-mdns")
+            kept = "SELECT 1 FROM own_setting WHERE key GLOB 'watched/*'"
+            wait_for("the watch at the old laptop", lambda: old_laptop.asked_of_disk(kept))
+        finally:
+            old_laptop.run("down")
+        with running(laptop):
+            for one in (laptop, desk):
+                wait_for("the watch", lambda one=one: one.pkn("watch", "list")["watched"])

@@ -106,8 +106,8 @@ def watch_for(
 
     With --save the question stays, also after a restart, and the command ends at once.
 
-    With --page or --folder it ends at once too. Others' edits, new pages, comments, moves and deletions
-    there then come to pkn news and the inbox. --author names the person whose tree has the folder.
+    With --page or --folder it ends at once too. Others' edits, new pages, comments, moves and trashed
+    pages there then come to pkn news and the inbox. --author names the person whose tree has the folder.
     """
     check_words(app, words)
     if (item, folder, circle) != (None, None, None):
@@ -145,8 +145,9 @@ def _wanted(item: str | None, folder: str | None, circle: str | None, author: st
 def _called(one: Watched) -> str:
     if one.item is not None:
         return f'"{title_of(one.title)}"'
-    tree = one.circle or one.author_name or "its tree"
-    return harmless(f"all of {tree}" if one.folder == "/" else f'the folder "{one.folder[1:]}" of {tree}')
+    what = "all" if one.folder == "/" else f'the folder "{one.folder[1:]}"'
+    tree = one.circle or one.author_name
+    return harmless(f"{what} of {tree}" if tree else what)
 
 
 def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:

@@ -38,7 +38,7 @@ from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.places import key_path
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader
-from pknd.storage.store.social.circle_members import noted_circles
+from pknd.storage.store.social.circle_members import departures
 
 _LIST = "`pkn watch list` shows what you watch"
 _GATHER_SECONDS = 0.5
@@ -101,7 +101,8 @@ class Watching:
                 raise DomainError(ErrorCode.NO_SUCH_WATCH, problem, _LIST)
             for one in rows:
                 remove_watched(db, one.target.key)
-            return _shown(db, view, rows[0], now) or Watched(target.path[1:], rows[0].made)
+            gone = Watched(target.path[1:], rows[0].made, target.item and cid_text(target.item), target.path)
+            return _shown(db, view, rows[0], now) or gone
 
         return await self._env.store.write(work)
 
@@ -132,10 +133,12 @@ class Watching:
         view, found = self._people.view, list[tuple[WatchedRow, Target | None]]()
         rows = watched_rows(db)
         # A new or restored machine does not know all circles yet, so only a noted departure counts.
-        left = {one for one, is_in in noted_circles(db, view.me).items() if not is_in} if rows else ()
+        left = departures(db, view.me) if rows else {}
         for row in rows:
             item, tree = row.target.item, row.target.tree
-            if left and (tree if item is None else state_of(db, present_id(db, item)).circle) in left:
+            circle = state_of(db, present_id(db, item)).circle if left and item else tree
+            # A later watch is from a machine that knows of the user's return.
+            if circle in left and left[circle] >= row.made:
                 found.append((row, None))
             elif tree in view.circles and (new := _in_other_circle(db, view, row)) is not None:
                 found.append((row, new))

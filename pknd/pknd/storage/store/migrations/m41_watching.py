@@ -22,6 +22,8 @@ _STATEMENTS = (
         record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE, PRIMARY KEY (item, age, position)
     ) WITHOUT ROWID""",
     "CREATE INDEX read_mark_record ON read_mark(record)",
+    # 0.3.0 kept these topics without effect. The user's other devices send them again, and then they count.
+    "DELETE FROM own_setting WHERE seen = x'' AND (key GLOB 'watched/*' OR key GLOB 'forgotten/*')",
 )
 
 

@@ -54,10 +54,15 @@ _STILL = (
     " OR (news.reason = 'mention' AND record.author IN (SELECT person FROM circle_member WHERE present))"
     f" OR (news.reason = 'feed' AND {_FEED} IS NOT NULL) THEN news.reason END"
 )
+_IS_NEW_PAGE = (
+    "(since IS 0 AND EXISTS (SELECT 1 FROM record AS one WHERE one.id = record.item"
+    " AND one.author = record.author))"
+)
+"""SQL for the entry of a watched new page that is still by its first writer."""
 # A later version counts as a change if the first was seen, or is by another author. Remarks never do.
 _CHANGED = (
-    f"news.event IS NULL AND news.since IS NOT 0 AND (record.head OR {IN_JOIN}) AND record.item <> record.id"  # noqa: S608
-    " AND NOT EXISTS (SELECT 1 FROM record AS one JOIN news AS too"
+    f"news.event IS NULL AND NOT {_IS_NEW_PAGE} AND (record.head OR {IN_JOIN})"  # noqa: S608
+    " AND record.item <> record.id AND NOT EXISTS (SELECT 1 FROM record AS one JOIN news AS too"
     " ON too.record = one.rowid WHERE one.id = record.item AND one.author = record.author)"
 )
 _OF_TRASH = (TRASHED, RESTORED, REVIVED, OWN_REVIVED)
@@ -257,8 +262,8 @@ def seen_news(db: sqlite3.Connection, *, now: int, audience: str | None = None) 
     rows = db.execute(
         "SELECT seq, record.rowid, coalesce(actor, author), time, item,"  # noqa: S608
         f" CASE WHEN {_IS_REMARK} THEN kind ELSE '' END, reason,"
-        f" item <> id AND NOT {_IS_REMARK} AND event IS NULL AND since IS NOT 0, coalesce({_FEED}, 0), seen,"
-        " coalesce(event, ''), since"
+        f" item <> id AND NOT {_IS_REMARK} AND event IS NULL AND NOT {_IS_NEW_PAGE},"
+        f" coalesce({_FEED}, 0), seen, coalesce(event, ''), since"
         " FROM seen_news CROSS JOIN record ON record.rowid = seen_news.record"
         f" WHERE understood AND iif(event IS NULL, {clause}, {_IS_THERE}) AND {_FOR} ORDER BY seen DESC",
         (*values, audience),

@@ -42,6 +42,11 @@ def noted_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, bool]:
     }
 
 
+def departures(db: sqlite3.Connection, me: AuthorId) -> dict[str, int]:
+    """Map the circles that the user has left to when that was noted (ms)."""
+    return dict(db.execute("SELECT circle, time FROM circle_member WHERE person = ? AND NOT present", (me,)))
+
+
 def note_changes(db: sqlite3.Connection, changes: Iterable[Change]) -> None:
     db.executemany("INSERT OR REPLACE INTO circle_member VALUES (?, ?, ?, ?)", changes)
 
