@@ -167,7 +167,8 @@ def _leave(status: int) -> None:
     sys.exit(status)
 
 
-def main(served: str, asking: str, templates: str, _room: str, module: str, *formats: str) -> None:
+def main(served: str, asking: str, templates: str, _room: str, loaded: str) -> None:
+    module, *formats = json.loads(loaded)
     gc.disable()
     # The thread that started this server may have been pinned to one core.
     os.sched_setaffinity(0, range(os.cpu_count() or 1))

@@ -182,7 +182,8 @@ class Forks:
         with theirs:
             shared = [theirs.fileno(), self._asking.fileno()]
             return ours, _RealPopen(
-                [python, "-P", _SERVER, *map(str, shared), self._templates, _ROOM, *loaded],
+                # In JSON, or a test that looks for a worker by its module would find the server.
+                [python, "-P", _SERVER, *map(str, shared), self._templates, _ROOM, json.dumps(loaded)],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.DEVNULL,
                 cwd="/",
