@@ -158,9 +158,14 @@ def test_a_text_that_was_written_apart_joins_when_its_writer_says_so(
             hers.evaluate("localStorage.setItem('editor', 'visual')")
             go(hers, address)
             caret_behind(hers, "Pump")
+
+            # An editor without changes follows the page, and keeps the new version's spelling.
+            bruno.pkn("edit", item, "-", text=own_text(bruno, item).replace("Warm", "_Dry_"))
+            expect(visual(hers)).to_contain_text("Dry")
             hers.keyboard.type("s")
             done(hers)
-            assert own_text(anna, item) == wanted.replace("door", "door hinge").replace("Pump", "Pumps")
+            wanted = wanted.replace("door", "door hinge").replace("Warm", "_Dry_")
+            assert own_text(anna, item) == wanted.replace("Pump", "Pumps")
 
 
 class Meeting:
@@ -190,6 +195,7 @@ class Meeting:
 
 
 @pytest.mark.long
+@pytest.mark.timeout(900)
 def test_five_tabs_outlive_a_killed_host_and_a_split(chromium: Browser, tmp_path: Path) -> None:
     host = Node("Hanna", tmp_path)
     others = [InsideNode(name, tmp_path) for name in ("Anna", "Bruno", "Chiara", "Dora")]

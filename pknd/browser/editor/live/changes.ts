@@ -107,7 +107,11 @@ export function compared(doc: Node, target: Node): { blocks: Change; words: Chan
 /** Replace each run of changed blocks in one step. */
 export function fewSteps(doc: Node, target: Node): Step[] {
   const tr = new Transform(doc);
-  make(tr, target, compared(doc, target).map((run) => run.blocks));
+  make(
+    tr,
+    target,
+    compared(doc, target).map((run) => run.blocks),
+  );
   return tr.steps;
 }
 

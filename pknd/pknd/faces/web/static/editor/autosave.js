@@ -85,9 +85,11 @@ export async function autosave(form, attachments) {
         id.value = drafts.newId();
         stored.clear();
       }
-      if (!isChanged()) {
+      // The daemon keeps a shared draft. A copy would linger here after a colleague has published it.
+      if (!isChanged() || "shared" in form.dataset) {
         draft = null;
-        showState("");
+        safe = true;
+        showState(isChanged() ? "Saved" : "");
         return await drafts.forget(id.value);
       }
       if (history.state?.draft !== id.value) history.replaceState({ draft: id.value }, "");

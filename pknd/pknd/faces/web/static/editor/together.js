@@ -125,6 +125,7 @@ export class Together {
     if (event.type === "draft") this.trouble = "";
     if (event.type !== "people") return;
     this.others = event.people.filter((one) => !one.own);
+    this.hadCompany ||= this.others.length > 0;
     this.isBehind = event.behind;
     this.show();
     this.shareFiles();
@@ -194,6 +195,8 @@ export class Together {
       this.isResumed = false;
       if (this.note) this.note.ahead = true;
     }
+    const isAllShared = this.session?.isBound && !this.note.ahead && !this.visual.editor.binding.pieces.length && !this.attachments.all.length;
+    this.form.toggleAttribute("data-shared", Boolean(isAllShared && this.hadCompany));
     this.known = this.words();
     this.form.elements.live.value = this.note ? JSON.stringify(this.note) : "";
   }
