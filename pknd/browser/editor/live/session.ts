@@ -21,7 +21,7 @@ export type LiveEvent =
   | ({ type: "draft"; versions: string[] } & Start)
   | { type: "batches"; keep: number; batches: Batch[]; head: string }
   | { type: "loose"; keep: number; batches: Batch[] }
-  | { type: "people"; cursors: Cursor[] };
+  | { type: "people"; people: unknown[]; cursors: Cursor[] };
 
 /** The point of a draft that a form's text has reached. The form keeps it, with its own copy of the text. */
 export interface Note {
@@ -51,6 +51,7 @@ export class Session {
   versions = "";
   /** Resolves when the editor saves in the spelling of the draft's start. */
   spelled: Promise<void> = Promise.resolve();
+  private isAlone = true;
   private cursors: Cursor[] = [];
   private pointing = { timer: 0, due: Infinity, sent: "" };
   /** The draft that the editor showed before the daemon began another. */
@@ -93,6 +94,9 @@ export class Session {
       this.versions = event.versions.join(" ");
     } else if (event.type === "people") {
       this.cursors = event.cursors;
+      const wasAlone = this.isAlone;
+      this.isAlone = event.people.length < 2;
+      if (wasAlone) this.point(POINT_MS);
       this.draw();
     } else if (this.draft) {
       const { line } = this.draft;
@@ -189,7 +193,7 @@ export class Session {
   point(within: number): void {
     const { pointing, editor } = this;
     const due = performance.now() + within;
-    if (!this.isBound || pointing.due <= due) return;
+    if (!this.isBound || this.isAlone || pointing.due <= due) return;
     clearTimeout(pointing.timer);
     pointing.due = due;
     pointing.timer = window.setTimeout(() => {

@@ -31,7 +31,9 @@ export class Together {
   // `opening` says what the form began with: "page", "draft", or "apart" for a text beside a kept draft.
   constructor(form, attachments, opening) {
     Object.assign(this, { form, attachments, opening });
-    const { text, live } = form.elements;
+    // After each key, `form.elements` would search the whole text for them again.
+    this.inputs = Object.fromEntries(["text", "token", "base", "live", "head", ...FIELDS].map((name) => [name, form.elements[name]]));
+    const { text, live } = this.inputs;
     this.item = form.elements.namedItem("item").value;
     this.address = `/items/${this.item}/live`;
     this.notice = form.querySelector("[data-together]");
@@ -49,12 +51,12 @@ export class Together {
   }
 
   words() {
-    return JSON.stringify(["text", ...FIELDS].map((name) => this.form.elements[name].value));
+    return JSON.stringify(["text", ...FIELDS].map((name) => this.inputs[name].value));
   }
 
   post(part, fields, options = {}) {
     const body = new FormData();
-    for (const [name, value] of Object.entries({ token: this.form.elements.token.value, ...fields })) body.set(name, value);
+    for (const [name, value] of Object.entries({ token: this.inputs.token.value, ...fields })) body.set(name, value);
     return fetch(`${this.address}/${part}`, { method: "POST", body, ...options }).then((answer) => answer.json());
   }
 
@@ -70,7 +72,7 @@ export class Together {
     const promise = new Promise((done) => (resolve = done));
     const session = new module.Session(visual.editor, {
       send: (message) => this.socket?.readyState === WebSocket.OPEN && this.socket.send(JSON.stringify(message)),
-      merge: async (texts) => (await this.post("merge", { ...texts, base: this.form.elements.base.value })).text,
+      merge: async (texts) => (await this.post("merge", { ...texts, base: this.inputs.base.value })).text,
       ready: () => this.join().catch((error) => this.fail(error)).finally(resolve),
       changed: () => this.follow(),
       failed: (error) => this.fail(error),
@@ -88,7 +90,7 @@ export class Together {
   connect(session, closed, resumes = false) {
     const socket = connect(this.address);
     this.socket = socket;
-    socket.onopen = () => socket.send(JSON.stringify({ token: this.form.elements.token.value, tab: session.tab, resumes }));
+    socket.onopen = () => socket.send(JSON.stringify({ token: this.inputs.token.value, tab: session.tab, resumes }));
     socket.onmessage = ({ data }) => {
       try {
         if (session === this.session) this.take(JSON.parse(data));
@@ -132,10 +134,10 @@ export class Together {
   }
 
   async join() {
-    const { session, visual, form } = this;
-    const { text, base } = form.elements;
-    const own = FIELDS.filter((name) => form.elements[name].value !== (this.fields?.[name] ?? form.elements[name].defaultValue));
-    const fields = Object.fromEntries((this.isResumed ? [] : own).map((name) => [name, form.elements[name].value]));
+    const { session, visual } = this;
+    const { text, base } = this.inputs;
+    const own = FIELDS.filter((name) => this.inputs[name].value !== (this.fields?.[name] ?? this.inputs[name].defaultValue));
+    const fields = Object.fromEntries((this.isResumed ? [] : own).map((name) => [name, this.inputs[name].value]));
     const hadBatches = session.draft.line.entries.length > 0 && !this.isOwn;
     if (this.isOwn) {
       const read = () => (visual.flush(), text.value);
@@ -150,7 +152,7 @@ export class Together {
     session.set(fields);
     this.follow();
     visual.flush();
-    const differs = ["text", ...FIELDS].some((name) => form.elements[name].value !== form.elements[name].defaultValue);
+    const differs = ["text", ...FIELDS].some((name) => this.inputs[name].value !== this.inputs[name].defaultValue);
     this.isUnpublished ??= differs && (hadBatches || this.opening === "draft");
     this.show();
     this.shareFiles();
@@ -158,12 +160,12 @@ export class Together {
 
   // Take over what the draft says of the form.
   follow() {
-    const { session, form } = this;
+    const { session } = this;
     if (!session?.isBound) return;
-    form.elements.base.value = session.versions;
+    if (this.inputs.base.value !== session.versions) this.inputs.base.value = session.versions;
     this.fields = session.draft.line.fields;
     for (const name of FIELDS) {
-      const field = form.elements[name];
+      const field = this.inputs[name];
       // A field cannot hold every text, such as a line break among the tags.
       if (field.value === this.fields[name] || field.dataset.shared === this.fields[name]) continue;
       const { selectionStart: start, selectionEnd: end } = field;
@@ -173,11 +175,8 @@ export class Together {
       this.visual.flush();
     }
     if (!session.isSettled) return;
-    // The kept draft must not claim words that the shared one has too.
-    if (this.note?.ahead && !session.note().ahead) {
-      if (this.visual.changedAt) this.visual.flush();
-      else this.attachments.changed();
-    }
+    // The kept draft must not claim words that the shared one has too. After more typing it is written anyway.
+    if (this.note?.ahead && !this.visual.changedAt && !session.note().ahead) this.attachments.changed();
     this.waiting?.();
   }
 
@@ -198,7 +197,7 @@ export class Together {
     const isAllShared = this.session?.isBound && !this.note.ahead && !this.visual.editor.binding.pieces.length && !this.attachments.all.length;
     this.form.toggleAttribute("data-shared", Boolean(isAllShared && this.hadCompany));
     this.known = this.words();
-    this.form.elements.live.value = this.note ? JSON.stringify(this.note) : "";
+    this.inputs.live.value = this.note ? JSON.stringify(this.note) : "";
   }
 
   // Go on alone, with the text as it is.
@@ -332,14 +331,14 @@ export class Together {
   // Done publishes the draft up to a numbered batch. Returns false if the form has to wait, and sends it later.
   mayPublish(event) {
     const { session, form, attachments } = this;
-    form.elements.head.value = "";
+    this.inputs.head.value = "";
     if (!session?.isBound || event.submitter?.name === "preview") return true;
     const { editor } = this.visual;
     editor.binding.release(editor.view.state.doc);
     const hasFiles = this.others.length > 0 && attachments.all.some((one) => attachments.isSent(one));
     if (this.isPrepared || (session.isSettled && !hasFiles)) {
       // Without a number for each batch, the text is merged as if it was written apart.
-      if (session.isSettled) form.elements.head.value = session.draft.line.head;
+      if (session.isSettled) this.inputs.head.value = session.draft.line.head;
       this.typed(form);
       return true;
     }
