@@ -132,7 +132,13 @@ async def test_the_count_follows_a_block_and_the_trash_and_names_no_editor_as_au
             assert await feed.unread() == len(lines)
             return {(one.item.title, one.event or one.changed) for one in lines}
 
+        (file := tmp_path / "map.bin").write_bytes(bytes(range(256)))
+        drawn = await anna.daemon.library.items.publish(PublishRequest(path=str(file), audience=CIRCLE))
+        await settle()
         await bruno.daemon.library.watching.begin(WatchedRequest(circle=CIRCLE))
+        await anna.daemon.library.items.edit(drawn.item, EditRequest(title="Map"))
+        # A file has no difference to lead to.
+        assert await told(bruno) == {("Map", "version")}
         rota, keys = await write(anna, "Rota", "/"), await write(anna, "Keys", "/")
         await write(carl, "Menu", "/")
         await settle()
@@ -235,9 +241,9 @@ def test_the_last_release_reads_the_news_and_watches_after_its_upgrade(tmp_path:
         try:
             old_laptop.pkn("up", "--join", invitation, "--listen", "127.0.0.1:0", "--no-mdns")
             kept = "SELECT 1 FROM own_setting WHERE key GLOB 'watched/*'"
-            wait_for("the watch at the old laptop", lambda: old_laptop.asked_of_disk(kept))
+            wait_for("the watch at the old laptop", lambda: bool(old_laptop.asked_of_disk(kept)))
         finally:
             old_laptop.run("down")
         with running(laptop):
-            for one in (laptop, desk):
-                wait_for("the watch", lambda one=one: one.pkn("watch", "list")["watched"])
+            wait_for("the watch", lambda: bool(laptop.pkn("watch", "list")["watched"]))
+            assert desk.pkn("watch", "list")["watched"]

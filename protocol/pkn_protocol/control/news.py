@@ -93,7 +93,7 @@ class NewsLine:
     words, and `item` is the private copy). Later releases may add others. `event_time` is when, in ms.
 
     `watched`: the user watches the item or its folder. Then moved-in, moved-out and refiled are events too.
-    One line stands for all its unread edits, and `since` is the number of the version before them.
+    One line stands for all its unread edits. For a text, `since` is the number of the version before them.
     """
 
     reason: NewsReason

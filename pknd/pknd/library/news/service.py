@@ -27,7 +27,9 @@ from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.control.summaries import Contributor
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import did_key, parse_cid
+from pkn_protocol.records.model import Item
 from pkn_protocol.records.rosters import name_in
+from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.news import BUNDLE_ABOVE, PERSONAL, NewsPiece, Reason, count_lines, lines_of
 from pknd.base import log
 from pknd.base.errors import DomainError
@@ -48,6 +50,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES
 from pknd.storage.store.errors import DiskFull
 from pknd.storage.store.index.index import query_languages
 from pknd.storage.store.news.arrivals import last_arrival
@@ -62,7 +65,7 @@ from pknd.storage.store.news.unread import (
     unseen,
 )
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
-from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.lookup import Held, get_row
 from pknd.storage.store.records.remarks import current_remark
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.version_list import count_versions, distinct_versions
@@ -387,14 +390,23 @@ def _line(
         personal=one.piece.reason in PERSONAL,
         seen=one.seen,
         watched=one.is_watched,
-        # An erasure of versions lowers the numbers.
-        since=(min(one.since, count_versions(db, state.item) - 1) or None) if one.since else None,
+        since=_since(db, held, one.since),
     )
     if event:
         who = one.piece.author
         by = Contributor(did_key(who), *view.name(who), own=who == view.me)
         return replace(line, event=event, by=by, event_time=time)
     return replace(line, plain_quote=plain_markdown(line.quote).strip())
+
+
+def _since(db: sqlite3.Connection, held: Held, number: int | None) -> int | None:
+    """Return the version to compare with. Files and very long texts show no difference."""
+    if not number or not isinstance(item := held.record.body, Item):
+        return None
+    if item.payload is not None and (not is_text(item.payload) or item.payload.size > SHOWN_TEXT_BYTES):
+        return None
+    # An erasure of versions lowers the numbers.
+    return min(number, count_versions(db, held.record.item_id) - 1) or None
 
 
 def _wordings(db: sqlite3.Connection, files: BlockFiles, state: ItemState) -> int:

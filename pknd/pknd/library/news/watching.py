@@ -101,8 +101,8 @@ class Watching:
                 raise DomainError(ErrorCode.NO_SUCH_WATCH, problem, _LIST)
             for one in rows:
                 remove_watched(db, one.target.key)
-            gone = Watched(target.path[1:], rows[0].made, target.item and cid_text(target.item), target.path)
-            return _shown(db, view, rows[0], now) or gone
+            item = None if target.item is None else cid_text(target.item)
+            return _shown(db, view, rows[0], now) or Watched(target.path[1:], rows[0].made, item, target.path)
 
         return await self._env.store.write(work)
 
