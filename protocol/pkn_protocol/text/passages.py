@@ -63,14 +63,13 @@ class Passages:
 
     def occurrences(self, typed: str, before: str = "", after: str = "") -> list[Span]:
         """Find words that a user typed or selected. Of several places, those that fit the context remain."""
-        words = squeezed(typed)
-        found = [self._span(at, at + len(words)) for at in _places(self._tight, words)]
+        found = self._equal(Quote(typed, before, after))
         if before or after:
             before, after = squeezed(before), squeezed(after)
             fits = [self._fit(one, before, after) for one in found]
             best = max(fits, default=0)
             return [one for one, fit in zip(found, fits, strict=True) if fit == best]
-        found = found or self._loosely(words)
+        found = found or self._loosely(typed)
         return [one for one in found if not any(map(self._is_within_word, one))] or found
 
     def quote(self, span: Span) -> Quote:
@@ -111,13 +110,17 @@ class Passages:
             for index, (one, fit) in enumerate(zip(places, fits, strict=True))
             if _is_clear(quote, fit, index, len(places))
         )
-        is_tie = len(ranked) > 1 and ranked[-1][:2] == ranked[-2][:2]
-        return ranked[-1][2] if ranked and not is_tie else None
+        if not ranked:
+            return None
+        share, total, best = ranked.pop()
+        # Where a sentence was copied, the copy may have got more of its context than the original has kept.
+        is_unsure = len(places) > (twins.count if twins else 1) and total < _size(before + after)
+        return None if any(one[0] == share and (is_unsure or one[1] == total) for one in ranked) else best
 
     def _alike(self, quote: Quote) -> dict[Span, float]:
         """Find the quote's words wherever they stand in a sentence like its own."""
         own = Counter(_sentence_of(quote))
-        shares = {one: self._kept(own, one) for one in self._equal(quote.exact)}
+        shares = {one: self._kept(own, one) for one in self._equal(quote)}
         return {one: share for one, share in shares.items() if share >= _KEPT_SHARE}
 
     def _kept(self, sentence: Counter[str], span: Span) -> float:
@@ -136,17 +139,21 @@ class Passages:
 
     def _reworded(self, quote: Quote) -> Span | None:
         """Find a passage with most of the quote's words, between most of its context on both sides."""
-        if quote.twins is not None and quote.twins.likeness > _DISTINCT_BYTES:
+        has_words = any(map(str.isalnum, quote.exact))
+        if not has_words or (quote.twins is not None and quote.twins.likeness > _DISTINCT_BYTES):
             return None
-        found = {self._aligned(quote, window) for window in islice(self._windows(quote), _MOST_WINDOWS)}
-        own = Counter(_sentence_of(quote))
-        kept = [one for one in found if one is not None and self._kept(own, one) >= _KEPT_SHARE]
+        own, places = Counter(_sentence_of(quote)), self._equal(quote)
+        # Lines may be added around words that stand nowhere else, and whose sentence has lost nothing.
+        is_single = quote.twins is None and len(places) == 1 and own.total() > 1
+        intact = places[0] if is_single and own <= Counter(self._sentence_at(places[0])) else None
+        found = {self._aligned(quote, one, intact) for one in islice(self._windows(quote), _MOST_WINDOWS)}
+        kept = [one for one in found if one and (one == intact or self._kept(own, one) >= _KEPT_SHARE)]
         if len(kept) != 1:
             return None
         # The very words may be those of a twin. If they stand elsewhere, the passage may have moved there.
-        places = self._equal(quote.exact)
-        is_doubtful = kept[0] in places if quote.twins else bool(places) and kept[0] not in places
-        return None if is_doubtful else kept[0]
+        if kept[0] in places:
+            return None if quote.twins or len(self._alike(quote)) > 1 else kept[0]
+        return None if places and not quote.twins else kept[0]
 
     def _windows(self, quote: Quote) -> Iterator[Span]:
         """Yield the parts of the text around pieces of the context that occur once."""
@@ -159,7 +166,7 @@ class Passages:
                     seen.append(Span(at - reach, at + reach))
                     yield Span(max(at - reach, 0), at + reach)
 
-    def _aligned(self, quote: Quote, window: Span) -> Span | None:
+    def _aligned(self, quote: Quote, window: Span, intact: Span | None) -> Span | None:
         whole, here = quote.before + quote.exact + quote.after, list(_TOKEN.finditer(self.text, *window))
         there = list(_TOKEN.finditer(whole))
         matcher = SequenceMatcher(None, [one[0] for one in there], [one[0] for one in here], autojunk=False)
@@ -185,11 +192,16 @@ class Passages:
         around = self.text[
             kept[0][-1].end() if kept[0] else span.begin : kept[2][0].start() if kept[2] else span.end
         ]
-        return span if sizes[1] >= _KEPT_SHARE * _KEPT_SHARE * len(squeezed(around)) else None
+        is_most = sizes[1] >= _KEPT_SHARE * _KEPT_SHARE * len(squeezed(around))
+        return span if is_most or span == intact else None
 
-    def _equal(self, words: str) -> list[Span]:
-        words = squeezed(words)
-        return [self._span(at, at + len(words)) for at in _places(self._tight, words)]
+    def _equal(self, quote: Quote) -> list[Span]:
+        """Find the very words of a quote. Very common ones count only within their nearest context."""
+        words = squeezed(quote.exact)
+        if len(found := _places(self._tight, words)) == _MOST_PLACES:
+            before, after = squeezed(quote.before)[-_PIECE_CHARS:], squeezed(quote.after)[:_PIECE_CHARS]
+            found = [at + len(before) for at in _places(self._tight, before + words + after)]
+        return [self._span(at, at + len(words)) for at in found]
 
     def _loosely(self, words: str) -> list[Span]:
         """Find words by their letters and digits alone, in any case."""

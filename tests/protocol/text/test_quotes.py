@@ -7,7 +7,25 @@ import pytest
 from pkn_protocol.text.passages import Passages
 
 PEOPLE = "Ann\n@ann on GitHub\nArea: Security\n{}Writers\nThey keep the handbook in order."
+NOTES = "Status: new\nNotes of Monday\n{}\nLater\nNothing is planned."
+RULE = "Wax the mould before you start."
+PARTS = " ".join(f"Put the part {number} down." for number in range(1100))
 CASES = {
+    "lines on both sides": (
+        NOTES.format("Bring [gloves]"),
+        NOTES.format("The shop opens at nine Bring [gloves] Ask Ben for the key"),
+    ),
+    "a heading's word in a new sentence": (NOTES.format("[Gloves]"), NOTES.format("Gloves are in the box")),
+    "two copies share the context": (
+        f"All work is done in the small hall.\n{RULE.replace('mould', '[mould]')} It takes an hour or more.",
+        f"All work is done in the small hall.\n{RULE} Rest.\nRepairs\n{RULE} It takes an hour or more.",
+    ),
+    "a copy gets what followed": (
+        f"Wings\n{RULE} Use the [sponge].\nLater steps",
+        f"Wings\n{RULE} Use the sponge.\nTails\n{RULE} Use the sponge.\nLater steps",
+    ),
+    "signs alone are not reworded": (NOTES.format("[------]"), NOTES.format("-----")),
+    "a very common word": (f"{PARTS} Lock [the] door.", f"Hello. {PARTS} Lock [the] door."),
     "moved": ("Wax it.\n[Cold resin is thick.]\nWait.", "Wait.\nStir.\n[Cold resin is thick.]"),
     "reworded": (
         "First this. [The room must be warm and dry]. Then that.",

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
+import math
 from concurrent.futures import ThreadPoolExecutor
 
 from pknd.base import log
@@ -25,8 +26,13 @@ _UNDRAWN = '<div class="diagram-source">'
 class Renderer:
     """The process that renders. It begins with the first text, and again after one that took too long."""
 
-    def __init__(self, *, seconds: float = SECONDS) -> None:
-        self._worker = Worker("pknd.formats.html.rendering", seconds=seconds, start_seconds=_START_SECONDS)
+    def __init__(self, *, seconds: float = SECONDS, idle_seconds: float = math.inf) -> None:
+        self._worker = Worker(
+            "pknd.formats.html.rendering",
+            seconds=seconds,
+            start_seconds=_START_SECONDS,
+            idle_seconds=idle_seconds,
+        )
         self._diagrams = Diagrams(seconds=seconds, start_seconds=_START_SECONDS)
         # Waiting texts must not take the threads that all other work shares.
         self._thread = ThreadPoolExecutor(1, "pkn-render")

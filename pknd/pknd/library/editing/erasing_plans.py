@@ -16,7 +16,7 @@ from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import REPLACES
-from pkn_protocol.records.model import ABOUT_KINDS, Record
+from pkn_protocol.records.model import ABOUT_KINDS, Comment, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ItemKind
@@ -148,7 +148,8 @@ def erase_version(db: sqlite3.Connection, version: Record, state: ItemState, vie
     if state.is_current(version.id):
         raise DomainError(ErrorCode.CONFLICT, "this version is the current text", "edit the item first")
     note = f"erases {described([version], view)}, for all members; the other versions stay"
-    return with_survivor(db, Erasure(state, Act.ERASED, (version,), notes=(note,)), view)
+    notes = (note, *_note_on_quotes(db, state, view))
+    return with_survivor(db, Erasure(state, Act.ERASED, (version,), notes=notes), view)
 
 
 def with_survivor(db: sqlite3.Connection, plan: Erasure, view: PeopleView) -> Erasure:
@@ -246,6 +247,7 @@ def _trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleView) 
         f"goes into the trash for all members{loss}",
         f"the current text, the comments{f' and the versions by {others}' if others else ''} stay;"
         " only an admin can erase these",
+        *(_note_on_quotes(db, state, view) if own else ()),
     )
     plan = replace(_trash(state, view), dropped=own, notes=notes)
     return with_survivor(db, plan, view) if own else plan
@@ -261,7 +263,19 @@ def _take_back(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Er
     notes = [f"takes back only your {count(len(own), 'version')}, for all members; the item stays"]
     if any(one.id in state.readable for one in own):
         notes.append("its text goes back to an earlier version, with any words that you took out")
+    notes += _note_on_quotes(db, state, view)
     return Erasure(state, Act.TAKEN_BACK, own, notes=tuple(notes)) if own else None
+
+
+def _note_on_quotes(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> list[str]:
+    """Warn that comments on passages outlast the versions that they quote."""
+    found = [one for one in remarks_in(db, state) if isinstance(one.body, Comment) and one.body.quote]
+    if not found:
+        return []
+    return [
+        f"comments by {writers(found, view)} stay, and may quote what is deleted;"
+        " an admin's erasure of words covers them"
+    ]
 
 
 def _erase_remark(db: sqlite3.Connection, remark: Record, state: ItemState, view: PeopleView) -> Erasure:

@@ -24,6 +24,8 @@ _MEMO_CHARS = 4_000_000
 _MOST_TYPED_CHARS = 20_000
 """Of a selection and of its context. The quote keeps much less."""
 _NAMED_CHARS = 60
+_IDLE_SECONDS = 60.0
+"""The process that renders is needed once for each version, and the browser has its own."""
 
 
 class Quotes:
@@ -34,7 +36,7 @@ class Quotes:
 
     def __init__(self, describe: Callable[[Sequence[str]], Awaitable[ItemDetail]]) -> None:
         self._describe = describe
-        self._renderer = Renderer()
+        self._renderer = Renderer(idle_seconds=_IDLE_SECONDS)
         self.memo = Memo(_MEMO_CHARS)
 
     async def take(self, versions: Sequence[str], request: CommentRequest) -> model.Quote:
