@@ -21,7 +21,7 @@ from tests.support.inside import Inside
 from tests.support.inside_node import InsideNode
 from tests.support.inside_node import settle as settle_nodes
 from tests.support.machines import another_machine, join, meet
-from tests.support.page import browser_of, published
+from tests.support.page import _renderer, browser_of, published
 from tests.support.released import ReleasedNode
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, change, page, wiki
@@ -41,6 +41,11 @@ before you start. Ask @Ben for `100%%` of the resin.
 The door opens with walrus tusk 4711, and closes by itself when the last person has left the workshop.
 """
 ROOM = "The room must be at 20 °C or more before you start."
+
+
+@pytest.fixture(autouse=True)
+def one_renderer(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("pknd.library.remarks.quotes.Renderer", lambda **_: _renderer())
 
 
 def test_a_team_quotes_resolves_and_erases(tmp_path: Path) -> None:
