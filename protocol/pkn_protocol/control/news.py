@@ -121,7 +121,7 @@ class NewsLine:
     def event_words(self) -> tuple[str, str]:
         """The words between the name and the title, and a sentence after the title."""
         if self.event == KEPT and self.by is not None and self.by.own:
-            return "deleted an item on another machine without your last edit, now in", EVENT_WORDS[KEPT][1]
+            return "deleted text that lacked your last edit, now in", EVENT_WORDS[KEPT][1]
         return EVENT_WORDS.get(self.event, ("changed", ""))
 
     @property

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from itertools import takewhile
+from itertools import pairwise, takewhile
 
 from pkn_protocol.text.diff3 import Conflict, diff3
 from pkn_protocol.text.matching import LineMatcher
@@ -21,9 +21,14 @@ _REACH = 8
 
 def rejoin(base: str, one: str, other: str) -> str:
     """Raises TooDifferent if comparing the texts would take too long."""
+    texts = [text.rstrip("\n").split("\n") for text in (base, one, other)]
+    pairs = [pair for text in texts[1:] for pair in pairwise(["", *text])]
+    # Both sides may have put a paragraph behind the same blank line.
+    openers = {line for _, line in pairs if line.strip()} - {line for before, line in pairs if before.strip()}
     lines: list[str] = []
-    for chunk in diff3(*(text.rstrip("\n").split("\n") for text in (base, one, other))):
-        lines += _union(chunk) if isinstance(chunk, Conflict) else chunk
+    for chunk in diff3(*texts):
+        for line in _union(chunk) if isinstance(chunk, Conflict) else chunk:
+            lines += ["", line] if line in openers and lines and lines[-1].strip() else [line]
     return "\n".join(lines).rstrip("\n") + "\n"
 
 

@@ -53,6 +53,8 @@ class Tree:
         self.authors: dict[bytes, AuthorId] = {}
         """The person at each tab."""
         self.size = 0
+        self.walked = 0
+        """The nodes that were visited in search of branches. It measures the work that a peer causes."""
         self._tips: dict[bytes, dict[bytes, int]] = {self.key: {}}
 
     @property
@@ -67,6 +69,11 @@ class Tree:
     def clock(self) -> Clock:
         """The clock of the line."""
         return self._tips[self.head]
+
+    @property
+    def breadth(self) -> int:
+        """The number of entries in the clocks of all branches."""
+        return sum(map(len, self._tips.values()))
 
     def whole_clock(self) -> Clock:
         return joined(self._tips.values())
@@ -115,10 +122,12 @@ class Tree:
         while (node := self.nodes.get(name)) and self.line[node.depth - 1 : node.depth] != [name]:
             names.append(name)
             name = node.parent
+        self.walked += len(names)
         return node.depth if node else 0, names[::-1]
 
     def branch(self, name: bytes) -> list[bytes]:
         keep, names = self.fork(name)
+        self.walked += keep
         return self.line[:keep] + names
 
     def loose(self) -> bytes | None:

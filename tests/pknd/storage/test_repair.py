@@ -227,7 +227,6 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         "roster_stamp",
         *("item_state", "stale_item", "folder_setting"),
         *("admin", "admin_record"),  # the daemon reads them from the circles again
-        *("live_draft", "live_entry"),  # open tabs and co-writers have them
         "borrowed_lines",  # without it, a later erasure keeps more lines
         *("record", "replaced", "link", "handle", "moved", "tag", "device", "payload", "period_sum"),
         *("device_retraction", "remaining_record", "document_text", "circle_member"),

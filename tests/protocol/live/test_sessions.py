@@ -89,7 +89,7 @@ class Network:
                 )
 
 
-@pytest.mark.parametrize("seeds", [range(6), pytest.param(range(6, 100), marks=pytest.mark.long)])
+@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 100), marks=pytest.mark.long)])
 def test_each_acknowledged_batch_ends_in_every_line_once(seeds: range) -> None:
     for seed in seeds:
         chance = random.Random(seed)
@@ -136,7 +136,9 @@ def test_a_distant_writer_gets_a_turn_while_the_host_types_steadily() -> None:
 @pytest.mark.parametrize(
     ("one", "other", "both"),
     [
-        ("A\n\nNew\n\nMine\n\nZ", "A\n\nNew\n\nYours\n\nZ", "A\n\nNew\n\nMine\nYours\n\nZ"),
+        ("A\n\nNew\n\nMine\n\nZ", "A\n\nNew\n\nYours\n\nZ", "A\n\nNew\n\nMine\n\nYours\n\nZ"),
+        ("A\n\nZ\n\nMine", "A\n\nZ\n\nYours", "A\n\nZ\n\nMine\n\nYours"),
+        ("A\n\n- x\n- mine\n\nZ", "A\n\n- x\n- yours\n\nZ", "A\n\n- x\n- mine\n- yours\n\nZ"),
         ("A\n\nWe agreed on tea.\n\nZ", "A\n\nWe agr\n\nNext\n\nZ", "A\n\nWe agreed on tea.\n\nNext\n\nZ"),
         ("A\n- buy more tea\n- x\n\nZ", "A\n- buy more milk\n\nZ", "A\n- buy more tea milk\n- x\n\nZ"),
         ("A\n\nNew", "A\n\nNew\n\nZ", "A\n\nNew"),

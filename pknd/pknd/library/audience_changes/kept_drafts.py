@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from hashlib import blake2b
 
@@ -46,6 +46,15 @@ def kept_drafts(words: ErasedWords, people: PeopleView) -> list[Draft]:
     parts = bytes([bool(texts), bool(lines), bool(hidden)])
     handle = _handle([parts, *(one.id for one in words.lost)])
     return [Draft(captured, PRIVATE, handle=handle, is_by_others=True), *files]
+
+
+def kept_typing(item: Cid, title: str | None, passages: Sequence[str]) -> Draft:
+    """Draft a note with the user's unpublished words from a shared draft."""
+    origin = "> You had not published these words when their page was moved or had text erased."
+    text = "\n\n".join((f"{origin} This copy is private.", *map(_quoted, passages))) + "\n"
+    title = _title(title, item)
+    captured = replace(capture_markdown(text, fallback_title=title), title=title, kind=ItemKind.NOTE)
+    return Draft(captured, PRIVATE, handle=_handle([item, text.encode()]), is_by_others=True)
 
 
 def _origin(lost: Record, words: ErasedWords, people: PeopleView) -> str:

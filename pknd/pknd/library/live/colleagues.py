@@ -27,6 +27,10 @@ _BURST, _RATE = 4000, 1000
 """Messages of one peer, at once and each second. Beyond that its connection is read more slowly."""
 _COSTS: dict[type, int] = {m.Held: 200, m.Begin: 200, m.Writing: 10, m.Attend: 10}
 """These make a daemon walk a whole draft, or are passed on to a whole circle."""
+_VISITS = 100
+"""Visits of nodes that cost as much as one message."""
+_HEARD_BURST, _HEARD_RATE = 512, 20
+"""Announcements of one peer. More are ignored, since passing them on would slow down all connections."""
 _MESSAGE_BYTES = 512
 
 
@@ -52,6 +56,7 @@ class Colleagues:
         self._count = 0
         self._outboxes: dict[Connection, _Outbox] = {}
         self._buckets: dict[Connection, Bucket] = {}
+        self._heard_from: dict[Connection, Bucket] = {}
         self._dialled: set[m.Contact] = set()
 
     async def run(self) -> None:
@@ -73,9 +78,10 @@ class Colleagues:
         self._spread(m.Writing(item, circle, self.me, self._count, left), None)
 
     def hear(self, connection: Connection, said: m.Writing) -> None:
-        view = self._people.view
+        view, now = self._people.view, self._env.monotonic()
         if (
-            said.writer.device != self.me.device
+            self._heard_from.setdefault(connection, Bucket(_HEARD_BURST, _HEARD_RATE, now)).allows(1, now)
+            and said.writer.device != self.me.device
             and is_member(view, said.circle, connection.peer.author)
             and (is_writer if not said.left else is_member)(view, said.circle, said.writer.author)
         ):
@@ -87,6 +93,7 @@ class Colleagues:
 
     def ended(self, connection: Connection) -> None:
         self._buckets.pop(connection, None)
+        self._heard_from.pop(connection, None)
         if self._presence.due is not None:
             self._presence.doubt(connection.peer.device, self._env.monotonic())
             self._heard.set()
@@ -106,10 +113,10 @@ class Colleagues:
         if is_member(self._people.view, said.circle, connection.peer.author):
             self.send(connection, said)
 
-    async def pace(self, connection: Connection, message: m.Message) -> None:
+    async def pace(self, connection: Connection, message: m.Message, visits: int) -> None:
         now = self._env.monotonic()
         bucket = self._buckets.setdefault(connection, Bucket(_BURST, _RATE, now))
-        if wait := bucket.charge(_COSTS.get(type(message), 1), now):
+        if wait := bucket.charge(_COSTS.get(type(message), 1) + visits // _VISITS, now):
             await asyncio.sleep(wait)
 
     def send(self, connection: Connection, message: m.Message) -> None:

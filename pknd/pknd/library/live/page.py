@@ -4,24 +4,28 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Mapping
+from dataclasses import replace
 
 from pkn_protocol.live.batches import MOST_TEXT_BYTES, Clock, Start, clock_in, covers, is_from, joined
 from pkn_protocol.live.tree import Tree
-from pkn_protocol.pages.history import body_of
+from pkn_protocol.pages.history import body_of, wording_of
 from pkn_protocol.pages.state import PAGE, ItemState
 from pkn_protocol.records.drops import KIND as DROP
-from pkn_protocol.records.drops import read_drop
+from pkn_protocol.records.drops import Drop, read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.teams.team import readers_of
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
-from pknd.library.versions.item_text import read_wording
+from pknd.library.live.stored import StoredDraft, load_drafts
+from pknd.library.versions.item_text import held_versions, read_wording
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
+from pknd.storage.store.drafts import draft_rows
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.lookup import decoded, time_of
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.versions import records_of
 
 _MOST_MADE = 64
 
@@ -41,6 +45,10 @@ class Page:
     """The newest versions that were made of shared drafts, with their field `draft`."""
     erased: frozenset[Cid]
     """The versions that were erased, and those that these replaced. Their drafts may have erased words."""
+    spared: frozenset[int] = frozenset()
+    """The stored drafts that start with such a version, and yet have no erased word."""
+    is_arriving: bool = False
+    """The text that an erasure leaves is on its way, and may spare more drafts."""
 
     @property
     def published(self) -> Clock:
@@ -57,8 +65,10 @@ class Page:
             return "left"
         return None if state.kind == PAGE and is_writer(view, state.circle or "", view.me) else "reader"
 
-    def has_erased(self, versions: Collection[Cid]) -> bool:
-        """Tell whether a draft that starts with these versions has to go."""
+    def has_erased(self, versions: Collection[Cid], number: int = 0) -> bool:
+        """Tell whether the start with these versions is void. With a stored draft's number: has to go."""
+        if number in self.spared:
+            return False
         return not self.state.heads or not self.erased.isdisjoint(versions)
 
     def bases(self, tree: Tree, clock: Clock) -> list[Cid]:
@@ -73,22 +83,51 @@ class Page:
         return not set(self.state.wording.merged) <= set(self.bases(tree, tree.clock))
 
 
-def read_page(db: sqlite3.Connection, item: Cid, me: AuthorId) -> Page:
+def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId) -> Page:
     versions = db.execute(
         "SELECT block FROM record WHERE item = ? AND +kind = ? AND +shown"
         " AND instr(block, CAST('edraft' AS BLOB)) ORDER BY time DESC LIMIT ?",
         (item, PAGE, _MOST_MADE),
     )
     made = {one.id: field for (block,) in versions if (field := body_of(one := decoded(block)).draft)}
-    rows = db.execute("SELECT block FROM record WHERE item = ? AND kind = ? AND understood", (item, DROP))
-    drops = [
-        one
-        for (block,) in rows.fetchall()
-        if (one := decoded(block)).author == me or has_admin_right(db, one)
-    ]
-    erased = frozenset(cid for one in drops for cid in (*one.replaces, *read_drop(one).over))
+    drops = [one for one in _drops(db, item) if one.record.author == me or has_admin_right(db, one.record)]
+    erased = frozenset(cid for one in drops for cid in (*one.record.replaces, *one.over))
     state = state_of(db, item)
-    return Page(state, made, erased - set(state.wording.merged))
+    page = Page(state, made, erased - set(state.wording.merged))
+    if not state.heads or not any(page.has_erased(row.versions) for row in draft_rows(db, item)):
+        return page
+    remaining, over = remaining_text(db, files, item), {cid for one in drops for cid in one.over}
+    held = (one.record for one in records_of(db, item) if one.record.is_item)
+    # No erased version follows these, so none was made of a draft that they start.
+    last = {cid for one in held for cid in one.replaces} - over
+
+    def is_spared(draft: StoredDraft) -> bool:
+        tree, start = draft.tree, draft.tree.start
+        is_private = not draft.published and set(tree.authors.values()) <= {me}
+        lines = (start.title, *start.tags, *start.text.split("\n"))
+        return (is_private or last.issuperset(start.versions)) and all(
+            one.strip() in remaining for one in lines
+        )
+
+    return replace(
+        page,
+        spared=frozenset(one.number for one in load_drafts(db, item) if is_spared(one)),
+        is_arriving=bool(state.wording.awaited)
+        or any(one.about and one.about not in erased and time_of(db, one.about) is None for one in drops),
+    )
+
+
+def _drops(db: sqlite3.Connection, item: Cid) -> list[Drop]:
+    query = "SELECT block FROM record WHERE item = ? AND kind = ? AND understood ORDER BY time"
+    return [read_drop(decoded(block)) for (block,) in db.execute(query, (item, DROP)).fetchall()]
+
+
+def remaining_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> str:
+    """Join a page's text with that which its last erasure left, and their titles and tags."""
+    left = held_versions(db, [one.about for one in _drops(db, item) if one.about][-1:])
+    wordings = (state_of(db, item).wording, *(wording_of(one.record) for one in left if one.record.is_item))
+    texts = filter(None, (read_wording(db, files, one) for one in wordings))
+    return "\n".join(part for one in texts for part in (one.title, *one.tags, one.text))
 
 
 def read_start(db: sqlite3.Connection, files: BlockFiles, page: Page, after: Start | None) -> Start | None:
@@ -104,7 +143,7 @@ def read_start(db: sqlite3.Connection, files: BlockFiles, page: Page, after: Sta
         return None
     time = max(one.record.time for one in now.versions)
     if after is not None and time <= after.time:
-        if any(time_of(db, cid) is None for cid in after.versions):
+        if any(time_of(db, cid) is None for cid in after.versions if cid not in page.erased):
             return None
         time = after.time + 1
     return Start(now.ids, time, now.title, now.tags, now.text)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Sequence
-from functools import partial
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.live.batches import Clock, covers, joined
@@ -26,6 +25,8 @@ from pknd.storage.store.drafts import Standing, delete_drafts
 _PATIENCE_SECONDS = 2.5
 """Wait for the draft of those who write already. After that the user begins, and the drafts merge later."""
 _MOST_DIALLED = 3
+_MOST_TRIED = 12
+"""Devices that are dialled between two announcements. Any member can make up writers."""
 _REDIAL_SECONDS = 5.0
 _MOST_PEERS = 64
 _MOST_EARLIER = 4
@@ -86,15 +87,14 @@ class Room:
 
     async def run(self) -> None:
         """Follow the page, the rights and the other writers, until the room ends."""
-        env, seen, repeat = self._env, -1, 0.0
+        env, files, seen, repeat = self._env, self._env.store.files, -1, 0.0
         while self.ended is None:
             if (count := env.store.changes.count(*_PAGE_TOPICS)) != seen:
-                seen, self.page = (
-                    count,
-                    await env.store.read(partial(read_page, item=self.item, me=env.keys.author)),
-                )
-            tree = self.session.tree
-            is_erased = tree is not None and self.page.has_erased(tree.start.versions)
+                seen = count
+                self.page = await env.store.read(lambda db: read_page(db, files, self.item, env.keys.author))
+                if self.ended is not None:
+                    return  # An announcement would follow that of leaving.
+            is_erased = self.current is not None and self._is_erased(self.current)
             if reason := "erased" if is_erased else self.page.obstacle(self.people.view):
                 self.end(reason)
                 return
@@ -107,6 +107,9 @@ class Room:
             await self._renew()
             self.is_behind = self.session.tree is not None and self.page.is_ahead_of(self.session.tree)
             self.advance()
+            # A tab that reads no events saves nothing, and so would let the drafts pile up.
+            if len(self.drafts) > _MOST_EARLIER + 1:
+                await self.save()
             due = min(repeat, self._patience) if self.session.tree is None else repeat
             await self._changed.wait(max(due - env.monotonic(), 0))
 
@@ -121,7 +124,8 @@ class Room:
                 self.colleagues.send(connection, session.greeting())
         # Each writer calls the first few, so all meet without a connection between every two.
         for one in others[:_MOST_DIALLED]:
-            if one.device not in connections and self._dialled.get(one, 0) <= self._env.monotonic():
+            is_due = self._dialled.get(one, 0) <= self._env.monotonic()
+            if is_due and one.device not in connections and len(self._dialled) < _MOST_TRIED:
                 self._dialled[one] = self._env.monotonic() + _REDIAL_SECONDS
                 self.colleagues.dial(self.item, one)
 
@@ -142,13 +146,22 @@ class Room:
     def _needs_start(self) -> bool:
         if (tree := self.session.tree) is None:
             return self._env.monotonic() >= self._patience or not self._others()
+        if self.page.has_erased(tree.start.versions):
+            return True
         is_outdated = self.page.is_ahead_of(tree) or tree.size > MOST_BYTES // 4
         return is_outdated and self.session.is_idle_host and covers(self.page.published, tree.whole_clock())
 
     def _admits(self, connection: Connection) -> bool:
         return is_writer(self.people.view, self.circle, connection.peer.author)
 
-    def receive(self, connection: Connection, message: m.Message) -> None:
+    def receive(self, connection: Connection, message: m.Message) -> int:
+        """Take a message. Return the number of nodes and clock entries that it made this machine visit."""
+        tree = self.session.tree
+        before = tree.walked if tree else 0
+        self._receive(connection, message)
+        return tree.walked - before + tree.breadth if tree else 0
+
+    def _receive(self, connection: Connection, message: m.Message) -> None:
         device, peers = connection.peer.device, self.session.peers
         if not self._admits(connection) or (device not in peers and len(peers) >= _MOST_PEERS):
             return
@@ -218,7 +231,7 @@ class Room:
         return [one for one in found if one.has_own or one in found[-_MOST_EARLIER:]]
 
     def _is_erased(self, draft: StoredDraft) -> bool:
-        return self.page.has_erased(draft.tree.start.versions)
+        return self.page.has_erased(draft.tree.start.versions, draft.number)
 
     async def save(self, *, touch: bool = False) -> None:
         """Write all drafts to the disk, and delete the earlier ones that a saved line has taken in."""

@@ -6,21 +6,22 @@ import asyncio
 import sqlite3
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
+from functools import partial
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published
-from pkn_protocol.live.batches import NAME_BYTES, TAB_BYTES, covers
-from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid
+from pkn_protocol.live.batches import NAME_BYTES, TAB_BYTES, clock_in, covers
+from pkn_protocol.records.ids import Cid, did_key, parse_cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.values import value_class
-from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import kept_up
 from pknd.base.wakeup import Wakeup
 from pknd.library.editing.plan import SharedEdit
 from pknd.library.items import Items
 from pknd.library.live.colleagues import Colleagues
+from pknd.library.live.erasing import erase_drafts
 from pknd.library.live.page import Page, read_page, read_start
 from pknd.library.live.publishing import plan_join, plan_version
 from pknd.library.live.room import Room
@@ -32,14 +33,15 @@ from pknd.network.channel.connection import Connection
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.drafts import Standing, delete_drafts, draft_rows
-from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.drafts import DraftRow, Standing, delete_drafts, draft_rows, note_published
 
 _GRACE_MS = 10 * 60_000
 """A draft without unpublished batches stays so long after its last tab, whose form may still be sent."""
 _WATCH_MS = 24 * 3_600_000
 """Time for which a version of this machine is joined with concurrent ones of its draft."""
 _GATHER_SECONDS = 0.5
+_PATIENCE_SECONDS = 10.0
+"""Longest wait for the text that an erasure leaves."""
 
 
 @value_class
@@ -74,7 +76,7 @@ class Live:
         return await self._env.store.read(lambda db: self._shared_page(db, ref)) is not None
 
     def _shared_page(self, db: sqlite3.Connection, ref: str) -> Page | None:
-        page = read_page(db, find_item(db, ref).record.item_id, self._env.keys.author)
+        page = read_page(db, self._env.store.files, find_item(db, ref).record.item_id, self._env.keys.author)
         is_open = page.obstacle(self._people.view) is None
         return page if is_open and read_start(db, self._env.store.files, page, None) else None
 
@@ -117,7 +119,7 @@ class Live:
             if room is not None:
                 await room.save()
             drafts = await store.read(lambda db: load_drafts(db, item))
-            drafts = [one for one in drafts if not page.has_erased(one.tree.start.versions)]
+            drafts = [one for one in drafts if not page.has_erased(one.tree.start.versions, one.number)]
             room = Room(self._env, self._people, self.colleagues, page, drafts, resumes=resumes)
             self._rooms[item] = room
             self.colleagues.tasks.begin(kept_up("live", room.run))
@@ -140,7 +142,7 @@ class Live:
 
         def plan(db: sqlite3.Connection) -> tuple[Cid, tuple[EditRequest, SharedEdit] | Record]:
             item = find_item(db, ref).record.item_id
-            page = read_page(db, item, me)
+            page = read_page(db, store.files, item, me)
             for draft in reversed(load_drafts(db, item)):
                 tree = draft.tree
                 if tree.key == wanted and tree.has(at) and not page.has_erased(tree.start.versions):
@@ -151,6 +153,8 @@ class Live:
         if isinstance(planned, Record):
             return await self._items.told(planned, (), unchanged=True)
         published = await self._items.edit(ref, planned[0], shared=planned[1])
+        # The version may be erased before the next sweep sees it.
+        await store.write(lambda db: note_published(db, item, clock_in(planned[1].draft)))
         self._published[item] = parse_cid(published.id), self._env.now()
         self._has_work.set()
         await self._join(item, is_new=True)
@@ -179,7 +183,9 @@ class Live:
     async def _join(self, item: Cid, *, is_new: bool = False) -> None:
         store, me, (own, _) = self._env.store, self._env.keys.author, self._published[item]
         draft = await store.read(
-            lambda db: plan_join(db, store.files, read_page(db, item, me), own, me, is_new=is_new)
+            lambda db: plan_join(
+                db, store.files, read_page(db, store.files, item, me), own, me, is_new=is_new
+            )
         )
         # Without the join, readers see both wordings and can choose.
         with suppress(DomainError):
@@ -194,6 +200,9 @@ class Live:
             self._published = {item: one for item, one in self._published.items() if one[1] + _WATCH_MS > now}
             for item in list(self._published):
                 await self._join(item)
+            await self._env.store.changes.until(
+                self._has_all_texts, Topic.COMMITS, seconds=_PATIENCE_SECONDS, gather=_GATHER_SECONDS
+            )
             async with self._door:
                 waits = await self._sweep()
             if waits is None and not self._published and not self._rooms:
@@ -201,43 +210,40 @@ class Live:
             else:
                 await self._changed.wait(min(waits or (), default=None), gather=_GATHER_SECONDS)
 
+    def _read_drafts(self, db: sqlite3.Connection) -> tuple[list[DraftRow], dict[Cid, Page]]:
+        rows, files, me = draft_rows(db), self._env.store.files, self._env.keys.author
+        return rows, {item: read_page(db, files, item, me) for item in {row.item for row in rows}}
+
+    async def _has_all_texts(self) -> bool:
+        _, pages = await self._env.store.read(self._read_drafts)
+        return not any(one.is_arriving for one in pages.values())
+
     async def _sweep(self) -> list[float] | None:
         """Delete drafts. Return the seconds until others are due, or None if there are no drafts."""
         store, now = self._env.store, self._env.now()
-        rows = await store.read(draft_rows)
-        items = {row.item for row in rows}
-        pages = await store.read(
-            lambda db: {item: read_page(db, item, self._env.keys.author) for item in items}
-        )
-        erased = [row.number for row in rows if pages[row.item].has_erased(row.versions)]
-        done = [
-            row
-            for row in rows
-            if row.item not in self._rooms and covers(pages[row.item].published, row.clock)
-        ]
-        numbers = [*erased, *(row.number for row in done if row.time + _GRACE_MS <= now)]
-
-        def delete(db: sqlite3.Connection) -> None:
-            delete_drafts(db, numbers)
-            if erased:
-                erasure_needed(db)
-
-        if numbers:
-            await store.write(delete)
-        for item in {row.item for row in rows if row.number in erased}:
-            log.event("draft.erased", item=cid_text(item))
-        waits = [(row.time + _GRACE_MS - now) / 1000 for row in done if row.number not in numbers]
+        rows, pages = await store.read(self._read_drafts)
+        waits = []
+        for item, page in pages.items():
+            own, published = [row for row in rows if row.item == item], page.published
+            if erased := [row.number for row in own if page.has_erased(row.versions, row.number)]:
+                await erase_drafts(self._env, self._publisher, page, erased)
+            if any(row.published.get(tab, 0) < published.get(tab, 0) for row in own for tab in row.clock):
+                await store.write(partial(note_published, item=item, clock=published))
+            done = [row for row in own if item not in self._rooms and covers(published, row.clock)]
+            if due := [row.number for row in done if row.time + _GRACE_MS <= now]:
+                await store.write(partial(delete_drafts, numbers=due))
+            waits += [(row.time + _GRACE_MS - now) / 1000 for row in done if row.number not in due]
         return waits if rows else None
 
     async def receive(self, connection: Connection, message: m.LiveMessage) -> None:
-        await self.colleagues.pace(connection, message)
-        room = self._rooms.get(message.item)
+        room, visits = self._rooms.get(message.item), 0
         if isinstance(message, m.Writing):
             self.colleagues.hear(connection, message)
         elif room is not None and room.ended is None:
-            room.receive(connection, message)
+            visits = room.receive(connection, message)
         elif isinstance(message, m.Attend) and message.path:
             self.colleagues.send(connection, m.Attend(message.item))
+        await self.colleagues.pace(connection, message, visits)
 
     def met(self, connection: Connection) -> None:
         self.colleagues.met(connection)

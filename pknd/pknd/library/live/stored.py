@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 import sqlite3
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, field
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.codec import Stage, decode_message, encode_message
+from pkn_protocol.channel.errors import ChannelError
+from pkn_protocol.live.batches import Clock
 from pkn_protocol.live.tree import Tree
 from pkn_protocol.records.ids import Cid
 from pknd.storage.environment import Environment
@@ -26,6 +29,7 @@ class StoredDraft:
     number: int = 0
     saved: tuple[int, Standing | None] = (0, None)
     """The number of nodes and the standing that are on disk."""
+    published: Clock = field(default_factory=dict)
 
     async def save(self, env: Environment, *, touch: bool = False) -> None:
         """Bring the disk up to date. Calls must not overlap."""
@@ -36,7 +40,9 @@ class StoredDraft:
             self.time = env.now()
         messages: list[m.Message] = [] if self.number else [m.Begin(self.item, tree.start)]
         messages += [m.Steps(self.item, *run) for run in tree.runs(tree.order[count:])]
-        row = DraftRow(self.number, self.item, tree.start.versions, state[1], self.time, tree.whole_clock())
+        row = DraftRow(
+            self.number, self.item, tree.start.versions, state[1], self.time, tree.whole_clock(), {}
+        )
         self.number = await env.store.write(
             lambda db: save_draft(db, row, [encode_message(m.Envelope(one)) for one in messages])
         )
@@ -47,7 +53,11 @@ def load_drafts(db: sqlite3.Connection, item: Cid) -> list[StoredDraft]:
     """Read the drafts of an item, oldest first."""
     found = []
     for row in draft_rows(db, item):
-        messages = [decode_message(one, Stage.OPEN).message for one in draft_entries(db, row.number)]
+        messages = []
+        for entry in draft_entries(db, row.number):
+            # A repair copies entries unchecked.
+            with suppress(ChannelError, TypeError):
+                messages.append(decode_message(entry, Stage.OPEN).message)
         if not messages or not isinstance(messages[0], m.Begin):
             continue
         tree = Tree(messages[0].start)
@@ -56,6 +66,15 @@ def load_drafts(db: sqlite3.Connection, item: Cid) -> list[StoredDraft]:
                 tree.add(run.parent, run.batches)
         saved = len(tree.order), row.standing
         found.append(
-            StoredDraft(item, tree, row.time, row.standing, has_own=True, number=row.number, saved=saved)
+            StoredDraft(
+                item,
+                tree,
+                row.time,
+                row.standing,
+                has_own=True,
+                number=row.number,
+                saved=saved,
+                published=row.published,
+            )
         )
     return found

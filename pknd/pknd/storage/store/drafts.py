@@ -6,7 +6,7 @@ import sqlite3
 from collections.abc import Collection, Sequence
 from enum import IntEnum
 
-from pkn_protocol.live.batches import Clock, read_clock, write_clock
+from pkn_protocol.live.batches import Clock, joined, read_clock, write_clock
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.values import value_class
 
@@ -29,17 +29,19 @@ class DraftRow:
     standing: Standing
     time: int
     clock: Clock
+    published: Clock
+    """The batches that a version has had, even one that is erased by now."""
 
 
 def draft_rows(db: sqlite3.Connection, item: Cid | None = None) -> list[DraftRow]:
     """List the drafts of one item or of all, oldest first."""
     query = (
-        "SELECT number, item, versions, standing, time, clock FROM live_draft"
+        "SELECT number, item, versions, standing, time, clock, published FROM live_draft"
         " WHERE coalesce(item = ?, 1) ORDER BY number"
     )
     return [
-        DraftRow(number, Cid(of), _ids(versions), Standing(standing), time, read_clock(clock))
-        for number, of, versions, standing, time, clock in db.execute(query, (item,))
+        DraftRow(number, Cid(of), _ids(versions), Standing(standing), time, *map(read_clock, clocks))
+        for number, of, versions, standing, time, *clocks in db.execute(query, (item,))
     ]
 
 
@@ -55,7 +57,7 @@ def draft_entries(db: sqlite3.Connection, number: int) -> list[bytes]:
 def save_draft(db: sqlite3.Connection, row: DraftRow, entries: Sequence[bytes]) -> int:
     """Add entries to a draft, and return its number. The number 0 makes a new draft."""
     [number] = db.execute(
-        "INSERT INTO live_draft VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT (number) DO UPDATE"
+        "INSERT INTO live_draft VALUES (?, ?, ?, ?, ?, ?, x'') ON CONFLICT (number) DO UPDATE"
         " SET standing = excluded.standing, time = excluded.time, clock = excluded.clock RETURNING number",
         (
             row.number or None,
@@ -72,6 +74,12 @@ def save_draft(db: sqlite3.Connection, row: DraftRow, entries: Sequence[bytes]) 
         [(number, entry) for entry in entries],
     )
     return int(number)
+
+
+def note_published(db: sqlite3.Connection, item: Cid, clock: Clock) -> None:
+    for row in draft_rows(db, item):
+        both = {tab: seq for tab, seq in joined((row.published, clock)).items() if tab in row.clock}
+        db.execute("UPDATE live_draft SET published = ? WHERE number = ?", (write_clock(both), row.number))
 
 
 def delete_drafts(db: sqlite3.Connection, numbers: Collection[int]) -> None:

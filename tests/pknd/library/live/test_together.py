@@ -119,6 +119,7 @@ async def test_no_word_is_lost_or_doubled_by_splits_and_closed_tabs(tmp_path: Pa
         assert await text(ada, item) == await text(ben, item) == TEXT[:-1] + " one two three a1 a2 b1 a3 b2\n"
 
 
+@pytest.mark.long
 async def test_an_earlier_draft_joins_after_a_yes_and_only_once(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ada", "Ben") as (ada, ben):
         item = await page(ada, TEXT)
@@ -153,6 +154,7 @@ async def test_an_earlier_draft_joins_after_a_yes_and_only_once(tmp_path: Path) 
             assert first.words == second.words == ["mine"] and not second.earlier
 
 
+@pytest.mark.long
 async def test_only_present_writers_take_part_and_erasure_takes_the_draft(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ada", "Ben", "Cleo", "Dan") as (ada, ben, cleo, dan):
         item = await page(ada, TEXT)
@@ -201,6 +203,7 @@ async def test_only_present_writers_take_part_and_erasure_takes_the_draft(tmp_pa
         )
 
 
+@pytest.mark.long
 async def test_writers_meet_through_a_relay_and_on_a_second_machine(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -228,6 +231,7 @@ async def test_writers_meet_through_a_relay_and_on_a_second_machine(
                 assert not on_disk(hub, b"pike")
 
 
+@pytest.mark.long
 async def test_a_host_that_falls_silent_is_replaced_within_seconds(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -34,9 +34,9 @@ from pknd.storage.store.sources.source_files import forget_sources
 SET_UP = (
     *("person", "near", "epoch", "setting", "recovery", "watch", "invitation", "followed_folder", "peer"),
     *("feed", "feed_entry", "enclosure", "served_feed", "web_page", "former_member", "listed_record"),
-    *("circle_change", "circle_key"),
+    *("circle_change", "circle_key", "live_draft", "live_entry"),
 )
-"""Tables of the user's setup and the daemon's knowledge, copied unchecked."""
+"""Tables of the user's setup and drafts, and of the daemon's knowledge, copied unchecked."""
 KEPT = ("source", "import_run", "import_item", "floor", "retracted", "retracted_record", "erased_record")
 """Tables that prevent repeated imports and ingests, merged with the backup's."""
 KEPT_WORDS = ("kept_record", "kept_block", "kept_copy")
