@@ -28,6 +28,8 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import records_of
 
 _MOST_MADE = 64
+ARRIVAL_SECONDS = 10.0
+"""Longest wait for the text that an erasure leaves."""
 
 
 def is_writer(view: PeopleView, circle: str, person: AuthorId) -> bool:
@@ -94,7 +96,12 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
     erased = frozenset(cid for one in drops for cid in (*one.record.replaces, *one.over))
     state = state_of(db, item)
     page = Page(state, made, erased - set(state.wording.merged))
-    if not state.heads or not any(page.has_erased(row.versions) for row in draft_rows(db, item)):
+    if not any(page.has_erased(row.versions) for row in draft_rows(db, item)):
+        return page
+    abouts = {one.about for one in drops if one.about} - erased
+    if state.wording.awaited or any(time_of(db, cid) is None for cid in abouts):
+        page = replace(page, is_arriving=True)
+    if not state.heads:
         return page
     remaining, over = remaining_text(db, files, item), {cid for one in drops for cid in one.over}
     held = (one.record for one in records_of(db, item) if one.record.is_item)
@@ -109,12 +116,7 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
             one.strip() in remaining for one in lines
         )
 
-    return replace(
-        page,
-        spared=frozenset(one.number for one in load_drafts(db, item) if is_spared(one)),
-        is_arriving=bool(state.wording.awaited)
-        or any(one.about and one.about not in erased and time_of(db, one.about) is None for one in drops),
-    )
+    return replace(page, spared=frozenset(one.number for one in load_drafts(db, item) if is_spared(one)))
 
 
 def _drops(db: sqlite3.Connection, item: Cid) -> list[Drop]:

@@ -14,7 +14,7 @@ from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import DeviceId
 from pknd.base.wakeup import Wakeup
 from pknd.library.live.colleagues import Colleagues
-from pknd.library.live.page import Page, is_writer, read_page, read_start
+from pknd.library.live.page import ARRIVAL_SECONDS, Page, is_writer, read_page, read_start
 from pknd.library.live.stored import StoredDraft
 from pknd.network.channel.connection import Connection
 from pknd.social.trust.view import CurrentView
@@ -87,15 +87,15 @@ class Room:
 
     async def run(self) -> None:
         """Follow the page, the rights and the other writers, until the room ends."""
-        env, files, seen, repeat = self._env, self._env.store.files, -1, 0.0
+        env, seen, repeat = self._env, -1, 0.0
         while self.ended is None:
             if (count := env.store.changes.count(*_PAGE_TOPICS)) != seen:
                 seen = count
-                self.page = await env.store.read(lambda db: read_page(db, files, self.item, env.keys.author))
-                if self.ended is not None:
-                    return  # An announcement would follow that of leaving.
+                if not await env.store.changes.until(self._read_page, *_PAGE_TOPICS, seconds=ARRIVAL_SECONDS):
+                    await self._read_page(waits=False)
             is_erased = self.current is not None and self._is_erased(self.current)
-            if reason := "erased" if is_erased else self.page.obstacle(self.people.view):
+            # The room may have ended meanwhile, and must not announce itself again.
+            if reason := self.ended or ("erased" if is_erased else self.page.obstacle(self.people.view)):
                 self.end(reason)
                 return
             if env.monotonic() >= repeat:
@@ -112,6 +112,15 @@ class Room:
                 await self.save()
             due = min(repeat, self._patience) if self.session.tree is None else repeat
             await self._changed.wait(max(due - env.monotonic(), 0))
+
+    async def _read_page(self, *, waits: bool = True) -> bool:
+        """Take the page's state, unless it erases the draft and a text on its way may yet spare that."""
+        store, me, draft = self._env.store, self._env.keys.author, self.current
+        page = await store.read(lambda db: read_page(db, store.files, self.item, me))
+        if waits and page.is_arriving and draft and page.has_erased(draft.tree.start.versions, draft.number):
+            return False
+        self.page = page
+        return True
 
     def _seek(self) -> None:
         """Greet the writers who are connected, and dial some of the others."""

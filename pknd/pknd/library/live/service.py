@@ -22,7 +22,7 @@ from pknd.library.editing.plan import SharedEdit
 from pknd.library.items import Items
 from pknd.library.live.colleagues import Colleagues
 from pknd.library.live.erasing import erase_drafts
-from pknd.library.live.page import Page, read_page, read_start
+from pknd.library.live.page import ARRIVAL_SECONDS, Page, read_page, read_start
 from pknd.library.live.publishing import plan_join, plan_version
 from pknd.library.live.room import Room
 from pknd.library.live.stored import load_drafts
@@ -40,8 +40,6 @@ _GRACE_MS = 10 * 60_000
 _WATCH_MS = 24 * 3_600_000
 """Time for which a version of this machine is joined with concurrent ones of its draft."""
 _GATHER_SECONDS = 0.5
-_PATIENCE_SECONDS = 10.0
-"""Longest wait for the text that an erasure leaves."""
 
 
 @value_class
@@ -201,7 +199,7 @@ class Live:
             for item in list(self._published):
                 await self._join(item)
             await self._env.store.changes.until(
-                self._has_all_texts, Topic.COMMITS, seconds=_PATIENCE_SECONDS, gather=_GATHER_SECONDS
+                self._has_all_texts, Topic.COMMITS, seconds=ARRIVAL_SECONDS, gather=_GATHER_SECONDS
             )
             async with self._door:
                 waits = await self._sweep()
