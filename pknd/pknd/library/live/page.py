@@ -99,7 +99,8 @@ def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId
     if not any(page.has_erased(row.versions) for row in draft_rows(db, item)):
         return page
     abouts = {one.about for one in drops if one.about} - erased
-    if state.wording.awaited or any(time_of(db, cid) is None for cid in abouts):
+    lacks_text = state.wording.awaited or (state.heads and read_wording(db, files, state.wording) is None)
+    if lacks_text or any(time_of(db, cid) is None for cid in abouts):
         page = replace(page, is_arriving=True)
     if not state.heads:
         return page

@@ -91,7 +91,7 @@ class Room:
         while self.ended is None:
             if (count := env.store.changes.count(*_PAGE_TOPICS)) != seen:
                 seen = count
-                if not await env.store.changes.until(self._read_page, *_PAGE_TOPICS, seconds=ARRIVAL_SECONDS):
+                if not await env.store.changes.until(self._read_page, Topic.COMMITS, seconds=ARRIVAL_SECONDS):
                     await self._read_page(waits=False)
             is_erased = self.current is not None and self._is_erased(self.current)
             # The room may have ended meanwhile, and must not announce itself again.

@@ -66,6 +66,8 @@ class Live:
         """Held while a room opens or closes, and while drafts without a room are deleted."""
         self._published: dict[Cid, tuple[Cid, int]] = {}
         """The last version that this machine made of each item's draft, and when."""
+        self._awaited: dict[Cid, int] = {}
+        """The items whose text is on its way after an erasure, and since when."""
         self._has_work = Wakeup()
         self._changed = env.store.changes.wakeup(Topic.STATES, Topic.REMOVALS, Topic.REMARKS)
 
@@ -198,9 +200,6 @@ class Live:
             self._published = {item: one for item, one in self._published.items() if one[1] + _WATCH_MS > now}
             for item in list(self._published):
                 await self._join(item)
-            await self._env.store.changes.until(
-                self._has_all_texts, Topic.COMMITS, seconds=ARRIVAL_SECONDS, gather=_GATHER_SECONDS
-            )
             async with self._door:
                 waits = await self._sweep()
             if waits is None and not self._published and not self._rooms:
@@ -212,16 +211,16 @@ class Live:
         rows, files, me = draft_rows(db), self._env.store.files, self._env.keys.author
         return rows, {item: read_page(db, files, item, me) for item in {row.item for row in rows}}
 
-    async def _has_all_texts(self) -> bool:
-        _, pages = await self._env.store.read(self._read_drafts)
-        return not any(one.is_arriving for one in pages.values())
-
     async def _sweep(self) -> list[float] | None:
         """Delete drafts. Return the seconds until others are due, or None if there are no drafts."""
         store, now = self._env.store, self._env.now()
         rows, pages = await store.read(self._read_drafts)
         waits = []
+        self._awaited = {item: self._awaited.get(item, now) for item, one in pages.items() if one.is_arriving}
         for item, page in pages.items():
+            if page.is_arriving and now < self._awaited[item] + ARRIVAL_SECONDS * 1000:
+                waits.append(_GATHER_SECONDS)
+                continue
             own, published = [row for row in rows if row.item == item], page.published
             if erased := [row.number for row in own if page.has_erased(row.versions, row.number)]:
                 await erase_drafts(self._env, self._publisher, page, erased)
