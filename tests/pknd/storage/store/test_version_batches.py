@@ -5,6 +5,8 @@ from __future__ import annotations
 import sqlite3
 from random import Random
 
+import pytest
+
 from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Comment, Item, Record
 from pknd.storage.store.records import lookup
@@ -15,8 +17,9 @@ from tests.support.people import NOW, Person
 from tests.support.records import EPOCH
 
 
+@pytest.mark.parametrize("order", ["mixed", "in stretches"])
 def test_batches_with_gaps_and_comments_read_the_history_once_each(
-    db: sqlite3.Connection, anna: Person
+    db: sqlite3.Connection, anna: Person, order: str
 ) -> None:
     anna.join(db)
     versions, comments, batches = list[Record](), list[Record](), 3
@@ -31,9 +34,13 @@ def test_batches_with_gaps_and_comments_read_the_history_once_each(
     # Peers send records in the order of their ids, and each batch is sorted by time.
     records = versions + comments
     Random(1).shuffle(records)
+    parts = [records[start::batches] for start in range(batches)]
+    if order == "in stretches":
+        # The first version meets later ones, with a gap between them.
+        parts = [versions[100:], versions[:50], versions[50:100] + comments]
     before = lookup.decoded.cache_info()
-    for start in range(batches):
-        batch = sorted(records[start::batches], key=lambda one: one.time)
+    for part in parts:
+        batch = sorted(part, key=lambda one: one.time)
         ingest_many(db, [Arrival(anna.sealed(one, EPOCH), one) for one in batch], now=NOW)
     after = lookup.decoded.cache_info()
     assert state_of(db, versions[0].id).heads == (versions[-1].id,)

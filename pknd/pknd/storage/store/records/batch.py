@@ -7,7 +7,7 @@ others go through `ingest`.
 from __future__ import annotations
 
 import sqlite3
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from itertools import groupby
 
@@ -67,13 +67,17 @@ def ingest_many(
     for _, stretch in groupby(arrivals, key=_needs_states):
         some = list(stretch)
         later = (one.cited for one in some if one.cited.is_item and one.text is None)
-        expect_versions(db, (one.item for one in later if one.item is not None))
+        expected = Counter(one.item for one in later if one.item is not None)
+        expect_versions(db, expected)
         for new_items, group in groupby(some, key=_is_new_item):
             run = list(group)
             if new_items and len(run) > 1:
                 outcomes += _Run(db, run, now, near).outcomes()
             else:
                 outcomes += [_one(db, arrival, now, near) for arrival in run]
+            if new_items:
+                # A first version has refreshed its item, and the others are still to come.
+                expect_versions(db, {one.cited.id: expected[one.cited.id] for one in run})
     refresh_stale(db, near)
     return outcomes
 

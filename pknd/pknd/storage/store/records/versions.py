@@ -7,7 +7,6 @@ indexed for search.
 from __future__ import annotations
 
 import sqlite3
-from collections import Counter
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import replace
 from functools import cache, partial
@@ -81,12 +80,9 @@ def refresh_item(
     _put(db, state, lead)
 
 
-def expect_versions(db: sqlite3.Connection, items: Iterable[Cid]) -> None:
-    """Mark the items as stale that get so many versions that one computation is cheaper than a step for each.
-
-    `items` has the item of each version.
-    """
-    for item, count in Counter(items).items():
+def expect_versions(db: sqlite3.Connection, counts: Mapping[Cid, int]) -> None:
+    """Mark items as stale that get so many versions that one computation is cheaper than a step for each."""
+    for item, count in counts.items():
         if count >= _FEWEST_TOGETHER and count * _VERSIONS_PER_STEP >= count_versions(db, item):
             mark_stale(db, item)
 
