@@ -165,6 +165,26 @@ test("hidden comments and unpublished files stay with their writer, and keep the
   assert.doesNotMatch(Host.sent.join(), /secret|comment|flock|%%|<!--/);
 });
 
+test("a half-typed comment stays private through undo, and when it comes back as Markdown", () => {
+  const [ann, ben] = pair();
+  const erase = (count: number) => {
+    const { from } = ann.state.selection;
+    ann.dispatch(ann.state.tr.delete(from - count, from));
+  };
+  ann.at("end").type(" %%ZZ");
+  erase(4);
+  ann.run(undo);
+  ann.at("one").type(" %%Z");
+  ann.at("%%Z").type("ZZ");
+  erase(2);
+  ann.run(undo);
+  settle(ann, ben);
+  const returned = new Tab(new Host(), TEXT.replace("end", "end \\%\\%ZZ ZZ"));
+  settle(returned);
+  assert.match(returned.text(), /ZZ ZZ/);
+  assert.doesNotMatch(Host.sent.join(), /Z/);
+});
+
 test("every tab skips a bad batch, and goes on", () => {
   const insert = (node: object, at = 1) => ({
     stepType: "replace",
@@ -175,7 +195,10 @@ test("every tab skips a bad batch, and goes on", () => {
   const word = insert({ type: "text", text: "bad" });
   let deep: object = { type: "paragraph" };
   for (let depth = 0; depth < 300; depth++) deep = { type: "blockquote", content: [deep] };
+  const cells = Array(99).fill({ type: "table_cell", content: [{ type: "paragraph" }] });
+  const rows = [{ type: "table_row", content: cells }, ...Array(99).fill({ type: "table_row" })];
   const steps = [
+    insert({ type: "table", content: rows }, 0),
     insert({ type: "script" }),
     insert({ type: "comment", attrs: { text: "%%x%%" } }),
     insert({ type: "heading", attrs: { level: "1 onclick=x" } }, 0),

@@ -168,6 +168,68 @@ def test_a_text_that_was_written_apart_joins_when_its_writer_says_so(
             assert own_text(anna, item) == wanted.replace("Pump", "Pumps")
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("is_first", [True, False])
+def test_composed_letters_and_a_done_in_markdown_double_nothing(
+    chromium: Browser, tmp_path: Path, is_first: bool
+) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    with running(anna, bruno):
+        item = team_page(OWN, anna, bruno)
+        edit = f"items/{item}/edit"
+        with tab(chromium, anna, edit) as hers, tab(chromium, bruno, edit) as his:
+            caret_behind(hers, "The end")
+            caret_behind(his, "The end" if is_first else "The")
+            expect(visual(hers).locator(".cursor")).to_have_count(1)
+            keyboard = hers.context.new_cdp_session(hers)
+            for text, key in zip(("n", "に", "にh", "にほ"), "1234", strict=True):
+                caret = {"selectionStart": len(text), "selectionEnd": len(text)}
+                keyboard.send("Input.imeSetComposition", {"text": text, **caret})
+                his.keyboard.type(key)
+                expect(his.get_by_role("status").get_by_text("Saved", exact=True)).to_be_visible()
+            keyboard.send("Input.insertText", {"text": "日本"})
+            line = "The end日本1234." if is_first else "The1234 end日本."
+            for page in (hers, his):
+                expect(visual(page).locator("p").last).to_have_text(line)
+
+            caret_behind(his, "Pump")
+            his.keyboard.type("\nWe buy")
+            expect(visual(hers)).to_contain_text("We buy")
+            field = markdown(hers)
+            field.fill(field.input_value().replace("Heat", "Warm"))
+            his.keyboard.type(" a seal")
+            for page in (hers, his) if is_first else (his, hers):
+                done(page)
+                settle()
+        wanted = (
+            OWN.replace("The end.", line).replace("Heat", "Warm").replace("%%\n", "%%\n* We buy a seal\n")
+        )
+        assert own_text(anna, item) == wanted
+
+
+@pytest.mark.long
+def test_drafts_with_different_starts_join_by_themselves(chromium: Browser, tmp_path: Path) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    with running(anna, bruno):
+        item = team_page(OWN, anna, bruno)
+        edit, run, split = f"items/{item}/edit", Background.current().run, AsyncExitStack()
+        run(split.enter_async_context(apart([anna.inside], [bruno.inside])))
+        bruno.pkn("edit", item, "-", text=SHARED.replace("Heat", "Warm"))
+        with tab(chromium, anna, edit) as hers, tab(chromium, bruno, edit) as his:
+            for page, place, words in ((hers, "Oven", " door"), (his, "The end", " of it")):
+                caret_behind(page, place)
+                page.keyboard.type(words)
+                expect(page.get_by_role("status").get_by_text("Saved", exact=True)).to_be_visible()
+            run(split.aclose())
+            for page in (hers, his):
+                expect(visual(page)).to_contain_text(re.compile("Warm.*Oven door.*end of it"))
+            done(hers)
+            settle()
+        wanted = SHARED.replace("Heat", "Warm").replace("end", "end of it").replace("Oven", "Oven door")
+        assert bruno.pkn("show", item)["text"] == wanted
+        assert "secret one" in own_text(anna, item) and bruno.files_with(b"secret one") == []
+
+
 class Meeting:
     """Tabs that type numbered words, key by key and in turns."""
 

@@ -60,8 +60,8 @@ export class Editor {
   readonly binding: Binding;
   source!: Source;
   hasCaret = false;
-  /** Called when the writer has moved the caret, or typed. */
-  onSelected = () => {};
+  /** Called when the writer has moved the caret, or typing has only taken it along. */
+  onSelected = (_isTakenAlong: boolean) => {};
   private readonly host: Host;
   private readonly menu = new Menu();
   private parted!: Parted;
@@ -83,14 +83,18 @@ export class Editor {
       scrollMargin: COVERED_PX,
       scrollThreshold: COVERED_PX,
       dispatchTransaction: (tr) => {
+        const { selection } = this.view.state;
         this.view.updateState(this.binding.apply(this.view.state, tr));
         if (tr.docChanged) host.changed();
-        if ((tr.docChanged || tr.selectionSet) && !tr.getMeta(REMOTE)) this.onSelected();
+        if ((tr.docChanged || tr.selectionSet) && !tr.getMeta(REMOTE))
+          this.onSelected(
+            tr.docChanged && selection.empty && selection.map(tr.doc, tr.mapping).eq(tr.selection),
+          );
       },
     });
     this.view.dom.addEventListener("focus", () => {
       this.hasCaret = true;
-      this.onSelected();
+      this.onSelected(false);
     });
   }
 

@@ -151,7 +151,13 @@ class Gutter implements PluginView {
       dataTransfer.setData("text/plain", node.node.textContent || " ");
       dataTransfer.setDragImage(this.block, 0, 0);
       view.dispatch(view.state.tr.setSelection(node));
-      view.dragging = { slice: node.content(), move: true };
+      view.dragging = {
+        // A colleague may type in the block while it is dragged.
+        get slice() {
+          return view.state.selection.content();
+        },
+        move: true,
+      };
     });
     grip.addEventListener("dragend", () => {
       view.dragging = null;

@@ -44,6 +44,11 @@ function heightOf(node: Node): number {
   )
     throw new RangeError(`invalid content of ${node.type.name}`);
   if (node.type === schema.nodes.comment) throw new RangeError("a hidden comment");
+  // Editors fill up short rows.
+  if (node.type === schema.nodes.table) {
+    const width = node.children.reduce((most, row) => Math.max(most, row.childCount), 0);
+    if (width * node.childCount > Math.max(node.content.size, 1000)) throw new RangeError("a ragged table");
+  }
   height = 1 + node.children.reduce((most, child) => Math.max(most, heightOf(child)), 0);
   heights.set(node, height);
   return height;

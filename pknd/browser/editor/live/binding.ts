@@ -2,7 +2,7 @@
 
 import { type Node, Slice } from "prosemirror-model";
 import { type EditorState, Plugin, TextSelection, type Transaction } from "prosemirror-state";
-import { ReplaceStep, type Step } from "prosemirror-transform";
+import { ReplaceStep, type Step, Transform } from "prosemirror-transform";
 import { changesOf, stepsBetween } from "./changes.ts";
 import { carried, type Line, type Update } from "./line.ts";
 import * as hidden from "./private.ts";
@@ -75,6 +75,12 @@ export class Binding {
   /** Show a draft. What the editor has changed since `ancestor` becomes a part of it. */
   bind(view: Shown, line: Line, ancestor: Node | null): void {
     const { doc } = view.state;
+    if (ancestor && ancestor !== doc && !this.spans.length) {
+      // A half-typed comment comes back from Markdown as plain text.
+      const tr = new Transform(ancestor);
+      for (const step of stepsBetween(ancestor, doc)) tr.step(step);
+      this.spans = hidden.spansAfter([], tr);
+    }
     const first = hidden.parted(doc, this.spans, this.isUnpublished);
     this.spans.push(...hidden.spacesBeside(first.pieces, first.shared, ancestor ?? line.doc));
     const { shared, pieces } = hidden.parted(doc, this.spans, this.isUnpublished);
@@ -127,8 +133,10 @@ export class Binding {
 
   /** Say the writer's steps in the shared document, from `before` to `after`. */
   private translated(before: Node, steps: Step[], after: Node, pieces: hidden.Piece[]): Step[] {
-    // A comment may have stood in the text only between two of the steps.
-    if (steps.length && !steps.some(mayHide)) {
+    // A comment, or some of its words, may have stood in the text only between two of the steps.
+    const signs = steps.length > 1 ? /[%<!-]/ : /%%|<!--/;
+    const mayHide = signs.test(JSON.stringify(steps)) || (steps.length > 1 && this.pieces.some(isHalfTyped));
+    if (steps.length && !mayHide) {
       if (!pieces.length && !this.pieces.length) return steps;
       const cuts = hidden.rangesOf(this.pieces).map(([from, to]) => new ReplaceStep(from, to, Slice.empty));
       const { runs, doc } = rebase([{ id: "own", steps }], [{ id: "cuts", steps: cuts.reverse() }], before);
@@ -143,4 +151,5 @@ export class Binding {
   }
 }
 
-const mayHide = (step: Step) => /%%|<!--/.test(JSON.stringify(step));
+const isHalfTyped = ({ content, spans }: hidden.Piece) =>
+  spans.some(([from, to]) => content.textBetween(from, to).trim());

@@ -11,6 +11,8 @@ import { carried, newName, type Update } from "./line.ts";
 const POINT_MS = 100;
 /** A cursor that rests is sent again, so that colleagues need not follow it through ever more batches. */
 const REST_MS = 3000;
+/** On Android a composition also ends without an event. */
+const COMPOSING_MS = 50;
 
 export interface Earlier extends Start {
   batches: Batch[];
@@ -31,6 +33,8 @@ export interface Note {
   last: string;
   /** The text has changes that the draft lacks. */
   ahead: boolean;
+  /** The draft's text at that point. It outlasts the draft, which a colleague may publish. */
+  since?: string;
 }
 
 /** The services that a session needs from the form around it. */
@@ -53,6 +57,7 @@ export class Session {
   spelled: Promise<void> = Promise.resolve();
   private isAlone = true;
   private cursors: Cursor[] = [];
+  private readonly held: (() => void)[] = [];
   private pointing = { timer: 0, due: Infinity, sent: "" };
   /** The draft that the editor showed before the daemon began another. */
   private former: Draft | null = null;
@@ -64,8 +69,8 @@ export class Session {
   ) {
     const { doc } = editor.view.state;
     this.opened = { doc, shared: editor.binding.shared(doc) };
-    editor.binding.onTyped = (error) => (error ? desk.failed(error) : this.offer());
-    editor.onSelected = () => this.point(POINT_MS);
+    editor.binding.onTyped = (error) => (error ? desk.failed(error) : this.whenComposed(() => this.offer()));
+    editor.onSelected = (isTakenAlong) => this.point(isTakenAlong ? REST_MS : POINT_MS);
   }
 
   get isBound(): boolean {
@@ -82,6 +87,15 @@ export class Session {
     const ahead = pending.length > 0 || this.editor.binding.holdsWords(this.editor.view.state.doc);
     const last = entries.at(-1)?.id ?? "";
     return { key: this.draft.key, tab: this.draft.line.tab, count: entries.length, last, ahead };
+  }
+
+  /** A colleague's change would end an input method's composition, and leave its half-made letters. */
+  whenComposed(act: () => void): void {
+    const release = () => {
+      if (this.editor.view.composing) setTimeout(release, COMPOSING_MS);
+      else for (const one of this.held.splice(0)) one();
+    };
+    if (this.held.push(act) === 1) release();
   }
 
   take(event: LiveEvent): void {
@@ -125,17 +139,18 @@ export class Session {
   /** Join with a text that was written apart. `text` reads it, and `load` shows the merged one. */
   async joinWith(text: () => string, load: (text: string) => void, versions: string, note: Note | null) {
     const { draft } = this;
-    if (!draft) return;
+    if (!draft || this.isBound) return;
     const { entries, doc } = draft.line;
     const met = note?.key === draft.key && (entries[note.count - 1]?.id ?? "") === note.last ? note : null;
-    const since = entries.slice(met?.count ?? 0);
-    if (met ? since.every(({ tab }) => tab === met.tab) : !since.length && versions === this.versions)
+    const later = entries.slice(met?.count ?? 0);
+    if (met ? later.every(({ tab }) => tab === met.tab) : !later.length && versions === this.versions)
       return this.bind(doc);
     const [mine, theirs] = [text(), draft.textOf(doc)];
     const ancestor = draft.docOf(theirs);
-    const base = met ? { since: draft.textOf(draft.line.docAt(met.count)) } : {};
-    const merged = await this.desk.merge({ mine, theirs, ...base });
-    if (draft !== this.draft || mine !== text()) await this.joinWith(text, load, versions, note);
+    const since = met ? draft.textOf(draft.line.docAt(met.count)) : note?.since;
+    const merged = await this.desk.merge({ mine, theirs, ...(since !== undefined && { since }) });
+    if (draft !== this.draft || mine !== text())
+      await this.joinWith(text, load, versions, note && { ...note, since });
     else {
       load(merged);
       this.bind(ancestor);
@@ -248,7 +263,9 @@ export class Session {
 
   private draw(): void {
     const { view, binding } = this.editor;
-    if (this.cursors.length || cursorsKey.getState(view.state)?.find().length)
-      view.dispatch(view.state.tr.setMeta(cursorsKey, drawn(view.state, binding, this.cursors)));
+    const [old, now] = [cursorsKey.getState(view.state), drawn(view.state, binding, this.cursors)];
+    const placesOf = (set = now) => set.find().map(({ from, to, spec }) => [from, to, spec.key]);
+    // Mostly the typing has taken the cursors along already.
+    if (`${placesOf(old)}` !== `${placesOf()}`) view.dispatch(view.state.tr.setMeta(cursorsKey, now));
   }
 }

@@ -173,7 +173,11 @@ export async function switching(form, attachments, opening) {
   addEventListener("beforeunload", (event) => attachments.visual?.changedAt && event.preventDefault());
   form.addEventListener("submit", (event) => {
     flush();
-    if (attachments.visual?.readsBack() !== false && together?.mayPublish(event) !== false) return;
+    if (attachments.visual?.readsBack() !== false) {
+      // A form ignores a request from within its own event.
+      if (together?.returns()) choose("visual").then(() => entered).then(() => setTimeout(() => form.requestSubmit()));
+      else if (together?.mayPublish() !== false) return;
+    }
     event.preventDefault();
     event.stopImmediatePropagation();
   }, true);

@@ -40,6 +40,7 @@ export class Together {
     this.note = opening === "draft" && live.value ? JSON.parse(live.value) : null;
     this.firstKey = this.note?.key;
     this.isResumed = this.note?.ahead === false;
+    this.hadCompany = Boolean(this.note?.company);
     // The text has changes that no shared draft has.
     this.isOwn = opening === "draft" && !this.isResumed;
     this.isApart = this.isOwn || opening === "apart";
@@ -78,7 +79,7 @@ export class Together {
       failed: (error) => this.fail(error),
     });
     this.session = session;
-    this.connect(session, resolve);
+    this.connect(session, resolve, this.isOwn && Boolean(this.note?.company));
     return promise;
   }
 
@@ -87,24 +88,24 @@ export class Together {
     return this.session?.draft?.key !== this.firstKey;
   }
 
-  connect(session, closed, resumes = false) {
+  connect(session, closed, resumes) {
     const socket = connect(this.address);
     this.socket = socket;
     socket.onopen = () => socket.send(JSON.stringify({ token: this.inputs.token.value, tab: session.tab, resumes }));
-    socket.onmessage = ({ data }) => {
+    socket.onmessage = ({ data }) => session.whenComposed(() => {
       try {
         if (session === this.session) this.take(JSON.parse(data));
       } catch (error) {
         this.fail(error);
       }
-    };
+    });
     socket.onclose = () => {
       closed();
       if (session !== this.session) return;
       if (this.others.length) this.trouble = "The connection to pkn is lost. Your typing reaches the others when it is back.";
       this.others = [];
       this.show();
-      setTimeout(() => session === this.session && this.connect(session, closed, Boolean(session.draft)), RETRY_MS);
+      setTimeout(() => session === this.session && this.connect(session, closed, resumes || Boolean(session.draft)), RETRY_MS);
     };
   }
 
@@ -189,6 +190,7 @@ export class Together {
         this.session.set({ [target.name]: target.value });
       }
       this.note = this.session.note();
+      this.note.company = this.hadCompany && this.note.count > 0;
     } else if (this.words() !== this.known) {
       this.isOwn = true;
       this.isResumed = false;
@@ -207,6 +209,7 @@ export class Together {
       this.visual.flush();
       this.attachments.changed();
       this.isOwn = this.note.ahead;
+      if (this.note.company) this.note.since = session.draft.textOf(session.draft.line.confirmed);
     }
     this.session = null;
     this.earlier = [];
@@ -328,11 +331,19 @@ export class Together {
     this.attachments.changed();
   }
 
+  // Tell whether Done has to return to the shared draft first. An ordinary merge would double the words that both have.
+  returns() {
+    if (this.session || this.trouble || this.hasReturned || !this.note?.company) return false;
+    this.isApart = false;
+    showState("Sending…");
+    return (this.hasReturned = true);
+  }
+
   // Done publishes the draft up to a numbered batch. Returns false if the form has to wait, and sends it later.
-  mayPublish(event) {
+  mayPublish() {
     const { session, form, attachments } = this;
     this.inputs.head.value = "";
-    if (!session?.isBound || event.submitter?.name === "preview") return true;
+    if (!session?.isBound) return true;
     const { editor } = this.visual;
     editor.binding.release(editor.view.state.doc);
     const hasFiles = this.others.length > 0 && attachments.all.some((one) => attachments.isSent(one));
