@@ -39,17 +39,11 @@ def find_doubted(db: sqlite3.Connection, survey: Survey, me: AuthorId) -> list[S
         is_old = is_below or (loss is not None and _is_older(path, loss.time))
         one.is_doubted = is_old or was_doubted(db, one.file)
     lasting = [one.file for one in new if one.is_doubted]
-    # A follower waits for the review, which lists its files.
-    if rollback is not None and not survey.keeps and _awaits_peers(db, rollback):
+    # Until the review, lost retractions may be on their way from peers. A follower waits for it anyway.
+    if rollback is not None and not survey.keeps and not rollback.reviewed:
         for one in new:
             one.is_doubted = one.is_doubted or _is_older(survey.path(one.number), rollback.time)
     return lasting
-
-
-def _awaits_peers(db: sqlite3.Connection, rollback: Rollback) -> bool:
-    """Tell whether the retractions that a rollback has lost may still be with the peers alone."""
-    met = db.execute("SELECT 1 FROM peer WHERE last_seen > ? LIMIT 1", (rollback.time,))
-    return not rollback.reviewed and met.fetchone() is None
 
 
 def _lost_decisions(db: sqlite3.Connection, rollback: Rollback, me: AuthorId) -> bool:
