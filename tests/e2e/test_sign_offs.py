@@ -237,7 +237,7 @@ def test_a_page_is_asked_signed_and_approved_in_the_browser(team: Team, chromium
         asker.get_by_role("link", name="See the difference").click()
         asker.get_by_role("button", name="Approve this version").click()
         asker.get_by_label("More").click()
-        asker.get_by_role("button", name="Take back my approval").click()
+        asker.get_by_role("button", name="Withdraw my approval").click()
         expect(asker.locator(".byline")).to_contain_text("Not the approved text")
 
 

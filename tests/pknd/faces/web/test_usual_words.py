@@ -19,7 +19,7 @@ JARGON = re.compile(
     re.IGNORECASE,
 )
 COMMAND = re.compile(r"<code>pkn ([a-z]+)")
-TERMINAL_ONLY = {"web", "up", "device", "import"}
+TERMINAL_ONLY = {"web", "up", "device", "import", "verify"}
 TEMPLATES = sorted(Path(web.__file__).with_name("templates").rglob("*.html"))
 
 
