@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import Any
 
 import click
 
 from pkn_cli.context import App
+from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import count
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
@@ -45,6 +47,27 @@ def sign_off_options(function: Callable[..., None]) -> Callable[..., None]:
     return function
 
 
+def note_shown(app: App, item: str, shown: tuple[str, ...], since: tuple[str, ...] = ()) -> None:
+    """Tell the daemon which text the user has seen, since they sign no other."""
+    # The text is printed already, and an older daemon has no such route.
+    with suppress(Failure):
+        app.client.json(sign_offs.NOTE_SHOWN.of(item), sign_offs.ShownText(shown, since))
+
+
+def _known(app: App, item: str) -> tuple[str, ...]:
+    """Return the versions to sign. Raises Failure unless the user has read, written or named them."""
+    found = app.client.call(sign_offs.TO_SIGN.of(item))
+    if found.is_known:
+        return found.text.versions
+    ref, earlier = item_ref(found.item), found.earlier
+    step = f"read it, and try again: {app.typed(f'show {ref}')}"
+    if earlier is None or not earlier.numbers:
+        raise Failure("conflict", f"you have not read {found.text.words} on this machine", step)
+    if len(earlier.numbers) == len(found.text.numbers) == 1:
+        step = f"read the changes, and try again: {app.typed(f'diff {ref} {earlier.numbers[0]}')}"
+    raise Failure("conflict", f"you read {earlier.words}, and it has changed to {found.text.words}", step)
+
+
 def write_sign_off(
     app: App, item: str, text: tuple[str, ...], given: Mapping[str, Any], *, has_others: bool
 ) -> bool:
@@ -64,7 +87,7 @@ def write_sign_off(
         )
     if act == "please-read":
         note = text_given(text, "text") if text else ""
-        asking = sign_offs.AskRequest(given["people"], given["by"], note, given["again"])
+        asking = sign_offs.AskRequest(given["people"], given["by"], note, given["again"], _known(app, item))
         written = app.answer(sign_offs.ASK.of(item), asking)
         said = f"waiting for {count(written.people, 'person', 'people')} to read {written.text.words}"
     elif act == "remind":
@@ -76,7 +99,7 @@ def write_sign_off(
         said = "request ended"
     else:
         route = sign_offs.SIGN if act == "read" else sign_offs.APPROVE
-        written = app.answer(route.of(item), sign_offs.SignRequest())
+        written = app.answer(route.of(item), sign_offs.SignRequest(_known(app, item)))
         said = f"{'signed as read:' if act == 'read' else 'approved'} {written.text.words}"
     app.say(f"{item_ref(written.id)}  {title_of(written.title)}  ({said}{', unchanged' * written.unchanged})")
     # The last warning is that about the people who are shut out.

@@ -68,6 +68,9 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     anna, bruno, chiara, item = team
     anna.publish("# Salaries\n\nqqother.\n", *AS_PAGE)
     do(anna, "circle", "role", "aero", "Chiara", "reader", "--yes")
+    assert "you have not read version 1" in bruno.run("comment", item, "--please-read").stderr
+    for one in (bruno, chiara):
+        do(one, "show", item)
     assert "only writers and admins" in chiara.run("comment", item, "--please-read").stderr
     assert "is no date" in bruno.run("comment", item, "--please-read", "--by", "Friday").stderr
     assert "waiting for 3 people" in do(bruno, "comment", item, "--please-read", "--by", DAY, "New masks.")
@@ -94,6 +97,10 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     do(bruno, "edit", item, "-", text=RULES.replace("mask", "hood"))
     assert waiting(chiara) == [] and "+Wear a hood." in do(chiara, "diff", item, "--signed")
     assert "-Wear a mask." in do(bruno, "diff", item, "--approved")
+    for act in ("--read", "--approve", "--please-read"):
+        refused = anna.run("comment", "Safety rules", act)
+        assert refused.returncode == 1 and "you read version 1, and it has changed to" in refused.stderr
+    do(anna, *refused.stderr.rpartition("pkn ")[2].split())
     do(anna, "comment", item, "--read")
     assert states(anna, item) == {"Anna": "signed", "Bruno": "waiting", "Chiara": "signed"}
     assert "2 of 3 signed" in do(bruno, "history", item, "--signed")
@@ -137,7 +144,7 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     assert len(waiting(chiara)) == 1
     do(anna, "comment", item, "--end-request")
     assert waiting(chiara) == []
-    do(anna, "comment", item, "--please-read", "--person", "Chiara", "qqnote")
+    do(anna, "comment", anna.pkn("show", item)["id"], "--please-read", "--person", "Chiara", "qqnote")
     assert waiting(bruno) == [] and len(waiting(chiara)) == 1
     do(anna, "retract", item, "--erase", "--others", "--yes")
     assert waiting(chiara) == [] and not chiara.asked_of_disk("SELECT 1 FROM record WHERE kind = 'comment'")
@@ -149,7 +156,7 @@ def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path
     anna, bruno, chiara, item = team
     do(anna, "circle", "role", "aero", "Bruno", "admin", "--yes")
     do(anna, "comment", item, "--please-read")
-    do(bruno, "comment", item, "--approve")
+    do(bruno, "comment", f"{item}@1", "--approve")
     do(anna, "circle", "role", "aero", "Bruno", "writer", "--yes")
     assert chiara.pkn("show", item)["sign_offs"]["approval"]["by"]["author_name"] == "Bruno"
 
@@ -167,6 +174,9 @@ def test_newcomers_leavers_merged_texts_and_a_demoted_admin(team: Team, tmp_path
     chiara.connect(anna)
     settle()
     assert len(chiara.pkn("show", item)["shown"]) == 2
+    assert "pkn show" in chiara.run("comment", chiara.pkn("show", item)["id"], "--read").stderr
+    for one in (anna, chiara):
+        do(one, "show", item)
     assert "versions 3 and 4" in do(chiara, "comment", item, "--read")
     do(anna, "circle", "remove", "aero", "Chiara", "--yes")
     assert "Chiara (has left) signed" in do(anna, "history", item, "--signed")

@@ -70,7 +70,7 @@ def comment(
     @Name tells that person. A mark needs no TEXT, and does not pass to a later version.
 
     A request to read stays in each member's pkn news until they sign with --read. pkn history ITEM --signed
-    lists who has.
+    lists who has. You sign, approve or ask for only a text that you have read, written, or named as ITEM@3.
     """
     given = {STILL_TRUE: still_true, OUT_OF_DATE: out_of_date, SOLVED: solved}
     given |= {"resolve": resolve, "reopen": reopen, "quote": quote is not None}

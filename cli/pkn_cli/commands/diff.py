@@ -19,6 +19,7 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import author_name
 from pkn_cli.output.terminal import bold
 from pkn_cli.output.unshown import unshown_lines
+from pkn_cli.sign_offs import note_shown
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.items import ITEM, ShowOptions, Version
 from pkn_protocol.control.pages import CHANGES, Comparison
@@ -69,6 +70,7 @@ def diff(app: App, item: str, before: str | None, after: str | None, signed: boo
     print_lines([*lines, *diff_lines(changes.diff)])
     if not changes.diff:
         app.note("the text is the same")
+    note_shown(app, changes.item, (changes.after.id,), (changes.before.id,))
     # The comparison is printed already, so a failure changes nothing.
     with suppress(Failure):
         for line in unshown_lines(app.client.call(ITEM.of(changes.item), ShowOptions(fetch=False))):
@@ -81,6 +83,7 @@ def _since(app: App, item: str, *, approved: bool) -> None:
     print_lines([f"{bold(changes.signature.text.words)} → the present text", *diff_lines(changes.diff)])
     if not changes.diff:
         app.note("the text is the same")
+    note_shown(app, changes.item, changes.shown, changes.signature.text.versions)
 
 
 def _called(version: Version) -> str:

@@ -15,6 +15,7 @@ from pkn_cli.output.detail import detail_lines, reference_of
 from pkn_cli.output.paging import print_lines
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import columns
+from pkn_cli.sign_offs import note_shown
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import (
     FETCH,
@@ -36,6 +37,7 @@ _MOST_SECONDS = 600.0
 _LOST = "original-changed"
 # HTML source is not shown.
 _HTML = "text/html"
+_NO_CIRCLES = ("public", "trusted", "private")
 
 
 @command(
@@ -96,6 +98,8 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
     print_lines(
         detail_lines(replace(detail, text=None) if source else detail, every=every, every_link=bool(page))
     )
+    if detail.audience not in _NO_CIRCLES and not _is_missing(detail):
+        note_shown(app, detail.item, detail.shown or (detail.id,))
     _note_pages(app, detail, here.page)
     if source:
         app.note(

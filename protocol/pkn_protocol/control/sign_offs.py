@@ -166,6 +166,27 @@ class SignRequest:
 
 
 @dataclass(frozen=True, slots=True)
+class ShownText:
+    """The user was shown the text of the versions `shown`, or only its changes `since` some others."""
+
+    shown: tuple[str, ...]
+    since: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class TextToSign:
+    """The `text` that a reference means. `is_known`: the user has read, written or named it.
+
+    `earlier` is another text that they have read.
+    """
+
+    item: str
+    text: SignedText
+    is_known: bool
+    earlier: SignedText | None = None
+
+
+@dataclass(frozen=True, slots=True)
 class RemindRequest:
     """Remind `people`, or all who have not signed. `request` is as in `RequestChoice`.
 
@@ -211,11 +232,12 @@ class SinceRequest:
 
 @dataclass(frozen=True, slots=True)
 class ChangesSince:
-    """A unified diff from the text of a `signature` to the present one."""
+    """A unified diff from the text of a `signature` to the present one, of the versions `shown`."""
 
     item: str
     signature: Signature
     diff: str
+    shown: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -280,6 +302,8 @@ REMIND = Route(f"POST {_OF}/reminders", RemindRequest, SignOffWritten, "Remind m
 END_REQUEST = Route(f"POST {_OF}/end", RequestChoice, SignOffWritten, "End a request to read", status=201)
 SIGN = Route(f"POST {_OF}/signatures", SignRequest, SignOffWritten, "Sign as read", status=201)
 APPROVE = Route(f"POST {_OF}/approvals", SignRequest, SignOffWritten, "Approve a version", status=201)
+TO_SIGN = Route(f"GET {_OF}/text", NOTHING, TextToSign, "Tell whether the user has read a text")
+NOTE_SHOWN = Route(f"POST {_OF}/text", ShownText, TextToSign, "Note that the user was shown a text")
 CHANGES_SINCE = Route(f"GET {_OF}/changes", SinceRequest, ChangesSince, "Show changes since a signature")
 TABLE = Route(f"GET {_OF}/table", RequestChoice, Exported, "Export the record as CSV")
 PROOF = Route(f"GET {_OF}/proof", ProofRequest, Exported, "Export signatures for checking", slow=True)

@@ -184,6 +184,8 @@ def _signing(router: Router, to: Services) -> None:
     bind(sign_offs.ASK, to.sign_offs.ask)
     bind(sign_offs.REMIND, to.sign_offs.remind)
     bind(sign_offs.END_REQUEST, to.sign_offs.end)
+    bind(sign_offs.TO_SIGN, to.sign_offs.to_sign)
+    bind(sign_offs.NOTE_SHOWN, to.sign_offs.note_shown)
     bind(sign_offs.SIGN, to.sign_offs.sign)
     bind(sign_offs.APPROVE, to.sign_offs.approve)
     bind(sign_offs.CHANGES_SINCE, to.sign_offs.changes)

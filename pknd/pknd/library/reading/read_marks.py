@@ -22,7 +22,7 @@ class ReadMarks:
 
     async def note(self, item: str, shown: Sequence[str]) -> bool:
         """Note that the user reads a text. Return whether they read another one the last time."""
-        texts = await self._store.read(lambda db: _texts(db, item))
+        texts = await self._store.read(lambda db: read_texts(db, item))
         if texts[:1] == [list(shown)]:
             return False
         try:
@@ -34,11 +34,12 @@ class ReadMarks:
 
     async def before(self, item: str, shown: Sequence[str]) -> tuple[str, ...]:
         """Return the text that the user read before the current one, if any."""
-        texts = await self._store.read(lambda db: _texts(db, item))
+        texts = await self._store.read(lambda db: read_texts(db, item))
         return next((tuple(one) for one in texts if one != list(shown)), ())
 
 
-def _texts(db: sqlite3.Connection, item: str) -> list[list[str]]:
+def read_texts(db: sqlite3.Connection, item: str) -> list[list[str]]:
+    """List the noted texts of an item, the last one first."""
     texts: dict[int, list[str]] = {}
     for age, version in db.execute(
         "SELECT age, id FROM read_mark CROSS JOIN record ON record.rowid = read_mark.record"

@@ -23,10 +23,12 @@ from pkn_protocol.control.sign_offs import (
     ProofRequest,
     RemindRequest,
     RequestChoice,
+    ShownText,
     SignOffRecord,
     SignOffWritten,
     SignRequest,
     SinceRequest,
+    TextToSign,
     ToRead,
 )
 from pkn_protocol.control.summaries import Contributor
@@ -43,12 +45,14 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.editing.restating import restated
 from pknd.library.links.mentions import without_petnames
 from pknd.library.publishing.publisher import Publisher
+from pknd.library.reading.read_marks import ReadMarks
 from pknd.library.references import find_item
 from pknd.library.remarks.seen_readers import check_readers
 from pknd.library.remarks.service import check_secret, checked_text
 from pknd.library.remarks.verdicts import base_of_mark, origins_of
 from pknd.library.sign_offs.exports import proof_of, signed_versions, table_of
 from pknd.library.sign_offs.ledger import Ledger, to_read
+from pknd.library.sign_offs.seen import known_texts, knows_present, names_text
 from pknd.library.versions.editors import may_edit
 from pknd.library.versions.item_text import current_text, held_versions
 from pknd.library.versions.shown_text import fetch_versions
@@ -140,7 +144,33 @@ class SignOffs:
                 raise DomainError(ErrorCode.NO_PAYLOAD, "a version is no text, or is not on this machine")
             texts.append(text.text)
         diff = await compared(partial(unified_diff, texts[0], texts[1], (signature.text.words, "now")))
-        return ChangesSince(cid_text(state.item), signature, diff)
+        return ChangesSince(cid_text(state.item), signature, diff, tuple(map(cid_text, state.wording.merged)))
+
+    async def to_sign(self, ref: str) -> TextToSign:
+        """Find the text that a reference means, and tell whether the user knows it."""
+        now = self._env.now()
+
+        def work(ledger: Ledger) -> TextToSign:
+            item, base = ledger.state.item, _base(ledger, ref, ())
+            is_named = bool(_named_version(ledger, ref)) or names_text(ref, item, base)
+            others = (ledger.text(one) for one in known_texts(ledger) if set(one) != set(base))
+            is_known = is_named or knows_present(ledger, now)
+            return TextToSign(cid_text(item), ledger.text(base), is_known, next(others, None))
+
+        return await self._read(ref, work)
+
+    async def note_shown(self, ref: str, text: ShownText) -> TextToSign:
+        """Note that the user has read the present text. Changes count only from a text that they know."""
+
+        def is_read(ledger: Ledger) -> bool:
+            known = [set(map(cid_text, one)) for one in known_texts(ledger)]
+            is_present = set(text.shown) == set(map(cid_text, ledger.present))
+            return is_present and (not text.since or set(text.since) in known)
+
+        item, counts = await self._read(ref, lambda ledger: (ledger.state.item, is_read(ledger)))
+        if counts:
+            await ReadMarks(self._env.store).note(cid_text(item), tuple(dict.fromkeys(text.shown)))
+        return await self.to_sign(ref)
 
     async def sign(self, ref: str, request: SignRequest) -> SignOffWritten:
         """Sign that the user has read a text, which answers the requests for it or for an earlier one."""

@@ -1,0 +1,51 @@
+"""Whether the user knows a text, so that a terminal signs nothing unseen."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+
+from pkn_protocol.control.references import split_version
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
+from pkn_protocol.records.model import Item
+from pknd.library.reading.read_marks import read_texts
+from pknd.library.sign_offs.ledger import Ledger
+from pknd.library.versions.item_text import held_versions
+from pknd.storage.store.records.overview import CommentList
+
+_MOST_OWN_VERSIONS = 200
+
+
+def known_texts(ledger: Ledger) -> list[tuple[Cid, ...]]:
+    """List the texts that the user last read on this machine, and then those that they signed."""
+    read = [tuple(map(parse_cid, one)) for one in read_texts(ledger.db, cid_text(ledger.state.item))]
+    approved = [one for one in ledger.approvals if one.record.author == ledger.view.me]
+    return read + [one.base for one in reversed(approved + ledger.own_reads)]
+
+
+def knows_present(ledger: Ledger, now: int) -> bool:
+    """Tell whether the user has read the present text, or wrote all that they have not read of it."""
+    known = known_texts(ledger)
+    if any(ledger.text(one).is_current for one in known):
+        return True
+    # An own version may have the words of a suggestion that was taken without a question.
+    if len(ledger.present) > 1 or CommentList(ledger.db, ledger.state.item, now=now).with_patches():
+        return False
+    base = ledger.present
+    for _ in range(_MOST_OWN_VERSIONS):
+        if not base or any(set(base) == set(one) for one in known):
+            return True
+        if len(base) > 1 or not (held := held_versions(ledger.db, base)):
+            return False
+        version = held[0].record
+        if version.author != ledger.view.me or not isinstance(version.body, Item) or version.body.writers:
+            return False
+        # A version also names some of its parents' parents.
+        earlier = {old for one in held_versions(ledger.db, version.replaces) for old in one.record.replaces}
+        base = tuple(one for one in version.replaces if one not in earlier)
+    return False
+
+
+def names_text(ref: str, item: Cid, versions: Collection[Cid]) -> bool:
+    """Tell whether a reference is the id of a text's only version. The item's id fits any text."""
+    start = "bafyrei" + split_version(ref)[0].lower().removeprefix("pkn:").removeprefix("bafyrei")
+    return len(versions) == 1 and all(one != item and cid_text(one).startswith(start) for one in versions)
