@@ -321,3 +321,18 @@ def test_a_phone_takes_cells_files_and_other_alphabets(chromium: Browser, tmp_pa
         paste(markdown(page), "Day\tWho\r\nMonday\tIda\r\n", cells)
         published(page, anna, "Keep it for myself")
         expect(page.locator(".prose td")).to_have_text(["Monday", "Ida"])
+
+
+def test_a_click_at_the_edge_of_the_window_stays_in_its_cell(chromium: Browser, tmp_path: Path) -> None:
+    anna = InsideNode("Anna", tmp_path)
+    with running(anna):
+        item = anna.publish("# Duties\n\n" + "Line.\n\n" * 8 + "|Who|What|\n|-|-|\n| | |\n")
+        with writer(chromium, anna, f"items/{item}/edit") as page:
+            cells = visual(page).locator("td")
+            box = cells.first.bounding_box()
+            assert box
+            page.set_viewport_size({"width": 1280, "height": int(box["y"]) + 10})
+            page.mouse.click(box["x"] + 40, box["y"] + 7)
+            for key in ("B", "Tab", "F"):
+                page.keyboard.press(key)
+            expect(cells).to_have_text(["B", "F"])

@@ -52,6 +52,7 @@ def test_two_colleagues_write_one_page(chromium: Browser, tmp_path: Path) -> Non
             go(his, f"{his.url}/edit")
             expect(visual(his)).to_contain_text("Oven door")
             expect(hers.get_by_text("Bruno is editing too.")).to_be_visible()
+            expect(his.get_by_text("Your words stay in the shared draft")).to_be_visible()
 
             caret_behind(his, "The end")
             his.keyboard.type(" of it %%secret two%% all")

@@ -81,6 +81,9 @@ export function pointer(host: Host): Plugin {
           selectAtom(view, event.target as Element) && editSelected(view.state, view.dispatch, view),
       },
 
+      // A click near the window's edge would move the text, and so end on another line.
+      handleScrollToSelection: () => window.event?.type === "mousedown",
+
       // A click below the last block begins a new line.
       handleClick({ dom, state, dispatch }, _, { target, clientY }) {
         const last = state.doc.lastChild;

@@ -37,10 +37,12 @@ export class Together {
     this.item = form.elements.namedItem("item").value;
     this.address = `/items/${this.item}/live`;
     this.notice = form.querySelector("[data-together]");
+    this.leaving = form.querySelector("[data-leaving]");
     this.note = opening === "draft" && live.value ? JSON.parse(live.value) : null;
     this.firstKey = this.note?.key;
     this.isResumed = this.note?.ahead === false;
     this.hadCompany = Boolean(this.note?.company);
+    this.leaving.hidden = !this.hadCompany;
     // The text has changes that no shared draft has.
     this.isOwn = opening === "draft" && !this.isResumed;
     this.isApart = this.isOwn || opening === "apart";
@@ -129,6 +131,7 @@ export class Together {
     if (event.type !== "people") return;
     this.others = event.people.filter((one) => !one.own);
     this.hadCompany ||= this.others.length > 0;
+    if (this.hadCompany) this.leaving.hidden = false;
     this.isBehind = event.behind;
     this.show();
     this.shareFiles();
@@ -282,7 +285,7 @@ export class Together {
     const who = element("b", {}, `${namesOf(others)} ${others.length > 1 ? "are" : "is"} editing too. `);
     const kept = form.querySelector("[data-draft]");
     if (this.trouble) lines.push(line(element("span", {}, this.trouble)));
-    else if (others.length && this.session) lines.push(line(element("span", {}, who, "Readers see the changes when one of you presses Done.")));
+    else if (others.length && this.session) lines.push(line(element("span", {}, who, "One person’s Done publishes the words of all, also of those who have left.")));
     else if (others.length && !this.attachments.visual) lines.push(line(element("span", {}, who, "In the visual editor you write together. Here your texts are merged afterwards.")));
     else if (others.length && this.isOwn) {
       const later = element("a", { href: `${location.pathname}?draft=${newId()}` }, "Join without it");
