@@ -84,6 +84,8 @@ def test_a_team_quotes_resolves_and_erases(tmp_path: Path) -> None:
         reply = ann.pkn("comment", room, "Both.")["id"]
         ann.pkn("comment", reply, "--resolve")
         assert comments(ben)["Air?"][2] and "resolved" in ben.run("show", item).stdout
+        told = ben.run("news", "--all").stdout
+        assert "Ann resolved a comment on Laminating" in told and "Resolved." not in told
         assert ben.control.resolve(room).unchanged
         ben.pkn("comment", room, "--reopen", "Not on Mondays.")
         assert not comments(ann)["Air?"][2]

@@ -32,6 +32,8 @@ REMARK_ACTS = {
     "still-true": "confirmed",
     "out-of-date": "marked as out of date",
     "solved": "accepted an answer to",
+    "resolved": "resolved a comment on",
+    "reopened": "reopened a comment on",
 }
 """The words between a name and a title, by `NewsLine.remark`."""
 TRASHED, RESTORED, REVIVED, OWN_REVIVED = "trashed", "restored", "revived", "revived-by-you"
@@ -82,10 +84,10 @@ class NewsLine:
     add others. A rating has its `value`, 1 to 5. Programs that know no `remark` find the same in the text of
     `comment`. An entry of a feed has the reason `published`, and `feed` is the title of the feed.
 
-    Further remarks are suggestion, edit (one that needs no yes), accepted, declined, still-true, out-of-date
-    and solved. `mention`: the comment, or else this version, names the user. `personal`: the inbox counts
-    the line. In the history, `seen` is when it was read. `plain_quote` has the remark's own words without
-    the marks of Markdown.
+    Further remarks are suggestion, edit (one that needs no yes), accepted, declined, still-true, out-of-date,
+    solved, resolved and reopened. `mention`: the comment, or else this version, names the user. `personal`:
+    the inbox counts the line. In the history, `seen` is when it was read. `plain_quote` has the remark's own
+    words without the marks of Markdown.
 
     `event` says that the person `by` did something else than write: trashed, restored, revived (their edit
     brought back what the user had trashed), revived-by-you (the reverse), erased, partly-erased, late (their
@@ -131,6 +133,8 @@ class NewsLine:
             return self.shared.note
         if (said := self.comment) is None or self.remark in ("accepted", "declined"):
             return ""
+        if self.remark in ("resolved", "reopened"):
+            return said.text.removeprefix(f"{self.remark.capitalize()}.").strip()
         return said.suggestion.message if said.suggestion else mark_note(said.text, said.mark)
 
 

@@ -9,6 +9,7 @@ from pkn_protocol.control.items import Comment, ShareBy
 from pkn_protocol.control.verdicts import OUT_OF_DATE, SOLVED, STILL_TRUE
 from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text
+from pkn_protocol.records.quotes import THREAD_MARKS
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED
 from pkn_protocol.values import value_class
 from pknd.library.remarks.views import comments_of, shares_of
@@ -45,6 +46,8 @@ def told_remark(db: sqlite3.Connection, held: Held, about: Sequence[Held], view:
             elif mark in (STILL_TRUE, OUT_OF_DATE) or (
                 mark in (SOLVED, ACCEPTED, DECLINED) and held.record.author == about[-1].record.author
             ):
+                kind = mark
+            if mark in THREAD_MARKS and comment.reply_to is not None and comment.suggestion is None:
                 kind = mark
             return ToldRemark(kind, comment)
         case model.Rating(_, value):
