@@ -56,6 +56,7 @@ def test_a_page_is_read_and_printed(chromium: Browser, tmp_path: Path) -> None:
                 one.evaluate("one => one.getBoundingClientRect().toJSON()") for one in (thread, passage)
             )
             assert abs(here["top"] - words["top"]) < 10 and here["left"] > words["right"]
+            assert 100 < words["top"] < 800, "the passage stays in view"
             assert Axe().run(page).response["violations"] == []
 
             page.context.grant_permissions(["clipboard-read", "clipboard-write"])
