@@ -82,7 +82,8 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     assert "signed as read: version 1" in do(chiara, "comment", item, "--read")
     assert waiting(chiara) == [] and "unchanged" in do(chiara, "comment", item, "--read")
     assert "only the asker and the admins" in chiara.run("history", item, "--signed").stderr
-    assert "reminded 1 person" in do(bruno, "comment", item, "--remind", "--person", "Anna")
+    for whom in ((), ("--person", "Anna")):
+        assert "reminded 1 person" in do(bruno, "comment", item, "--remind", *whom)
     assert "(reminded" in do(anna, "news")
     assert "only an admin" in bruno.run("comment", item, "--approve").stderr
     do(anna, "retract", anna.pkn("comment", item, "--approve")["id"], "--yes")
@@ -104,24 +105,36 @@ def test_a_request_waits_until_one_signs_and_the_record_is_checked_outside(
     do(anna, "comment", item, "--read")
     assert states(anna, item) == {"Anna": "signed", "Bruno": "waiting", "Chiara": "signed"}
     assert "2 of 3 signed" in do(bruno, "history", item, "--signed")
+    assert "everybody but you has signed" in bruno.run("comment", item, "--remind").stderr
 
     file, table = tmp_path / "proof.jsonl", tmp_path / "read.csv"
     said = do(bruno, "export", "signatures", f"{item}@1", str(file))
-    assert "2 signatures on version 1" in said and "not in this file: version 2" in said and "claim" in said
+    assert (
+        "1 signature and 1 approval on version 1" in said
+        and "not in this file: version 2" in said
+        and "claim" in said
+    )
     assert not {"hood", "qqother"} & set(file.read_text("utf-8").replace(".", " ").split())
     auditor = InsideNode("Auditor", tmp_path / "elsewhere")
     checked = do(auditor, "verify", str(file))
     assert re.search(
         r"read it \S+ \S+ did:\S+ Chiara approved \S+ \S+ did:\S+ Anna The file is intact", checked
     )
-    assert "Only the exporter vouches" in auditor.run("verify", str(file)).stdout
+    assert "with 1 signature and 1 approval." in checked and "Only the exporter vouches" in checked
     assert auditor.run("verify", str(file), "--text").stdout == RULES and not auditor.home.exists()
     file.write_bytes(file.read_bytes().replace(b'"Chiara"', b'"Dario"'))
     failed = auditor.run("verify", str(file))
     assert failed.returncode == 1 and "line 4: the name or signature of 'Dario'" in failed.stderr
 
     do(bruno, "edit", item, "--title", '=1+1;=2 "Grüße"')
-    do(anna, "export", "signatures", item, str(table))
+    assert "2 signatures and 1 approval" in do(anna, "export", "signatures", item, str(table))
+    monkeypatch.chdir(tmp_path)
+    for name in ("Salaries", "notes.jsonl"):
+        Path(name).write_text("{}\n")
+    for one in (auditor, anna):
+        assert "is the table" in one.run("verify", str(table)).stderr
+        assert "is no file of signatures, and" in one.run("verify", str(tmp_path / "notes.jsonl")).stderr
+    assert anna.pkn("verify", "Salaries")["bad"] == []
     assert table.read_bytes().startswith(b"\xef\xbb\xbf")
     rows = list(csv.DictReader(table.read_text("utf-8-sig").splitlines()))
     assert [(one["Name"], one["State"], one["Version"]) for one in rows] == [
@@ -228,6 +241,7 @@ def test_a_page_is_asked_signed_and_approved_in_the_browser(team: Team, chromium
         expect(reader.locator(".byline")).to_contain_text("You signed this as read")
         do(chiara, "edit", item, "-", text=RULES.replace("mask", "hood"))
         expect(reader.locator(".byline")).to_contain_text("Not the approved text")
+        expect(reader.locator("#note a:is([href*='/since'], [href$='/changes'])")).to_have_count(1)
         reader.get_by_role("link", name="See what changed since you signed").click()
         expect(reader.locator(".prose ins")).to_contain_text("hood")
 

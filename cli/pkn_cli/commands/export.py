@@ -214,7 +214,7 @@ def export_signatures(app: App, item: str, file: str, request: str | None) -> No
         app.print_json(to_json(replace(made, name=file, content="")))
         return
     text = "" if made.text is None else f" on {made.text.words}"
-    app.say(f"{harmless(file)}  {count(made.signatures, 'signature')}{text}")
+    app.say(f"{harmless(file)}  {sign_offs.tally(made.signatures, made.approvals)}{text}")
     for note in (*(f"pkn: {one}" for one in made.warnings), made.reveals, sign_offs.CLAIMED_TIMES):
         app.note(note)
 

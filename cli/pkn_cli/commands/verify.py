@@ -11,7 +11,7 @@ import click
 from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App
-from pkn_cli.failures import AlreadyTold, as_failures, no_file
+from pkn_cli.failures import AlreadyTold, Failure, NotRunning, as_failures, no_file
 from pkn_cli.output.amounts import count, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
@@ -21,11 +21,14 @@ from pkn_cli.output.tables import print_table
 from pkn_cli.output.terminal import clip
 from pkn_cli.work import run_work
 from pkn_protocol.control.codec import to_json
-from pkn_protocol.control.sign_offs import APPROVED, CHECK_PROVES, CLAIMED_TIMES, READ, CheckedMark
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.sign_offs import APPROVED, CHECK_PROVES, CLAIMED_TIMES, READ, CheckedMark, tally
 from pkn_protocol.control.work import VERIFY, BadThing, VerifyRequest, VerifySummary
 
 _TITLE_COLUMNS = 30
 _START_BYTES = 64
+_TABLE_START = b"Signed (UTC"
+_NO_ITEM = (ErrorCode.NO_SUCH_ITEM, ErrorCode.BAD_REFERENCE)
 _ACTS = {READ: "read it", APPROVED: "approved"}
 
 
@@ -48,12 +51,28 @@ def verify(app: App, item: str | None, text: bool) -> None:
     FILE is from pkn export signatures. Its check needs no daemon, no home and no key, and names the line
     that was changed.
     """
-    if item is not None and (text or _is_file_of_signatures(item)):
+    start = None if item is None else _start_of(item)
+    # Either sign is enough, so a changed byte hides neither.
+    is_export = start is not None and (b"pkn signatures" in start or b'}\n{"version": "' in start)
+    if item is not None and (is_export or (text and start is None)):
         _verify_file(app, item, text=text)
         return
     if text:
-        raise click.UsageError("--text needs a FILE")
-    reply = run_work(app, VERIFY, VerifyRequest(item), "verifying")
+        raise (
+            _no_export(item, start) if item and start is not None else click.UsageError("--text needs a FILE")
+        )
+    try:
+        reply = run_work(app, VERIFY, VerifyRequest(item), "verifying")
+    except Failure as failure:
+        # An item's title may be the name of a file in the folder, so the item comes first.
+        if item is None or not (isinstance(failure, NotRunning) or failure.code in _NO_ITEM):
+            raise
+        if start is not None:
+            raise _no_export(item, start, failure) from None
+        if not item.endswith(".jsonl"):
+            raise
+        _verify_file(app, item, text=False)
+        return
     summary = read(VerifySummary, reply)
     if app.json:
         app.print_json(reply)
@@ -74,14 +93,31 @@ def verify(app: App, item: str | None, text: bool) -> None:
         raise AlreadyTold(f"{count(number, 'problem')} found")
 
 
-def _is_file_of_signatures(typed: str) -> bool:
-    """Tell a file from an item. An item's title may be the name of another file in the folder."""
+def _start_of(typed: str) -> bytes | None:
+    """Read the beginning of a file. None if there is no such file, or it cannot be read."""
     if not os.path.isfile(typed):  # noqa: PTH113 - a long title is no error
-        return typed.endswith(".jsonl")
-    with Path(typed).open("rb") as file:
-        start = file.read(_START_BYTES)
-    # Either sign is enough, so a changed byte hides neither.
-    return typed.endswith(".jsonl") or b"pkn signatures" in start or b'}\n{"version": "' in start
+        return None
+    try:
+        with Path(typed).open("rb") as file:
+            return file.read(_START_BYTES)
+    except OSError:
+        return None
+
+
+def _no_export(path: str, start: bytes, as_item: Failure | None = None) -> Failure:
+    """Refuse a file without signatures. Scripts still get the code and status of the failure `as_item`."""
+    hint = "ask for the .jsonl file from: pkn export signatures ITEM FILE.jsonl"
+    if _TABLE_START in start:
+        message = f"{path} is the table of who has read it, and has no signatures to check"
+        return Failure("bad-signatures", message, hint)
+    message = f"{path} is no file of signatures"
+    if as_item is None:
+        return Failure("bad-signatures", message, hint)
+    if isinstance(as_item, NotRunning):
+        message, hint = f"{message}, and {as_item.message}", f"{hint}; to check an item, {as_item.hint}"
+    else:
+        message += ", and names no item"
+    return Failure(as_item.code, message, hint, status=as_item.status)
 
 
 def _verify_file(app: App, path: str, *, text: bool) -> None:
@@ -110,7 +146,7 @@ def _verify_file(app: App, path: str, *, text: bool) -> None:
     rows = [[_ACTS.get(one.mark, "asked"), moment(one.time), one.key, _signer(one)] for one in found.marks]
     # The name comes last, so that it cannot pose as the other columns.
     print_table(["act", "when, as claimed", "key", "name"], rows, flexible=3)
-    signatures = count(sum(one.mark in _ACTS for one in found.marks), "signature")
+    signatures = tally(*(sum(one.mark == mark for one in found.marks) for mark in (READ, APPROVED)))
     exporter = f"{harmless(found.exporter_name)} ({found.exporter})"
     app.advise(f"The file is intact, with {signatures}. {exporter} exported it, {moment(found.exported)}.")
     app.advise(f"{CLAIMED_TIMES} {CHECK_PROVES}")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from pkn_protocol.amounts import count
 from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.control.summaries import Contributor
 
@@ -25,6 +26,12 @@ CHECK_PROVES = (
     "each key is that member's, that an approver was an admin, and that no signature is left out or was "
     "taken back. So compare the exporter's key with one that you got from them in another way."
 )
+
+
+def tally(signatures: int, approvals: int) -> str:
+    """Count the signatures of readers apart from the approvals, as in "2 signatures and 1 approval"."""
+    parts = [count(signatures, "signature")] if signatures or not approvals else []
+    return " and ".join(parts + [count(approvals, "approval")] * bool(approvals))
 
 
 @dataclass(frozen=True, slots=True)
@@ -249,7 +256,10 @@ class ProofRequest:
 
 @dataclass(frozen=True, slots=True)
 class Exported:
-    """A file's `name` and `content`, to be saved as UTF-8 with its line ends, and what it `reveals`."""
+    """A file's `name` and `content`, to be saved as UTF-8 with its line ends, and what it `reveals`.
+
+    `signatures` counts those of readers, without the `approvals`.
+    """
 
     name: str
     content: str
@@ -257,6 +267,7 @@ class Exported:
     signatures: int
     text: SignedText | None = None
     warnings: tuple[str, ...] = ()
+    approvals: int = 0
 
 
 @dataclass(frozen=True, slots=True)

@@ -76,8 +76,9 @@ class Request:
         return not self.newest.people or member in self.newest.people
 
     def reminded(self, member: AuthorId) -> int | None:
-        """Return the time of the last reminder for a member."""
-        reminders = (one for one in reversed(self.said) if one.reminds is not None)
+        """Return the time of the last reminder for a member. Nobody reminds themselves."""
+        others = (one for one in reversed(self.said) if one.record.author != member)
+        reminders = (one for one in others if one.reminds is not None)
         return next((one.record.time for one in reminders if member in (one.reminds or [member])), None)
 
 

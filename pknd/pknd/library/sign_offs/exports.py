@@ -9,7 +9,7 @@ from datetime import UTC, datetime, timedelta
 from functools import cache
 from unicodedata import category
 
-from pkn_protocol.amounts import count, size
+from pkn_protocol.amounts import size
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.sign_offs import (
     FILE_REVEALS,
@@ -20,6 +20,7 @@ from pkn_protocol.control.sign_offs import (
     Signature,
     SignedText,
     SignOffRecord,
+    tally,
 )
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Item
@@ -80,9 +81,11 @@ def table_of(record: SignOffRecord, ledger: Ledger) -> Exported:
         state = "signed" if one.signature else "cannot open it" if one.state == SHUT_OUT else "not signed"
         table.writerow(row(one.person.author, state + " (has left)" * one.has_left, one.signature))
     table.writerows(row(one.by.author, "approved", one) for one in record.approvals)
-    signatures = sum(one.signature is not None for one in record.signers) + len(record.approvals)
+    signatures = sum(one.signature is not None for one in record.signers)
     name = _file_name(record.title, "read by.csv")
-    return Exported(name, "\ufeff" + written.getvalue(), TABLE_REVEALS, signatures)
+    return Exported(
+        name, "\ufeff" + written.getvalue(), TABLE_REVEALS, signatures, approvals=len(record.approvals)
+    )
 
 
 def _as_text(name: str) -> str:
@@ -153,11 +156,13 @@ def proof_of(env: Environment, ledger: Ledger, versions: list[Held]) -> Exported
     data = sealed_proof(lines, exporter=keys.author, name=name, key=keys.device_key, time=env.now())
     others: set[frozenset[Cid]] = {frozenset(one.base) for one in every} - {frozenset(base)}
     left_out = ", ".join(sorted({ledger.text(one).words for one in others}))
-    missing = count(len(every) - len(signatures), "signature")
+    approvals = sum(set(one.base) == base for one in ledger.approvals)
+    reads, elsewhere = len(signatures) - approvals, len(ledger.approvals) - approvals
+    missing = tally(len(every) - len(signatures) - elsewhere, elsewhere)
     warning = f"{missing} on other texts, not in this file: {left_out}"
     title = getattr(versions[0].record.body, "title", "")
     file = _file_name(title, f"signatures on {text.words}{SUFFIX}")
-    return Exported(file, data.decode(), FILE_REVEALS, len(signatures), text, (warning,) if others else ())
+    return Exported(file, data.decode(), FILE_REVEALS, reads, text, (warning,) if others else (), approvals)
 
 
 def _content(env: Environment, ledger: Ledger, version: Held) -> bytes | None:

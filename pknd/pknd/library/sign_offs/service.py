@@ -249,7 +249,7 @@ class SignOffs:
     async def remind(self, ref: str, wanted: RemindRequest) -> SignOffWritten:
         """Repeat a request, which also brings it to members who have joined without the past."""
 
-        def plan(ledger: Ledger) -> tuple[_Mark, Request, tuple[AuthorId, ...], bool]:
+        def plan(ledger: Ledger) -> tuple[_Mark, Request, set[AuthorId], bool]:
             request, people = _open_request(ledger, wanted.request), _members(ledger, wanted.people)
             missing = ledger.asked(request) - ledger.answers(request).keys()
             if others := set(people) - missing:
@@ -257,12 +257,15 @@ class SignOffs:
                 raise DomainError(ErrorCode.CONFLICT, message)
             if not missing:
                 raise DomainError(ErrorCode.CONFLICT, "everybody has signed")
+            if not (reminded := (set(people) or missing) - {ledger.view.me}):
+                message = "you cannot remind yourself" if people else "everybody but you has signed"
+                raise DomainError(ErrorCode.CONFLICT, message)
             newest = request.newest
             mark = _asking(
                 ledger, request.first.base, newest.people, newest.due, newest.note, repeats=request
             )
             mark.fields["reminds"] = list(people) or True
-            return mark, request, people, wanted.share and bool(ledger.without_text(people or missing))
+            return mark, request, reminded, wanted.share and bool(ledger.without_text(reminded))
 
         async with self._writing:
             mark, request, people, must_share = await self._read(ref, plan)
