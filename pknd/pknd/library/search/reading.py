@@ -136,8 +136,7 @@ class TextReader:
         try:
             changes = loop.run_in_executor(asking, process.changes_of, texts)
             while texts:
-                without = self._slow.union(one.doc for one in texts)
-                read = partial(next_texts, files=store.files, without=without)
+                read = partial(next_texts, files=store.files, slow=self._slow, busy=texts)
                 comments = await loop.run_in_executor(threads, store.read_now, unread_comments)
                 texts = await loop.run_in_executor(threads, store.read_now, read)
                 earlier = changes

@@ -96,9 +96,11 @@ def unread(db: sqlite3.Connection, files: BlockFiles, slow: set[int]) -> list[Un
     return found
 
 
-def next_texts(db: sqlite3.Connection, files: BlockFiles, without: set[int]) -> list[Unread]:
-    """Read the next documents that have no `file`, beside some that are in progress or slow."""
-    return [one for one in _read(db, files, without, among=False) if one.file is None]
+def next_texts(db: sqlite3.Connection, files: BlockFiles, slow: set[int], busy: list[Unread]) -> list[Unread]:
+    """Read the next documents beside the `busy` ones. Those with a `file` are only added to `slow`."""
+    found = _read(db, files, slow.union(one.doc for one in busy), among=False)
+    slow.update(one.doc for one in found if one.file is not None)
+    return [one for one in found if one.file is None]
 
 
 def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: bool) -> list[Unread]:
