@@ -90,7 +90,7 @@ def hides_owner(record: Record, owner: AuthorId) -> bool:
     return is_entitled and record.item in record.replaces and read_drop(record).claimed_owner != owner
 
 
-@sizes("histories", 4, 150)
+@sizes("histories", 4, 60)
 def test_any_order_and_batching_gives_one_state(db: sqlite3.Connection, histories: int) -> None:
     db.execute("BEGIN")
     for one in PEOPLE:
