@@ -18,7 +18,6 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.marks import plain_prose
 from pknd.formats.html.passages import words_of
 from pknd.formats.html.renderer import Renderer
-from pknd.formats.html.texts import cleaned
 
 _MEMO_CHARS = 4_000_000
 _MOST_TYPED_CHARS = 20_000
@@ -100,6 +99,8 @@ class Quotes:
         kept: Slot[Passages] = self.memo.slot(("words", markup), since=since)
 
         def work() -> Passages:
+            from pknd.formats.html.texts import cleaned  # A daemon starts without nh3.
+
             # Links keep the words that were written. The title of a target may be a secret of this reader.
             return kept.keep(Passages(words_of(cleaned(markup, lambda _: None))), 10 * len(markup))
 
