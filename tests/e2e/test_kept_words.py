@@ -261,7 +261,7 @@ async def test_the_users_other_machine_keeps_only_what_the_retraction_has_not_se
     [copy] = await kept(anna)
     assert "Written on the train." in await text_at(anna, copy.id)
     [line] = [one for one in await news(laptop) if one.event]
-    assert "on another machine" in line.event_words[0]
+    assert "lacked your last edit" in line.event_words[0]
     assert await traces(laptop, b"Zanzibar") == []
 
 

@@ -57,7 +57,7 @@ WORDS: Mapping[Step, str] = {
     Step.CONNECT: "`pkn connect HOST:{port}` connects to a machine by its address",
     Step.CONNECT_FROM_THERE: "run `pkn connect THIS-HOST:{port}` on the other machine",
     Step.SHOW_IDENTITY: "`pkn id` on that machine shows both",
-    Step.LIST_WATCHES: "`pkn watch list` shows your saved questions",
+    Step.LIST_WATCHES: "`pkn watch list` shows your watches and saved questions",
     Step.REMOVE_WATCH: "`pkn watch remove {name}` removes the old one",
     Step.SAVE_WATCH: "`pkn watch WORDS --save NAME` saves a question",
     Step.LIST_FOLDERS: "`pkn follow` shows the followed folders",

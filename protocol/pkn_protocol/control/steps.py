@@ -58,7 +58,7 @@ class Step(StrEnum):
     CONNECT_FROM_THERE = "connect-from-there"  # connect from the other machine to `port` of this one
     SHOW_IDENTITY = "show-identity"  # see the keys of a person and their device, on their machine
     # Saved questions
-    LIST_WATCHES = "list-watches"  # see the saved questions
+    LIST_WATCHES = "list-watches"  # see the watches and saved questions
     REMOVE_WATCH = "remove-watch"  # remove the saved question `name`
     SAVE_WATCH = "save-watch"  # save a question, so that its matches become news
     # Followed folders

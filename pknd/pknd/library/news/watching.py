@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.news import MOST_WATCHED, Watched, WatchedRequest
+from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import cid_text, did_key, parse_cid, parse_did_key
 from pkn_protocol.records.paths import TOP, trail
@@ -40,7 +41,7 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader
 from pknd.storage.store.social.circle_members import departures
 
-_LIST = "`pkn watch list` shows what you watch"
+_LIST = NextStep(Step.LIST_WATCHES)
 _GATHER_SECONDS = 0.5
 
 
