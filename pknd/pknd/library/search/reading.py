@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Awaitable, Callable, Sequence
-from concurrent.futures import Executor
 from dataclasses import replace
 from functools import partial
 
@@ -23,8 +22,7 @@ from pknd.base.threads import background_threads
 from pknd.formats.media.facts import Problem
 from pknd.formats.media.reader import MediaReader
 from pknd.library.contents.parts import part_reader
-from pknd.library.search.reading_process import ReadingProcess
-from pknd.library.search.unread_documents import Change, Unread, apply, changes_of, next_texts, unread
+from pknd.library.search.unread_documents import Change, Unread, apply, changes_of, unread
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.originals import OriginalChanged
@@ -107,7 +105,7 @@ class TextReader:
         """Read as long as the daemon runs."""
         store, loop = self._env.store, asyncio.get_running_loop()
         came = store.changes.wakeup(Topic.UNINDEXED)
-        threads, process = background_threads(1, "pkn-index"), ReadingProcess()
+        threads = background_threads(1, "pkn-index")
         try:
             # A busy moment must not cut a text for good.
             if cut := await store.read(lambda db: failed_with(db, Problem.BUSY, Problem.READER)):
@@ -118,38 +116,18 @@ class TextReader:
                 texts = await loop.run_in_executor(threads, self._unread)
                 if not (comments or texts):
                     await came.wait()
-                elif process.is_worth(texts):
-                    await self._read_backlog(texts, threads, process)
-                else:
-                    await self._store(comments, await loop.run_in_executor(threads, self._changes, texts))
+                    continue
+                changes = await loop.run_in_executor(threads, self._changes, texts)
+                for record in await store.write(partial(self._write, comments, changes)):
+                    log.event(
+                        "sketch.false", LogLevel.WARNING, author=did_key(record.author), item=record.id.hex()
+                    )
+                    await self._found_out()
                 if any(one.file is not None for one in texts):
                     # Files may take hours in all. Other programs get the core for as long again.
                     await asyncio.sleep(self._env.monotonic() - began)
         finally:
-            process.close()
             threads.shutdown(wait=False, cancel_futures=True)
-
-    async def _read_backlog(self, texts: list[Unread], threads: Executor, process: ReadingProcess) -> None:
-        """Store one batch and read a third, while the process analyses the second."""
-        store, loop = self._env.store, asyncio.get_running_loop()
-        asking = background_threads(1, "pkn-analysis")
-        try:
-            changes = loop.run_in_executor(asking, process.changes_of, texts)
-            while texts:
-                read = partial(next_texts, files=store.files, slow=self._slow, busy=texts)
-                comments = await loop.run_in_executor(threads, store.read_now, unread_comments)
-                texts = await loop.run_in_executor(threads, store.read_now, read)
-                earlier = changes
-                if texts:
-                    changes = loop.run_in_executor(asking, process.changes_of, texts)
-                await self._store(comments, await earlier)
-        finally:
-            asking.shutdown(wait=False, cancel_futures=True)
-
-    async def _store(self, comments: Sequence[ReadComment], changes: Sequence[Change]) -> None:
-        for record in await self._env.store.write(partial(self._write, comments, changes)):
-            log.event("sketch.false", LogLevel.WARNING, author=did_key(record.author), item=record.id.hex())
-            await self._found_out()
 
     def _unread(self) -> list[Unread]:
         store = self._env.store

@@ -96,13 +96,6 @@ def unread(db: sqlite3.Connection, files: BlockFiles, slow: set[int]) -> list[Un
     return found
 
 
-def next_texts(db: sqlite3.Connection, files: BlockFiles, slow: set[int], busy: list[Unread]) -> list[Unread]:
-    """Read the next documents beside the `busy` ones. Those with a `file` are only added to `slow`."""
-    found = _read(db, files, slow.union(one.doc for one in busy), among=False)
-    slow.update(one.doc for one in found if one.file is not None)
-    return [one for one in found if one.file is None]
-
-
 def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: bool) -> list[Unread]:
     """Read the newest documents that are `among` some, or are not."""
     rows = db.execute(
@@ -241,7 +234,7 @@ def _believed(one: Unread) -> Record:
 def _still_due(db: sqlite3.Connection, changes: Sequence[Change]) -> list[Change]:
     """Select the changes whose documents are still those that were read.
 
-    SQLite reuses row numbers, a text may have gone, and the batch before may have refuted an author.
+    SQLite reuses row numbers, and a text may have gone.
     """
     now = set(
         db.execute(
@@ -251,12 +244,7 @@ def _still_due(db: sqlite3.Connection, changes: Sequence[Change]) -> list[Change
             (_docs(changes),),
         )
     )
-    in_doubt = all_doubted(db)
-
-    def is_due(one: Unread) -> bool:
-        return (one.doc, one.record.id, one.is_here) in now and one.doubted == (one.record.author in in_doubt)
-
-    return [one for one in changes if is_due(one.document)]
+    return [one for one in changes if (one.document.doc, one.document.record.id, one.document.is_here) in now]
 
 
 def _docs(changes: Sequence[Change]) -> str:

@@ -45,7 +45,7 @@ T = TypeVar("T")
 Work = Callable[[sqlite3.Connection], T]
 
 BLOCKS_NAME = "blocks"
-TIDY_SECONDS = 0.005
+TIDY_SECONDS = 0.02
 """Pause between steps of tidying the index while the writer is idle."""
 AT_ONCE_BYTES = 64 * 1024 * 1024
 """Up to this database size, a retracting command waits for erasure."""

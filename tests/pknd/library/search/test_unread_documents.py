@@ -4,33 +4,22 @@ from __future__ import annotations
 
 import random
 import sqlite3
-import sys
-from dataclasses import replace
-from functools import partial
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 
-from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.search.documents import text_stems
-from pkn_protocol.text.analysis import analyse
 from pknd.formats.capture.syntax.html import seen_text
-from pknd.library.search import reading, reading_process, unread_documents
-from pknd.library.search.unread_documents import Unread, apply, changes_of, has_unread, unread
+from pknd.library.search.unread_documents import Unread, apply, changes_of, unread
 from pknd.storage.store.contents.blocks import set_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.index import recent, runs
-from pknd.storage.store.index.index import IndexReader, NewDocument, add_documents, tidy_now
-from pknd.storage.store.index.sketches import doubt
+from pknd.storage.store.index.index import NewDocument, add_documents, tidy_now
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.removal import drop_payload, remove_records
 from tests.support.indexing import WORDS, written
 from tests.support.people import NOW, Person
-from tests.support.settling import settle
-from tests.support.wiki import page, wiki
 
-ALL_WITH_WIFI = QueryRequest("wifi", scope=Scope.LOCAL, each=True, as_typed=True, limit=20)
 PAGE = "<title>Frost</title><script>var c = hidden</script><p>The <b>frost</b> of May.</p>"
 
 
@@ -111,46 +100,6 @@ def test_of_a_text_that_goes_no_word_stays(db: sqlite3.Connection, anna: Person)
     tidy_now(db)
     assert held(db) == set()
     assert db.execute("SELECT count(*) FROM whole_document").fetchone() == (0,)
-
-
-def test_a_text_is_read_again_if_its_author_was_refuted_meanwhile(
-    db: sqlite3.Connection, anna: Person
-) -> None:
-    anna.join(db)
-    record = written(anna, 1, "The frost of May.", "text/plain")
-    rowid = ingest(db, record, now=NOW).rowid
-    set_complete(db, rowid)
-    text = Unread(rowid, record, True, False, True, False, False, "The frost of May.")
-    early = changes_of([text])
-    doubt(db, anna.author, record.id)
-    apply(db, early)
-    assert has_unread(db)
-    apply(db, changes_of([replace(text, doubted=True)]))
-    assert not has_unread(db) and IndexReader(db).held(analyse("frost", "en"))
-
-
-@pytest.mark.parametrize("starts", [True, False])
-async def test_a_backlog_is_read_whether_or_not_its_process_starts(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, starts: bool
-) -> None:
-    for module in (unread_documents, reading_process):
-        monkeypatch.setattr(module, "AT_ONCE", 4)
-    monkeypatch.setattr(reading, "ReadingProcess", partial(reading_process.ReadingProcess, cores=2))
-    local = Mock(wraps=changes_of)
-    monkeypatch.setattr(reading_process, "changes_of", local)
-    monkeypatch.setattr(reading, "changes_of", local)
-    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
-        await ben.stop()
-        for number in range(10):
-            await page(ann, f"# Plot {number}\n\nIts wi-fi is slow.\n")
-        if not starts:
-            monkeypatch.setattr(sys, "executable", str(tmp_path / "python"))
-        await ben.start()
-        await settle(60)
-        # No sketch has the word in this form.
-        hits = [update async for update in ben.daemon.library.queries.query(ALL_WITH_WIFI)][-1].result.hits
-        assert len(hits) == 10
-        assert sum(len(call.args[0]) for call in local.call_args_list) == (0 if starts else 10)
 
 
 def test_texts_do_not_wait_for_pdfs(db: sqlite3.Connection, anna: Person, tmp_path: Path) -> None:

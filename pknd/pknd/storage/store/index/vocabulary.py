@@ -25,8 +25,8 @@ _MOST_READ = 10_000
 """Newest uncounted lists that are scanned to expand a prefix."""
 _FEW_UNCOUNTED = 100
 """Scanning so many lists costs less than writing all over the table after each new note."""
-_COUNTED_CHARS = 600_000
-"""Of lists in one step. A word is written once for each step that has it."""
+_COUNTED_CHARS = 200_000
+"""Of lists in one step."""
 _UNCOUNTED = "uncounted_words CROSS JOIN document_words USING (doc)"
 
 
