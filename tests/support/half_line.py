@@ -10,6 +10,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from tests.support.harness import Node, trust_each_other, wait_for
+from tests.support.site import stop_accepting
 
 
 @contextmanager
@@ -42,7 +43,11 @@ class _Line:
         server = await asyncio.start_server(self._connect, "127.0.0.1", 0)
         self.port.set_result(server.sockets[0].getsockname()[1])
         await asyncio.wrap_future(self.over)
-        server.close()
+        await stop_accepting(server)
+        others = asyncio.all_tasks() - {asyncio.current_task()}
+        for task in others:
+            task.cancel()
+        await asyncio.gather(*others, return_exceptions=True)
         for writer in self._writers:
             writer.transport.abort()
 

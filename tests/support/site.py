@@ -87,6 +87,16 @@ def redirect(to: str, status: str = "302 Found") -> bytes:
     return told(b"", f"Location: {to}", status=status)
 
 
+async def stop_accepting(server: asyncio.Server) -> None:
+    """Close a server, once the handler of each accepted connection has begun and will close it."""
+    for listening in server.sockets:
+        server.get_loop().remove_reader(listening)
+    # asyncio needs a turn each for the transport, the protocol and the handler.
+    for _ in range(4):
+        await asyncio.sleep(0)
+    server.close()
+
+
 @asynccontextmanager
 async def serving(tls: ssl.SSLContext | None = None) -> AsyncIterator[Site]:
     site = Site()
@@ -95,7 +105,7 @@ async def serving(tls: ssl.SSLContext | None = None) -> AsyncIterator[Site]:
     try:
         yield site
     finally:
-        server.close()
+        await stop_accepting(server)
         for task in site.serving:
             task.cancel()
         await asyncio.gather(*site.serving, return_exceptions=True)
