@@ -20,7 +20,7 @@ from pknd.formats.capture.captured import CaptureError, ItemKind
 from pknd.formats.capture.files.reading import capture_file, shown
 from pknd.library.audience_changes.circle_folders import CircleFolder
 from pknd.library.audience_changes.drafts import body_of, loses_readers
-from pknd.library.editing.erasing_plans import ERASED_TITLE, is_joint
+from pknd.library.editing.erasing_plans import is_erased, is_joint
 from pknd.library.links.tables import targets_in
 from pknd.library.links.titles import name_in_link, names_file
 from pknd.library.publishing.attachments import MARKUP, attachments_of, is_only_attached, orphaned_attachments
@@ -215,7 +215,7 @@ def _erased(db: sqlite3.Connection, item: ReplacedItem) -> tuple[Cid, ...]:
         return ()
     orphans = orphaned_attachments(db, [one.record for one in versions(db, item.id)])
     # An interrupted move may have erased some.
-    left = (one for one in orphans if not (one.is_trashed and one.wording.title == ERASED_TITLE))
+    left = (one for one in orphans if not is_erased(one))
     return (*(one.item for one in left if is_only_attached(db, one)), item.id)
 
 

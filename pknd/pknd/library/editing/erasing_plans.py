@@ -75,6 +75,11 @@ class Erasure:
         return sum(one.is_item for one in self.dropped)
 
 
+def is_erased(state: ItemState) -> bool:
+    """Tell whether only an admin's notice of its erasure is left of an item."""
+    return state.is_trashed and state.wording.title == ERASED_TITLE
+
+
 def is_joint(db: sqlite3.Connection, view: PeopleView, state: ItemState) -> bool:
     """Tell whether other people wrote on an item of one of the user's circles, also in dropped versions."""
     by_others = "+author <> ?5 AND +audience = ?6"
