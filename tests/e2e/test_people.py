@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from pkn_protocol.records.ids import parse_did_key
 from tests.support.harness import WAIT_SECONDS, CommandFailed, Node, running, trust_each_other, wait_for
 from tests.support.inside_node import InsideNode, settle
 
@@ -166,12 +167,17 @@ def test_a_second_meeting_sends_no_record(tmp_path: Path) -> None:
         wait_for("Ben to keep Ann's own state", lambda: ann.is_remembered_by(ben))
         wait_for("Cat to keep it", lambda: ann.is_remembered_by(cat))
         wait_for("Ann to keep Ben's own state", lambda: ben.is_remembered_by(ann))
+        author = parse_did_key(ann.id)
         ann.stop()
         wait_for(
             "the end of both",
             lambda: len(ben.events("sync.ended")) >= 1 and len(cat.events("sync.ended")) >= 1,
         )
         before = [len(node.events("sync.ended")) for node in (ben, cat)]
+        # A daemon may write its own state as it stops, too late for a friend.
+        states = "SELECT id FROM record WHERE kind = 'recovery' AND author = ?"
+        own = set(ann.asked_of_disk(states, author))
+        late = {node.name: len(own - set(node.asked_of_disk(states, author))) for node in (ben, cat)}
         ann.listen = "127.0.0.1:0"
         ann.start()
         ben.connect(ann)
@@ -182,7 +188,7 @@ def test_a_second_meeting_sends_no_record(tmp_path: Path) -> None:
         for node, count in zip((ben, cat), before, strict=True):
             wait_for("the end", lambda n=node, c=count: len(n.events("sync.ended")) > c)  # type: ignore[misc]
             last = node.events("sync.ended")[-1]
-            assert "records_in=0" in last, last
+            assert any(f"records_in={count} " in last for count in range(late[node.name] + 1)), last
             assert "records_out=0" in last, last
 
 
