@@ -67,6 +67,13 @@ def expected_heads(held: Sequence[Record], near: frozenset[AuthorId]) -> set[Cid
     def may_replace(earlier: Record, later: Record) -> bool:
         return may_follow(earlier, later) or (is_by_owner(later) and later.author in near)
 
+    def follows(later: Record, earlier: Record) -> bool:
+        """Also through versions that do not count."""
+        before = [by_id[one] for one in later.replaces if one in by_id]
+        return any(
+            one.item_id == later.item_id and (one is earlier or follows(one, earlier)) for one in before
+        )
+
     shown = [
         record
         for record in items
@@ -78,10 +85,7 @@ def expected_heads(held: Sequence[Record], near: frozenset[AuthorId]) -> set[Cid
     return {
         earlier.id
         for earlier in shown
-        if not any(
-            earlier.id in later.replaces and later.item_id == earlier.item_id and may_replace(earlier, later)
-            for later in shown
-        )
+        if not any(follows(later, earlier) and may_replace(earlier, later) for later in shown)
     }
 
 
