@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Sequence
-from functools import lru_cache
 
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.targets import former_names, name_key
@@ -23,8 +22,6 @@ _PATH = (
     "coalesce(iif(state NOT NULL AND filed, folder_key(item_state.folder), item_name.folder), '')"
     " || item_name.name"
 )
-_RECENT_FOLDERS = 256
-"""Items that arrive together lie in few folders."""
 
 
 def index_names(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> None:
@@ -33,13 +30,12 @@ def index_names(db: sqlite3.Connection, items: Sequence[tuple[int, Item]]) -> No
     for row, item in items:
         # A file without a path was imported from a folder that readers do not know.
         folder = None if item.name and not item.path else folder_key(item.path)
-        names = {name_key(item.title): False} | ({name_key(item.name): True} if item.name else {})
+        names = {name_key(item.title): False, name_key(item.name or ""): True}
         rows += [(name, row, is_file, folder) for name, is_file in names.items() if name]
         rows += [(name, row, False, folder) for name in former_names(item.formerly)]
     insert_rows(db, "INSERT INTO item_name", 4, rows, then="ON CONFLICT DO NOTHING")
 
 
-@lru_cache(maxsize=_RECENT_FOLDERS)
 def folder_key(path: str | None) -> str:
     """Spell a folder as the index does: with a slash at both ends."""
     return name_key((path or "").rstrip("/") + "/")
