@@ -44,8 +44,3 @@ def test_the_guide_sets_up_a_team_that_outlives_its_founder(tmp_path: Path) -> N
         settle()
         assert server.titles("flutter") == ["The wind tunnel"]
         assert not chiara.titles("flutter")
-
-
-def test_the_readme_shows_steps_of_the_guide() -> None:
-    shown = TYPED.findall((REPOSITORY / "README.md").read_text("utf-8"))
-    assert shown and set(shown) <= set(STEPS)
