@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import random
 import string
-import tarfile
 from pathlib import Path
 
 import pytest
 
 from tests.support.documents import DATED, MAKERS, docx, handbook
 from tests.support.harness import running, trust_each_other
+from tests.support.homes import unpack
 from tests.support.inside_node import InsideNode, settle
 from tests.support.media_files import pdf
 from tests.support.released import ReleasedNode
@@ -56,8 +56,7 @@ def test_a_friend_finds_and_reads_documents(tmp_path: Path) -> None:
 @pytest.mark.needs("posix")
 def test_documents_of_a_released_home_are_read_again(tmp_path: Path) -> None:
     """Release 0.2.0 imported one document of each format into this home, for trusted people."""
-    with tarfile.open(Path(__file__).parent / "homes" / "documents-20.tar.gz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack("documents-20", tmp_path)
     (tmp_path / "anna").chmod(0o700)
     anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
     with running(anna, bruno):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import gzip
 import os
-import tarfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -14,6 +13,7 @@ import pytest
 from pkn_system import system
 from tests.support import foreign_exports as made
 from tests.support.harness import Node, running
+from tests.support.homes import unpack
 from tests.support.inside_node import InsideNode
 
 
@@ -213,8 +213,7 @@ def test_an_undated_note_stays_undated(tmp_path: Path) -> None:
 
 def test_a_folder_of_a_released_home(tmp_path: Path) -> None:
     """Release 0.2.0 imported these files elsewhere, for trusted people, and retracted the picture."""
-    with tarfile.open(Path(__file__).parent / "homes" / "archive-20.tar.gz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack("archive-20", tmp_path)
     (tmp_path / "anna").chmod(0o700)
     with running(anna := InsideNode("Anna", tmp_path)):
         told = anna.run("import", str(tmp_path / "files"), "--yes").stderr

@@ -21,7 +21,6 @@ from __future__ import annotations
 
 import contextlib
 import sqlite3
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -29,7 +28,7 @@ from PIL import Image
 
 from pkn_protocol.control.invitations import JoinRequest
 from tests.support.harness import Node, running, wait_for
-from tests.support.homes import HOMES, anna_and_bruno, damage, kill_in_migration
+from tests.support.homes import HOMES, anna_and_bruno, damage, kill_in_migration, unpack
 from tests.support.inside import Inside
 from tests.support.machines import meet, until_read
 
@@ -55,8 +54,7 @@ TREE = """\
 @pytest.fixture
 def ada(tmp_path: Path) -> Node:
     node = Node("Ada", tmp_path)
-    with tarfile.open(HOMES / "schema-1.tar.gz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack("schema-1", tmp_path)
     (tmp_path / "home").rename(node.home)
     node.home.chmod(0o700)
     return node

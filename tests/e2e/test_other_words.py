@@ -1,7 +1,6 @@
 """Texts are found despite typing errors, other compounds, other word forms and pasted quotes."""
 
 import asyncio
-import tarfile
 from itertools import permutations
 
 import pytest
@@ -14,7 +13,7 @@ from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.text.languages import guess_language
 from pknd.library.search.second_try import final_result
-from tests.support.homes import HOMES
+from tests.support.homes import unpack
 from tests.support.inside import Inside, until_so
 from tests.support.liar import Liar
 from tests.support.links import linked
@@ -166,8 +165,7 @@ async def test_a_verb_with_its_particle_is_found_by_their_noun(daemon):
 async def test_notes_and_comments_of_a_released_home_get_their_word_forms(tmp_path):
     """The program of schema 20 wrote the home, with a comment on its Italian and on its Polish note."""
     anna = Inside("Anna", tmp_path)
-    with tarfile.open(HOMES / "languages-20.tar.gz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack("languages-20", tmp_path)
     anna.folder.chmod(0o700)
     async with anna.running() as daemon:
         await settle()

@@ -39,9 +39,16 @@ def go_back(person: Inside) -> None:
     restore(Home(person.folder), file, secret="", replace=True, now=person.now(), progress=lambda *_: None)
 
 
+def unpack(name: str, folder: Path) -> None:
+    """Extract one of the homes that earlier programs wrote."""
+    with tarfile.open(HOMES / f"{name}.tar.gz") as archive:
+        # Debian 12's Python 3.11.2 has no filters.
+        archive.extraction_filter = getattr(tarfile, "data_filter", None)
+        archive.extractall(folder)
+
+
 def anna_and_bruno(tmp_path: Path, schema: int) -> tuple[Node, Node]:
-    with tarfile.open(HOMES / f"schema-{schema}.tar.gz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack(f"schema-{schema}", tmp_path)
     for name in ("anna", "bruno"):
         (tmp_path / name).chmod(0o700)
     return Node("Anna", tmp_path), Node("Bruno", tmp_path)

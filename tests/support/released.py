@@ -7,8 +7,8 @@ import os
 import subprocess
 import sys
 import sysconfig
-import tarfile
 import venv
+import zipfile
 import zlib
 from functools import cache
 from pathlib import Path
@@ -76,8 +76,9 @@ def _install(version: str, folder: Path) -> None:
     venv.create(folder, symlinks=os.name != "nt")
     packages = _path(folder, "purelib")
     for part in ("protocol", "pknd", "cli"):
-        with tarfile.open(fileobj=io.BytesIO(_git("archive", f"{RELEASES[version]}:{part}"))) as archive:
-            archive.extractall(packages, filter="data")
+        files = _git("archive", "--format=zip", "-0", f"{RELEASES[version]}:{part}")
+        with zipfile.ZipFile(io.BytesIO(files)) as archive:
+            archive.extractall(packages)
     about = packages / f"pknd-{version}.dist-info"
     about.mkdir()
     (about / "METADATA").write_text(f"Metadata-Version: 2.1\nName: pknd\nVersion: {version}\n")

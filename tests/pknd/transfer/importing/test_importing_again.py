@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import tarfile
 from dataclasses import replace
 from pathlib import Path
 
@@ -12,6 +11,7 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files.reading import capture_file
 from tests.support.folders import imported, items, write
+from tests.support.homes import unpack
 from tests.support.inside import Inside
 
 HOMES = Path(__file__).parents[3] / "e2e" / "homes"
@@ -20,8 +20,7 @@ PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
 
 @pytest.mark.needs("posix")
 async def test_a_home_of_the_released_program_is_mended_and_not_doubled(tmp_path: Path) -> None:
-    with tarfile.open(HOMES / "schema-5.tar.gz") as archive:
-        archive.extractall(tmp_path, filter="data")
+    unpack("schema-5", tmp_path)
     (tmp_path / "anna").chmod(0o700)
     anna = Inside("Anna", tmp_path)
     async with anna.running():
