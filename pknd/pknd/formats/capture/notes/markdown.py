@@ -22,7 +22,8 @@ def capture_markdown(
 ) -> Captured:
     """Parse Markdown and its front matter into the content of an item.
 
-    Unknown fields are dropped. A file keeps them, and of a typed text a warning quotes them.
+    Unknown fields are dropped. If the user typed the text (`is_typed`), a warning quotes them, since no
+    source file keeps a copy.
     """
     front = read_front_matter(text)
     body = front.body

@@ -204,7 +204,7 @@ def with_stated(captured: Captured, said: Stated) -> Captured:
 
 
 def narrowed(captured: Captured, readers: Readers) -> Captured:
-    """Return a copy of a parsed file that only the given readers may see."""
+    """Return a copy of a parsed file with the audience that its front matter asks for (`readers`)."""
     warnings = (*captured.warnings, readers.warning) if readers.warning else captured.warnings
     return replace(
         captured,

@@ -47,7 +47,7 @@ _SETTINGS = frozenset(
         "robots.txt",
     }
 )
-"""Files whose names look like those of prose."""
+"""Names of configuration files that would otherwise be mistaken for prose."""
 
 
 def capture_plain(text: str, *, name: str, stem: str) -> Captured:

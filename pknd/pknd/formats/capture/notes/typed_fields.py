@@ -1,4 +1,4 @@
-"""Warnings about a typed block of fields. It is taken out of the text, and no file keeps a copy."""
+"""Warnings about front matter that the user typed and pkn discards, since no file keeps a copy of it."""
 
 from __future__ import annotations
 
@@ -16,9 +16,10 @@ _MOST_CHARS = 2000
 
 
 def unsaved_fields(text: str, *, overruled: Collection[str] | None = None) -> tuple[str, ...]:
-    """Quote the lines of a text's front matter that pkn does not use, so that the user can put them back.
+    """Return a warning that quotes the front matter lines that pkn discards, so the user can restore them.
 
-    With `overruled`, such as "title", quote only the fields that would have set these.
+    `overruled` names properties, such as "title", that got their value elsewhere. If it is given, quote only
+    the fields that would have set those properties.
     """
     front = read_front_matter(text)
     if front.body == text or front.is_exported:

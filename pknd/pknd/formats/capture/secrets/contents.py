@@ -16,7 +16,7 @@ from pkn_protocol.file_formats import NOTE_SUFFIXES
 
 HEAD_BYTES = 4096
 WHOLE_BYTES = 256 * 1024
-"""Bytes read of configuration files, where a key may be far from the start."""
+"""Maximum bytes to read from a configuration file, where a key may be far from the start."""
 
 KEY = "a private key"
 PASSWORDS = "passwords"
@@ -143,7 +143,7 @@ _LEAST_KEY_CHARS = 16
 
 
 _WHOLE_KEY = re.compile(r"[A-Za-z0-9+/]{43}=")
-"""32 bytes in base64: a key of WireGuard and others."""
+"""Pattern for 32 bytes in base64, the key format of WireGuard and other programs."""
 _ONE_TIME_PASSWORD = re.compile(r"otpauth(?:-migration)?://\S+")
 _ADDRESS_WITH_PASSWORD = re.compile(r"https?://[^\s:/@]+:[^\s/@]+@\S+")
 _SEED_LENGTHS = frozenset({12, 15, 18, 21, 24})
@@ -221,7 +221,7 @@ _JSON = (
     ),
     ((r'"kty"\s*:', r'"d"\s*:\s*"[\w-]{20,}"'), KEY),
 )
-"""Patterns that must all match a JSON file, and the kind of secret then. None may scan far."""
+"""Pairs of (patterns, kind of secret). All patterns must match the JSON. Each must scan only a short way."""
 _JSON_PATTERNS = tuple(
     (tuple(re.compile(one, re.IGNORECASE) for one in patterns), reason) for patterns, reason in _JSON
 )

@@ -1,1 +1,1 @@
-"""Folders of Markdown wikis and site generators: their navigation, links and syntax."""
+"""Import of Markdown wikis and static site sources: their navigation, links and special syntax."""

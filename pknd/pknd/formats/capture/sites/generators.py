@@ -1,4 +1,4 @@
-"""Recognition of the program that a folder was written for, and of its settings."""
+"""Detection of a folder's site generator or wiki software, such as MkDocs, and of its settings."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ class Generator(Enum):
 
 @value_class
 class Layout:
-    """A site's folders and settings. `docs` has the pages, and `navigation` their order."""
+    """A site's folders and settings. `docs` holds the pages, and the file `navigation` orders them."""
 
     generator: Generator
     top: Path
@@ -54,7 +54,10 @@ class Layout:
 
 
 def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -> Layout | None:
-    """Recognise a site by the names in its top folder. With `guesses`, the names of pages may suffice."""
+    """Detect whether a folder is a site, given the file `names` in it. Return its layout, or None.
+
+    With `guesses`, page names in the style of a GitHub wiki are enough evidence.
+    """
     if ".pkn-export.json" in names:
         return None
     if config := _named(folder, names, "mkdocs.yml", "mkdocs.yaml"):
@@ -147,7 +150,7 @@ def _named(folder: Path, names: AbstractSet[str], *wanted: str) -> Path | None:
 
 
 def _inner(top: Path, relative: str) -> Path:
-    """Resolve a folder that a setting names. It cannot lie outside `top`."""
+    """Resolve a configured folder path against `top`. Return `top` if the path leads outside it."""
     return found if (found := joined_path(top, relative)).is_relative_to(top) else top
 
 

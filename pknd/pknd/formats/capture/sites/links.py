@@ -1,4 +1,4 @@
-"""Rewriting of the links that only a site's generator or its former address could resolve."""
+"""Rewriting of links that depend on a site's generator or its former URL into plain relative links."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ _SCHEME = re.compile(r"(?!pathname:)[a-zA-Z][\w+.-]*:|//|\{")
 
 
 def without_wiki_links(text: str, page: SourcePage) -> str:
-    """Translate Gollum's `[[words|Page]]`, whose parts other programs read the other way round."""
+    """Convert Gollum's `[[text|Page]]` links to Markdown. Other programs read them as `[[Page|text]]`."""
 
     def link(found: re.Match[str]) -> str:
         parts = [part.strip() for part in re.split(r"\\?\|", found[1])]
@@ -72,7 +72,7 @@ def without_wiki_links(text: str, page: SourcePage) -> str:
 
 
 def with_plain_links(text: str, page: SourcePage, *, is_myst: bool) -> str:
-    """Make each link to a file of the site a relative path."""
+    """Rewrite each link to one of the site's files as a relative path."""
     site = page.site
     if is_myst or site.generator is Generator.GITBOOK:
         text = _UNTITLED.sub(partial(_titled, page=page, is_myst=is_myst), text)
@@ -90,7 +90,7 @@ def with_plain_links(text: str, page: SourcePage, *, is_myst: bool) -> str:
 
 
 def _titled(found: re.Match[str], page: SourcePage, is_myst: bool) -> str:
-    """Fill in the words that MyST and GitBook take from the target, and resolve MyST's labels."""
+    """Fill in a link's text from its target's title, as MyST and GitBook do, and resolve MyST labels."""
     words, target = "" if found[3] else found[1], unquote(found[2])
     name, _, fragment = target.removeprefix("project:").partition("#")
     if _SCHEME.match(name):
@@ -110,7 +110,7 @@ def _bare(found: re.Match[str], page: SourcePage) -> str:
 
 
 def _target(href: str, page: SourcePage) -> Path | None:
-    """Find the file of a link that has to be rewritten."""
+    """Return the file that a link should be rewritten to point at, or None to leave the link unchanged."""
     site, name = page.site, unquote(re.split(r"[?#]", href)[0])
     if bare_address(href) != href:
         if (route := site.route_in(href)) is None:
@@ -127,7 +127,7 @@ def _target(href: str, page: SourcePage) -> Path | None:
 
 
 def _note_likeness(address: str, page: SourcePage) -> None:
-    """Count a link to another site whose path is that of a page here."""
+    """Report an external link whose path matches an imported page. Its host may be the site's former one."""
     site = page.site
     host, slash, route = address.partition("/wiki/" if site.generator is Generator.WIKI else "/")
     is_telling = "/" in route.strip("/") or site.generator is Generator.WIKI

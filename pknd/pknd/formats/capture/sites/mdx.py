@@ -1,4 +1,4 @@
-"""Translation of MDX: its imports, exports and components."""
+"""Conversion of MDX (Markdown with JSX imports, exports and components) to plain Markdown."""
 
 from __future__ import annotations
 
@@ -52,12 +52,12 @@ def has_mdx(text: str) -> bool:
 
 
 def unwrapped(text: str) -> str:
-    """Remove the fences that hide MDX from formatters."""
+    """Unwrap `mdx-code-block` code fences, which only hide MDX from code formatters."""
     return replace_between(text, *_WRAPPER, lambda _, inner: inner)
 
 
 def without_mdx(text: str, page: SourcePage) -> str:
-    """Translate a masked text."""
+    """Convert MDX to plain Markdown. Code in `text` must already be replaced by placeholders."""
     imported = dict(_IMPORT.findall(text))
     text = replace_between(_IMPORT.sub("", text), _EXPORT, _AFTER_EXPORT, lambda *_: "")
     parts: list[str] = []
@@ -95,7 +95,7 @@ def without_mdx(text: str, page: SourcePage) -> str:
 
 
 def _value(written: str, imported: Mapping[str, str]) -> str:
-    """Read an attribute. Of an expression only a string counts, as in `{require('./a.png').default}`."""
+    """Parse a JSX attribute's value. From an expression like `{require('./a.png')}`, take only the string."""
     if not written.startswith("{"):
         return html.unescape(written[1:-1])
     inner = written[1:-1].strip()
@@ -110,7 +110,7 @@ def _element(name: str, attributes: Mapping[str, str]) -> str:
 
 
 def _tab(own: Mapping[str, str], tabs: Mapping[str, str]) -> Mapping[str, str]:
-    """Find a tab's label in the `values` of the tabs around it."""
+    """Look up a `<TabItem>`'s attributes, such as its label, in the `values` of the enclosing `<Tabs>`."""
     for entry in _TAB.findall(tabs.get("values", "")):
         said = dict(re.findall(r"""(\w+)\s*:\s*["']([^"']*)""", entry))
         if said.get("value") == own.get("value"):
@@ -119,7 +119,7 @@ def _tab(own: Mapping[str, str], tabs: Mapping[str, str]) -> Mapping[str, str]:
 
 
 def _placed(markdown: str, before: list[str]) -> str:
-    """Indent the lines of a component as deep as its tag."""
+    """Indent a component's Markdown like its original tag. `before` is the output that precedes the tag."""
     margin = before[-1].rpartition("\n")[2]
     first, newline, rest = markdown.partition("\n")
     return first + newline + (rest if margin.strip() else indent(rest, margin))
@@ -157,6 +157,6 @@ def _component(
 
 
 def _light(sources: str) -> str:
-    """Choose the picture of a ThemedImage for a light page."""
+    """Return the light-theme picture from the `sources` attribute of a `<ThemedImage>`."""
     found = re.search(r"""light\s*:[^"',]*["']([^"']+)""", sources)
     return found[1] if found else ""

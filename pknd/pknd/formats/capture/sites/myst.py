@@ -1,4 +1,4 @@
-"""Translation of MyST's directives, roles and labels."""
+"""Conversion of the directives, roles and labels of MyST (Markdown for Sphinx) to plain Markdown."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ _GROUPS = (
     "hlist",
 )
 _GENERATED = ("contents", "tableofcontents", "index", "meta")
-"""The page has an outline and the tree beside it."""
+"""Directives that are dropped, since pkn shows an outline and the page tree beside each page."""
 _SIGN = re.compile(
     r"^\([\w:. -]+\)=$|\{(?:doc|ref|numref|term|download|abbr|kbd|guilabel|math|sub|sup)\}`"
     rf"|^[ \t]*(?:```+|:::+) ?\{{(?:{'|'.join((*_CALLOUTS, *_CODE, *_TITLED, *_GROUPS))}"
@@ -75,7 +75,7 @@ def has_myst(text: str) -> bool:
 
 
 def without_directives(text: str, page: SourcePage, level: int = 0) -> str:
-    """Translate directives. They look like code, so this comes before code is masked."""
+    """Convert MyST directives to Markdown. They look like code blocks, so call this before masking code."""
     lines, done, at = text.split("\n"), [], 0
     while at < len(lines):
         directive = _DIRECTIVE.fullmatch(lines[at]) if level < _MOST_LEVELS else None
@@ -94,7 +94,7 @@ def without_directives(text: str, page: SourcePage, level: int = 0) -> str:
 
 
 def without_roles(text: str, page: SourcePage) -> str:
-    """Translate the roles, labels and comments of a masked text."""
+    """Convert MyST roles and labels to Markdown, and drop `%` comments. Code must already be masked."""
 
     def anchors(found: re.Match[str]) -> str:
         places = "".join(map(_anchor, re.findall(r"\((.*)\)=", found[1])))
@@ -107,7 +107,7 @@ def without_roles(text: str, page: SourcePage) -> str:
 
 
 def reference(label: str, words: str, page: SourcePage) -> str | None:
-    """Write the link to a label; None if the site has no such label."""
+    """Return a Markdown link to a MyST label, or None if the site lacks it. `words` is the link text."""
     if (found := page.site.labels.get(label.lower())) is None:
         return None
     heading = found.heading if page.site.may_quote(found.page) else ""
@@ -135,7 +135,7 @@ def _options(lines: Sequence[str]) -> tuple[dict[str, str], str]:
 def _directive(
     name: str, said: str, options: Mapping[str, str], body: str, page: SourcePage, level: int
 ) -> str:
-    """Translate one directive. `said` is the rest of its first line."""
+    """Convert one MyST directive to Markdown. `said` is its argument, the text after `{name}`."""
     if (found := _verbatim(name, said, options, body, page)) is not None:
         return found
     body = without_directives(body, page, level).strip("\n")
@@ -165,7 +165,7 @@ def _directive(
 
 
 def _verbatim(name: str, said: str, options: Mapping[str, str], body: str, page: SourcePage) -> str | None:
-    """Translate a directive whose content is no Markdown; None for the others."""
+    """Convert a directive whose body is not Markdown, such as code or math. Return None for any other."""
     if name in _CODE or name == "mermaid":
         return bold(options.get("caption", "")) + fenced(body, "mermaid" if name == "mermaid" else said)
     if name == "math":

@@ -1,4 +1,4 @@
-"""The order of a site's pages, read from its own navigation as one table of contents."""
+"""Parsing of a site's navigation (sidebar, `nav` or toctree) into one ordered table of contents."""
 
 from __future__ import annotations
 
@@ -33,10 +33,10 @@ from pknd.formats.capture.syntax.headings import plain_title
 CATEGORIES = ("_category_.json", "_category_.yml", "_category_.yaml")
 _LISTS = (".pages", ".pages.yml", ".nav.yml")
 FOLDER_ORDERS = frozenset({*CATEGORIES, *_LISTS, ".order"})
-"""Files that order or title the folder in which they lie."""
+"""Names of files that set the page order or the title of their folder."""
 POSITIONS = ("sidebar_position", "nav_order")
 TITLED = re.compile(r"(.*?)\s*<([^<>]+)>", re.DOTALL)
-"""Sphinx's `Words <target>`."""
+"""Pattern for Sphinx's link syntax `Link text <target>`."""
 _TOCTREE = re.compile(
     r"^[ \t]*(?:```+|:::+|~~~+) *\{toctree\}(.*?)^[ \t]*(?:```|:::|~~~|\Z)"
     r"|^\.\. toctree::[^\n]*\n((?>[ \t][^\n]*\n?|\n)*+)",
@@ -48,14 +48,14 @@ _SIDEBAR_LINK = re.compile(
 _LINE_START = re.compile(r"( *)(?:(#{1,6}) |([-*+] |[0-9]+[.)] |<li>))?")
 _WIKI_ADDRESS = re.compile(r"(https?://[\w./-]{1,200}?)/wiki/")
 _LABEL_CHARS = 60
-"""A longer line of a sidebar is prose."""
+"""Maximum length of a section title in a sidebar. A longer line is treated as prose."""
 _MOST_LEVELS = 40
 _MOST_STEPS = 200_000
-"""YAML's aliases can repeat a list any number of times."""
+"""Work limit for reading a navigation, since YAML aliases can repeat a list any number of times."""
 
 
 class Entry(NamedTuple):
-    """A line of the navigation. It contains the following lines of greater `depth`."""
+    """One entry of a site's table of contents. Following entries of greater `depth` are nested in it."""
 
     depth: int
     label: str
@@ -67,7 +67,7 @@ def navigation_of(site: Site) -> list[Entry]:
 
 
 def toctree_pages(site: Site, page: Path, line: str) -> list[Path]:
-    """Find the pages that a line of a toctree names, perhaps by a pattern."""
+    """Find the pages that one line of a Sphinx toctree refers to. The line may be a glob pattern."""
     name = titled[2] if (titled := TITLED.fullmatch(line)) else line
     if "*" not in name:
         return list(filter(None, [site.document(name, page.parent)]))
@@ -115,7 +115,7 @@ class _Reader:
         return depth > _MOST_LEVELS or self._steps > _MOST_STEPS
 
     def _page(self, page: Path | None, label: str, depth: int) -> Iterator[Entry]:
-        """List a page at its first mention."""
+        """Yield a table of contents entry for a page, unless the page is already listed."""
         if page is not None and page not in self._seen:
             self._seen.add(page)
             yield Entry(depth, label, page)
@@ -255,7 +255,7 @@ class _Reader:
             yield from self._contents(path, depth + 1)
 
     def _contents(self, folder: Path, depth: int) -> Iterator[Entry]:
-        """List a folder by its own files and fields of order."""
+        """Yield the entries for a folder's pages, ordered by files like `.order` and by front matter."""
         settings = _folder_settings(folder)
         listed = as_list(settings.get("nav") or settings.get("arrange"))
         for name in text_at(folder / ".order").split("\n"):
@@ -288,6 +288,6 @@ def _folder_settings(folder: Path) -> dict[str, Value]:
 
 
 def _is_rest(path: Path, entry: str) -> bool:
-    """Tell whether `...`, `... | intro-*.md` or `*` stands for a file that the list does not name."""
+    """Tell whether a wildcard `nav` entry (`...`, `... | intro-*.md` or `*`) matches an unlisted file."""
     pattern = entry.rpartition("|")[2].strip().removeprefix("glob=")
     return pattern in ("...", "flat") or fnmatchcase(path.name, pattern)

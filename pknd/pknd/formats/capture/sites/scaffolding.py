@@ -1,4 +1,4 @@
-"""Recognition of the files that build a site and are none of its pages."""
+"""Detection of a site's build files, such as configuration, themes and scripts, as opposed to its pages."""
 
 from __future__ import annotations
 
@@ -36,9 +36,9 @@ _THEMES = frozenset({"_static", "_templates", "_includes", "_layouts", "override
 
 
 def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool) -> bool:
-    """Tell whether an import leaves a file out unless a page links to it.
+    """Tell whether a file only serves to build the site. An import skips it unless a page links to it.
 
-    An import of notes or files takes more of them than one of a wiki's pages.
+    More files count as build files when importing wiki pages (`as_pages`) than when importing notes or files.
     """
     name, suffix = path.name, path.suffix.lower()
     if layout.generator is Generator.WIKI and name.lower() in WIKI_PARTS:

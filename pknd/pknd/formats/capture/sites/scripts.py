@@ -16,7 +16,7 @@ _MOST_LEVELS = 40
 
 
 def exported_value(source: str) -> Value:
-    """Read the literal that a script exports, or else its last one. A computed part is None."""
+    """Parse the literal that a script exports, or else its last object literal. Computed values are None."""
     return _Script(source).exported()
 
 
@@ -85,7 +85,7 @@ class _Script:
         return value if self._room >= 0 else None
 
     def _end_entry(self) -> None:
-        """Skip the rest of an entry, such as a call's arguments, and its comma."""
+        """Skip to the next entry of an array or object, past the comma and any call arguments."""
         depth = 0
         while (word := self._peek()) and (depth or word not in _CLOSING):
             self._take()

@@ -1,4 +1,4 @@
-"""The files of one site, found by the paths, addresses and labels by which its pages name them."""
+"""Lookup of a site's files by the paths, URLs and labels that its pages use in links."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pknd.formats.capture.syntax.headings import plain_title
 MARKDOWN = note_suffixes("markdown")
 PAGES = (*MARKDOWN, ".rst")
 NUMBER_PREFIX = re.compile(r"(?<![^/])(\d+)\s*[-_.]+\s*(?=[^\d/])")
-"""Docusaurus orders by it, and leaves it out of ids and addresses."""
+"""Number prefix of a file name, as in `01-intro`. Docusaurus sorts by it, and omits it from ids and URLs."""
 _SUFFIX = re.compile(r"\.(?:mdx?|markdown|rst|ipynb|html?)$")
 _FRONT = re.compile(r"(?:^|/)(?:index|readme)$")
 _LABEL = re.compile(
@@ -33,7 +33,7 @@ _LABEL = re.compile(
 _GITHUB = re.compile(r"github\.com/([^/]+/[^/]+)/wiki")
 _WEB = re.compile(r"(?:https?:)?//(?:www\.)?", re.IGNORECASE)
 _MOST_NAMESAKES = 50
-"""Among more pages of one name, an address must match exactly."""
+"""Limit on pages with the same file name. Above it, a link must match exactly, not just by file name."""
 
 
 class Label(NamedTuple):
@@ -42,7 +42,7 @@ class Label(NamedTuple):
 
 
 class Site:
-    """A site within the imported folder `root`. `addresses` are those at which it was on the web."""
+    """A wiki or documentation site in the imported folder `root`. `addresses` are its former base URLs."""
 
     def __init__(
         self, layout: Layout, root: Path, addresses: Sequence[str], is_export: Callable[[Path], bool]
@@ -57,7 +57,7 @@ class Site:
 
     @cached_property
     def files(self) -> frozenset[Path]:
-        """The files that an import of the site takes."""
+        """The site's files that an import reads, without the ignored and unreadable ones."""
         top = self.layout.top
         if not top.is_relative_to(self.root):
             top = self.docs if self.root.is_relative_to(self.docs) else self.root
@@ -69,7 +69,7 @@ class Site:
 
     @cached_property
     def labels(self) -> dict[str, Label]:
-        """The targets of MyST's references."""
+        """The page and heading of each cross-reference label, such as MyST's `(name)=`."""
         found: dict[str, Label] = {}
         for path in self.pages:
             for one in _LABEL.finditer(without_comments(text_at(path))):
@@ -78,7 +78,7 @@ class Site:
 
     @cached_property
     def unpublished(self) -> frozenset[Path]:
-        """The pages that the site's settings keep from its readers."""
+        """The pages that the site's configuration excludes from publication."""
         from pathspec import GitIgnoreSpec
 
         if not self.layout.excluded:
@@ -90,7 +90,7 @@ class Site:
         return frozenset(one for one in self._documents() if spec.match_file(one.relative_to(self.docs)))
 
     def title(self, path: Path) -> str:
-        """Choose the words of a link to a file. A private page's title is not quoted."""
+        """Choose the link text for a file: its title or its name. Never reveal a private page's title."""
         page = self.pages.get(path) if self.may_quote(path) else None
         if page is not None and page.title and self.generator is not Generator.WIKI:
             return page.title
@@ -101,7 +101,10 @@ class Site:
         return is_published and self.pages[path].title is not None
 
     def included(self, target: str, page: Path) -> tuple[Path, str] | None:
-        """Read a text that a page includes, unless the import or the text itself keeps it from readers."""
+        """Return the path and text of the file `target` that `page` includes.
+
+        Return None if the import skips that file, or if the file restricts its audience.
+        """
         for base in (page.parent, self.docs, self.layout.top, self.layout.top / "_includes"):
             path = joined_path(base, target.removeprefix("@site"))
             is_part = ".gitbook" in path.parts and self.hidden.has(path)
@@ -113,7 +116,7 @@ class Site:
         return None
 
     def find(self, target: str, page: Path) -> Path | None:
-        """Find the file that a page names by a path, without its fragment."""
+        """Find the file that a link in `page` points to. `target` is the link's path, without `#fragment`."""
         target = target.removeprefix("pathname://")
         if target.startswith("@site/"):
             return self._at(joined_path(self._home, target.removeprefix("@site")))
@@ -132,7 +135,7 @@ class Site:
         return None
 
     def at_route(self, route: str) -> Path | None:
-        """Find the file that the site served at a path. That may begin with a base, such as `/en/latest`."""
+        """Find the file that the site served at a URL path, which may have a prefix such as `/en/latest`."""
         parts = [part for part in route.split("/") if part]
         if not parts and self.generator is Generator.WIKI:
             parts = ["Home"]
@@ -147,7 +150,7 @@ class Site:
         return self._namesake(route) if self.generator in (Generator.GITBOOK, Generator.WIKI) else None
 
     def route_in(self, url: str) -> str | None:
-        """Return the path of a link to the site's former address, without query and fragment."""
+        """Return a URL's path below the site's former base URL, without query and fragment, or else None."""
         bare = re.split(r"[?#]", bare_address(url))[0]
         for address in self.addresses:
             if f"{bare.lower()}/".startswith(f"{address}/"):
@@ -155,14 +158,14 @@ class Site:
         return None
 
     def document(self, name: str, folder: Path) -> Path | None:
-        """Find a page that a navigation names by its id, or by its path with or without a suffix."""
+        """Find the page for a navigation entry. `name` is an id, or a path with or without a file suffix."""
         path = joined_path(self.docs if name.startswith("/") else folder, name)
         found = self._ids.get(name) or self._at(path)
         return found if found in self.pages or (found and found.suffix == ".ipynb") else None
 
     @property
     def _home(self) -> Path:
-        """The folder of the configuration."""
+        """The folder that contains the site's configuration."""
         return self.layout.navigation.parent if self.layout.navigation else self.layout.top
 
     def _at(self, path: Path) -> Path | None:
@@ -212,7 +215,10 @@ class Site:
         return found
 
     def _namesake(self, route: str) -> Path | None:
-        """Find the one page with the last name of a path that shares most of its other names."""
+        """Find a page by the last segment of a URL path.
+
+        Among pages of that name, pick the one that shares most segments with `route`. Return None on a tie.
+        """
         parts = _key(route).split("/")
         pages = self._by_name.get(parts[-1], [])
         if len(pages) > _MOST_NAMESAKES:
@@ -228,18 +234,18 @@ def bare_address(url: str) -> str:
 
 
 def href_to(target: Path, page: Path) -> str:
-    """Write the relative link from a page to a file."""
+    """Return the URL-encoded relative path from `page` to the file `target`."""
     return quote(os.fsencode(os.path.relpath(target, page.parent).replace(os.sep, "/")))
 
 
 def spaced_name(path: Path) -> str:
-    """Make a title of a file name that has hyphens for its spaces."""
+    """Turn a file name into a title, replacing hyphens with spaces."""
     # GitHub writes a real hyphen as U+2010, and Azure DevOps as %2D.
     name = os.fsencode(path.stem).decode(errors="replace")
     return " ".join(unquote(name.replace("-", " ")).replace("\u2010", "-").split()) or name
 
 
 def _key(path: str) -> str:
-    """Reduce the spellings of a page's path to one."""
+    """Normalize a page's path for lookup, so that `A b.md` and `a-b/index.html` give the same key."""
     path = _SUFFIX.sub("", path.lower().strip("/")).replace(" ", "-").replace("\u2010", "-")
     return "" if path == "." else _FRONT.sub("", path)

@@ -1,4 +1,4 @@
-"""A page while its generator's syntax is translated into plain Markdown."""
+"""State and helpers for converting one page from a site generator's syntax to plain Markdown."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ _ELEMENT = re.compile(r"<(?:pre|code)[\s>]"), re.compile(r"</(?:pre|code)>")
 _RAW = re.compile(r"\{%-?\s*raw\s*-?%\}"), re.compile(r"\{%-?\s*endraw\s*-?%\}")
 _CONTAINER = re.compile(r"[ \t]|(?:[-*+:]|\d{1,9}[.)]|!!!|\?\?\?\+?|===\S*|\[\^.*\]:) |<|\{%|///|:::")
 _MASK = re.compile("\0([0-9]+)\0|(?<![ \t])[ \t]*+\0-([0-9]+)\0")
-"""The second form is a blank line of code, which is indented like its fence while it is masked."""
+"""Pattern for masked text's placeholders. The `-N` form is a blank code line, indented like its fence."""
 _SIGNS = re.compile(r"([\\\[\]*_<`|])")
 
 
 @dataclass(slots=True)
 class SourcePage:
-    """`include` translates the text of another file for this page, or returns None."""
+    """A page being converted to Markdown. `include` returns another file's converted text, or None."""
 
     site: Site
     path: Path
@@ -47,7 +47,7 @@ class SourcePage:
     _masks: list[str] = field(default_factory=list)
 
     def link(self, target: Path, words: str = "", fragment: str = "") -> str:
-        """Write a link to a file of the site, by default with its title."""
+        """Return a Markdown link to a site file. The link text `words` defaults to the file's title."""
         href = "" if target == self.path and fragment else href_to(target, self.path)
         return f"[{words or literal(self.site.title(target))}]({href}{fragment and '#'}{fragment})"
 
@@ -57,7 +57,7 @@ class SourcePage:
         return ""
 
     def mask(self, text: str) -> str:
-        """Replace a text by marks that no rule changes. Its lines can still be indented or quoted."""
+        """Replace each line with a placeholder that conversion leaves alone, but can indent or quote."""
         lines = []
         for line in text.split("\n"):
             if words := line.lstrip():
@@ -69,7 +69,7 @@ class SourcePage:
         return _MASK.sub(lambda found: self._masks[int(found[1] or found[2])], text)
 
     def without_code(self, text: str, *, has_indented: bool) -> str:
-        """Mask code, formulas and hidden comments. The content of a MyST role stays."""
+        """Replace code, formulas and hidden comments with placeholders. Leave MyST roles as they are."""
         parts, at = [], 0
         for begin, end in comment_spans(text, MARKDOWN):
             parts += [text[at:begin], self.mask(text[begin:end])]
@@ -107,7 +107,7 @@ def closes(line: str, fence: str) -> bool:
 def replace_between(
     text: str, begin: re.Pattern[str], end: re.Pattern[str], replace: Callable[[str, str], str]
 ) -> str:
-    """Replace each part from `begin` to `end`. `replace` gets it with and without those."""
+    """Replace each span from `begin` to `end` with `replace(span with delimiters, span without them)`."""
     parts, at = [], 0
     while (opening := begin.search(text, at)) and (closing := end.search(text, opening.end())):
         whole, inner = text[opening.start() : closing.end()], text[opening.end() : closing.start()]
@@ -117,7 +117,7 @@ def replace_between(
 
 
 def literal(words: str) -> str:
-    """Escape plain words for Markdown."""
+    """Escape the characters in plain text that Markdown would read as syntax."""
     return _SIGNS.sub(r"\\\1", words)
 
 
@@ -126,7 +126,7 @@ def destination(target: str) -> str:
 
 
 def bold(words: str) -> str:
-    """Write the label of a tab or card as a paragraph."""
+    """Format the label of a tab or card as a bold Markdown paragraph."""
     return f"\n**{words.strip().strip('*')}**\n\n" if words.strip() else ""
 
 

@@ -1,4 +1,4 @@
-"""Bounded reading of a site's configuration and pages. A file that cannot be read counts as empty."""
+"""Size-limited reading of a site's configuration and pages. An unreadable file counts as empty."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ def as_mapping(value: Value) -> dict[str, Value]:
 
 
 class Page:
-    """A text of a site, read when another page or the navigation needs it."""
+    """A site's page file, read lazily when another page or the navigation needs it."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -85,7 +85,7 @@ class Page:
 
     @cached_property
     def title(self) -> str | None:
-        """The title that the text states, or "". None if other pages must not quote this one."""
+        """The page's title, or "". None if it must not be quoted: the page is restricted or unreadable."""
         found = self.shared()
         if found is None:
             return None
@@ -97,7 +97,7 @@ class Page:
         )
 
     def shared(self) -> Captured | None:
-        """Read the page, unless it limits its own readers."""
+        """Parse the page. Return None if it is unreadable or restricts its audience."""
         try:
             found = capture_file(self.path)
         except DomainError:

@@ -1,4 +1,4 @@
-"""Translation of GitBook's tags, MkDocs' blocks and snippets, and the comments of template languages."""
+"""Conversion of GitBook `{% tags %}` and MkDocs blocks and snippets, and removal of template comments."""
 
 from __future__ import annotations
 
@@ -52,20 +52,20 @@ def without_template_comments(text: str, page: SourcePage) -> str:
 
 
 def without_tags(text: str, page: SourcePage) -> str:
-    """Translate the tags that have a counterpart, and count the others."""
+    """Convert `{% … %}` template tags to Markdown where possible. Record unsupported ones as omissions."""
     text = _CAPTIONED.sub(lambda found: _link(found[1], found[2], found[3], page), text)
     return _TAG.sub(partial(_tag, page=page), text)
 
 
 def count_placeholders(text: str, page: SourcePage) -> None:
-    """Count the variables and shortcodes, except Hugo's links, which work."""
+    """Record each `{{ … }}` variable or shortcode as an omission, except Hugo's links, which pkn resolves."""
     page.omissions += [
         (TEMPLATE, f"{{{{ {name} }}}}") for name in _PLACEHOLDER.findall(text) if "ref" not in name[-3:]
     ]
 
 
 def without_extensions(text: str, page: SourcePage) -> str:
-    """Translate the syntax of MkDocs' usual extensions that the renderer does not read."""
+    """Convert MkDocs `///` blocks and `++ctrl+c++` keys to syntax that pkn's renderer supports."""
     ends: list[str] = []
 
     def block(found: re.Match[str]) -> str:
@@ -94,7 +94,7 @@ def with_snippets(text: str, page: SourcePage) -> str:
 
 
 def without_outline(text: str) -> str:
-    """Remove the mark for a table of contents, since each page has its outline beside it."""
+    """Remove table of contents markers such as `[TOC]`, since pkn shows an outline beside each page."""
     return _OUTLINE.sub("", text)
 
 
@@ -118,7 +118,7 @@ def _attributes(written: str) -> dict[str, str]:
 
 
 def _link(name: str, written: str, caption: str, page: SourcePage) -> str:
-    """Write GitBook's card for a web page, a file or another page as a link."""
+    """Convert a GitBook tag that embeds a URL, a file or another page into a Markdown link."""
     said = _attributes(written)
     target = (said.get("url") or said.get("src") or said.get("page") or "").strip("<>")
     words = " ".join((caption or said.get("caption", "")).split())

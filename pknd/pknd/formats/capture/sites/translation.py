@@ -1,4 +1,4 @@
-"""Translation of a site's page into the Markdown that pkn shows and edits. The file stays as it is."""
+"""Conversion of a site's page into the Markdown that pkn shows and edits. The source file is not modified."""
 
 from __future__ import annotations
 
@@ -20,17 +20,17 @@ from pknd.formats.capture.syntax.headings import leading_heading
 from pknd.formats.capture.syntax.links import LinkForm, found_links, links_of
 
 _SIGNS = ("{", ")=", "@site/", "@theme/", "8<")
-"""A note outside a site is translated only if it has one of these."""
+"""Hints of generator syntax. A `.md` file outside a site is converted only if it contains one."""
 _BLANK_LINES = re.compile(r"\n(?:[ \t]*\n){2,}")
 _TITLE = re.compile(r"\s*#+ [^\r\n]*")
 _LINE_ENDS = "\r\n"
 _MOST_INCLUDES = 100
-"""Of one page, with those of its parts."""
+"""Limit on the includes in one page, counting nested includes."""
 _MOST_INCLUDED_CHARS = 1024 * 1024
 
 
 def translated(captured: Captured, path: Path, site: Site, label: str = "") -> Captured:
-    """Translate a Markdown file. `label` is its name in the site's navigation. Blocking."""
+    """Convert a page's generator syntax to pkn's Markdown. `label` is its navigation title. Blocking."""
     old = captured.text
     if old is None or captured.data is None or captured.media_type != "text/markdown":
         return captured
@@ -58,7 +58,7 @@ class _Translation:
         self._includes = self._included_chars = 0
 
     def text(self, written: str, path: Path) -> str:
-        """Translate the page's own text, or that of a file that it includes."""
+        """Convert generator syntax to Markdown. `written` is the text of `path`: the page or an include."""
         page, generator = self.page, self.page.site.generator
         self._files.append(path)
         text = source = written.replace("\r\n", "\n")
@@ -101,7 +101,7 @@ class _Translation:
         return self.page.mask(self.text(self._rebased(without_comments(text), path), path).strip("\n"))
 
     def _rebased(self, text: str, path: Path) -> str:
-        """Make the links of an included text count from the page."""
+        """Rewrite the relative links of the included file `path` to be relative to the including page."""
         parts, at = [], 0
         for link in found_links(text):
             name, mark, fragment = link.target.partition("#")
@@ -114,12 +114,12 @@ class _Translation:
 
 
 def _outside_code(text: str) -> str:
-    """Keep the first line of each fence, where a directive has its name, and drop the code."""
+    """Remove fenced code blocks but keep their opening lines, which may name a MyST directive."""
     return re.sub(r"^([ \t]*(`{3,}+|~{3,}+)[^\n]*\n).*?(?:^[ \t]*\2|\Z)", r"\1", text, flags=re.M | re.S)
 
 
 def _with_text(captured: Captured, old: str, text: str, comments: list[str]) -> Captured:
-    """Replace the text and what follows from it. The front matter's fields and the readers stay."""
+    """Replace a parsed page's text and update its title, tags and links. Keep front matter and audience."""
     # The blank fields keep the text's first lines from being read as front matter.
     new = capture_markdown(f"---\nkind: note\n---\n{text}", fallback_title="", is_typed=False)
     in_text, lost = set(links_of(old)), set(hashtags(old)) - set(hashtags(text))

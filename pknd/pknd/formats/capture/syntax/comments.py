@@ -42,7 +42,7 @@ _LINE_END = re.compile(r"[ \t\r]*(?:\n|\Z)")
 # "100%%" and "%d%%" are percent signs of format strings.
 _AMOUNT = re.compile(r"(?:\d|%(?:\(\w+\))?[\d.]*[dfgis])\Z")
 _MOST_READINGS = 8
-"""Work limit for finding the ends of comments, in passes over the text. Peers' texts are scanned too."""
+"""Work limit for finding the ends of comments, in passes over the text. Texts from peers may be hostile."""
 _NEAR_CHARS = 80
 """How far to look back in a line. The limit keeps the time for a very long line linear."""
 
@@ -222,7 +222,7 @@ class _Scanner:
         return not before.strip(" \t>\ufeff")
 
     def _next(self, pattern: str, at: int) -> int:
-        """Find where a pattern next matches in the text."""
+        """Return the offset of a pattern's first match from `at` on, or else the text's length."""
         places = self._all(pattern)
         number = bisect_left(places, at)
         return places[number] if number < len(places) else len(self._text)

@@ -1,4 +1,4 @@
-"""Decodes text files that are not UTF-8."""
+"""Decoding of text files that are not UTF-8."""
 
 from __future__ import annotations
 

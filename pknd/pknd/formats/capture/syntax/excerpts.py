@@ -9,13 +9,13 @@ from pknd.formats.capture.syntax.marks import plain_prose
 EXCERPT_CHARS = 280
 MARKDOWN = "text/markdown"
 _READ_CHARS = (1024, 8192)
-"""Characters read for an excerpt. The second try is for texts that begin with badges or long URLs."""
+"""Characters to read for an excerpt on the first and second try. Badges or long URLs need the second."""
 _MARK_CHARS = 100
 _BRACKETED = re.compile(r"\[([^\[\]]+)\]")
 _DEFINED = re.compile(r"^ {0,3}\[([^\[\]\n]+)\]:", re.MULTILINE)
 _RAW = re.compile(r"\]\([^()]*[./#:…]|\[\[[^\W\d]|\[!|\w\*\*\W|`|</\w| ## ")
 _RAW_SIGNS = "][*`<#"
-"""Each match of `_RAW` has one of these, which are found in a tenth of the time."""
+"""Characters of which every `_RAW` match contains one. Checking for them first is ten times faster."""
 _FOLDED_MARKS = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(?!\S)")
 
 

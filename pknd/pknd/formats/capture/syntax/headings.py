@@ -46,9 +46,9 @@ def heading_of(body: str) -> str:
 
 
 def lower_title(body: str, stem: str) -> str:
-    """Return the lower heading that a text begins with, if it titles the text better than its file's name.
+    """Return a text's opening `##` or deeper heading if it is a better title than the file name `stem`.
 
-    `Monday.md` that begins with "## Tasks" has a section there, and `bike-shed.md` its title.
+    In `Monday.md`, an opening "## Tasks" is only a section. In `bike-shed.md`, it is the title.
     """
     level, heading = leading_heading(body)
     named, words = set(_WORD.findall(stem.casefold())), set(_WORD.findall(heading.casefold()))
@@ -78,7 +78,7 @@ def leading_heading(body: str) -> tuple[int, str]:
 
 
 def retitled(body: str, old: str, new: str) -> str:
-    """Put a new title into the heading that a text begins with, if that says the old one and no more."""
+    """Change a text's opening heading to `new`, if that heading is exactly the old title `old`."""
     if old == new or leading_heading(body)[1] != old or plain_title(new) != new:
         return body
     line = re.compile(rf"^( {{0,3}}#{{1,6}}[ \t]+){re.escape(old)}(?=[ \t\r]*$)", re.MULTILINE)

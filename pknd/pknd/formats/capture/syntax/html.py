@@ -1,4 +1,4 @@
-"""Extracts the title and the visible text from HTML."""
+"""Extraction of the title and the visible text from HTML."""
 
 # The HTML is untrusted, and Python's html.parser takes quadratic time on broken input. These regular
 # expressions take linear time. An unclosed element hides the rest, as in a browser (HTML, 13.2.5).
@@ -79,7 +79,7 @@ def title_and_text(source: str) -> tuple[str | None, str]:
 
 
 def without_hidden(source: str) -> str:
-    """Remove what no reader sees, such as an element that `hidden` or its own style hides."""
+    """Remove invisible HTML: comments, scripts, and elements hidden by `hidden` or an inline style."""
     source = _UNSEEN.sub("", source)
     kept, at, hidden = [], 0, ""
     around, inner = Counter[str](), Counter[str]()  # Open elements outside and inside the `hidden` one.

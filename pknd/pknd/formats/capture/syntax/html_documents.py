@@ -1,7 +1,7 @@
 """Conversion of whole documents from HTML to Markdown: wiki pages, Word files and web pages.
 
-Unlike a note's, a document's text never becomes Markdown syntax, and its tables always keep their columns.
-`<blockquote data-callout="tip" title="…">` becomes a callout.
+Unlike `html_markdown`, which converts notes, this escapes all text that looks like Markdown syntax, and
+always keeps the columns of tables. `<blockquote data-callout="tip" title="…">` becomes a callout.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from pknd.formats.capture.syntax.html_markdown import (
 )
 
 _EXTENSIONS = re.compile(r"(?<![^ ])#(?=[^\s\d])|\$(?!\s)|(?<=%)%|(?<==)=|(?<=\{)[{%#]|\^(?=[\w-]+\s*$)")
-"""Signs of tags, formulas, hidden comments, highlights, templates and anchors."""
+"""Pattern for characters that start hashtags, formulas, hidden comments, highlights, templates or anchors."""
 _PLAIN = re.compile(r" ?(?>[a-zA-Z0-9.,:;()?!/-]++ ?)*+")
 _BEGINS_EXTENSION = re.compile(r"^(?=:[ :]|!!!|\?\?\?|\|)", re.MULTILINE)
 _LANGUAGE = re.compile(r"(?:language-|lang-|highlight-source-|brush: *)([\w#+-]{1,30})")
@@ -56,7 +56,7 @@ def markdown_of_document(source: str | Element, replace: Replace = lambda _: Non
 
 
 def document_text(text: str | None) -> str:
-    """Escape every sign that has a meaning within a line of a page."""
+    """Escape every character that has a meaning in inline Markdown, including pkn's extensions."""
     if not text or _PLAIN.fullmatch(text):
         return text or ""
     return _EXTENSIONS.sub(r"\\\g<0>", literal(CONTROLS.sub(" ", text)))
@@ -76,7 +76,7 @@ class _Document(Converter):
         return self._hook(element)
 
     def _anchor(self, element: Element) -> str:
-        """Keep an id that a link names, and one whose element has no other purpose."""
+        """Return a `<span>` with the element's id if a link targets it or it is marked `data-anchor`."""
         name = element.get("id") or (element.get("name") if element.tag == "a" else "")
         is_kept = name and (name in self._named or element.get("data-anchor") is not None)
         return (

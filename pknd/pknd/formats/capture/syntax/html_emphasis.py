@@ -1,7 +1,7 @@
-"""Emphasis of converted HTML, written so that Markdown reads it where it stood.
+"""Output of bold, italic and strikethrough when converting HTML to Markdown.
 
-Markdown does not read `**Note:**text` as bold. So the converter leaves placeholders, and their neighbours
-decide between Markdown's signs and an HTML tag.
+Markdown does not read `**Note:**text` as bold. So the converter emits placeholders. The adjacent characters
+then decide whether each becomes Markdown syntax or an HTML tag.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ _SEAM = re.compile("\x02( *)\x01|\x04( *)\x03|\x06( *)\x05")
 
 
 def with_emphasis(text: str) -> str:
-    """Replace the placeholders in a paragraph."""
+    """Replace a paragraph's emphasis placeholders with Markdown syntax, or HTML tags where that fails."""
     if not _ANY.search(text):
         return text
     for _ in PLACEHOLDERS:

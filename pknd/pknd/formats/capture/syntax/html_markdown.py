@@ -47,7 +47,7 @@ _BREAK = "  \n"
 Element = Any
 """An lxml element. lxml has no type annotations."""
 Replace = Callable[[Element], str | None]
-"""Hook that converts a program's own element to Markdown, and returns None for ordinary ones."""
+"""Hook that converts an application-specific element to Markdown, or returns None for an ordinary element."""
 
 
 class Sort(Enum):
@@ -114,7 +114,7 @@ def _is_cut(parser: Element) -> bool:
 
 
 class Converter:
-    """Converter of notes and feeds. `html_documents` refines it."""
+    """HTML-to-Markdown converter for notes and feeds. `html_documents` subclasses it for whole documents."""
 
     def __init__(self, replace: Replace, *, is_foreign: bool) -> None:
         self._is_foreign = is_foreign
@@ -122,7 +122,7 @@ class Converter:
         self._replace = replace
 
     def _anchor(self, element: Element) -> str:
-        """Write the place that links to an element lead to."""
+        """Return the anchor markup that lets links target an element. This base class emits none."""
         return ""
 
     def _finished(self, text: str) -> str:
@@ -233,7 +233,7 @@ class Converter:
         ]
 
     def _unframed(self, table: Element, rows: Sequence[Sequence[Element]], level: int) -> list[Block]:
-        """Convert the cells of a table one after the other."""
+        """Convert a table's cells to consecutive Markdown blocks instead of a Markdown table."""
         cells = [*table.findall("caption"), *(cell for row in rows for cell in row)] if rows else [table]
         return [block for cell in cells for block in self.blocks(cell, level + 1)]
 
@@ -288,7 +288,7 @@ def _list_entries(element: Element) -> Iterator[Element]:
 
 
 def rows_of(table: Element) -> list[list[Element]]:
-    """List the cells of a table by rows, without those of tables within it."""
+    """List the cells of an HTML table row by row, excluding the cells of nested tables."""
     rows = (
         [cell for cell in row if tag_name(cell) in ("td", "th")]
         for row in table.iter()
@@ -298,7 +298,7 @@ def rows_of(table: Element) -> list[list[Element]]:
 
 
 def table_text(rows: Sequence[Sequence[Element]], text_of: Callable[[Element], str]) -> str:
-    """Write a Markdown table, whose first row is its head."""
+    """Build a Markdown table with the first row as header. `text_of` converts one HTML cell to Markdown."""
     grid = list(_grid(rows))
     width, lines = max(map(len, grid)), list[str]()
     for row in grid:

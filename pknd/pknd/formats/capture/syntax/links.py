@@ -1,4 +1,4 @@
-"""Finds the links in a text.
+"""Extraction of the links in a text.
 
 Each link is returned as its author wrote it. Other modules look up the file or item that it points to.
 """
@@ -53,7 +53,7 @@ _FILE_WITH_SPACES = re.compile(r"(?=.* )[^<>:]+\.[a-zA-Z]\w{1,7}(?:#[^<>]*)?")
 _SIGNS = ("](", "[[", "]:", "pkn:", "/items/", "{%", "{{", "<")
 _TEMPLATES = ("{{", "{%")
 _MARK = "\ue000"
-"""Private-use character that delimits a link's number while the number stands in for its target."""
+"""Private-use Unicode character that delimits the numbered placeholder for a link's target."""
 _MARKED = re.compile(f"{_MARK}(\\d+){_MARK}")
 # The fields at the beginning of a text, and pictures and documents that they name.
 _FIELDS_CHARS = 64 * 1024

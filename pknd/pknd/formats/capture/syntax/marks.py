@@ -1,4 +1,4 @@
-"""Turns Markdown into plain text for titles and excerpts."""
+"""Conversion of Markdown to plain text for titles and excerpts."""
 
 # The input may be any fragment of a text. A parser needs the whole text, so this uses regular expressions.
 
@@ -72,7 +72,7 @@ _CONFLICT_MARK = re.compile(r"^(?:<{7}|={7}|>{7})\r?$", re.MULTILINE)
 
 
 def without_conflict_marks(text: str) -> str:
-    """Leave the wordings of a merged text, or of a part of it, one after the other."""
+    """Remove merge conflict markers from a text or a fragment, keeping both sides of each conflict."""
     has_marks = "<<<<<<<" in text or ">>>>>>>" in text
     # Git's marks have names, and a text that quotes them keeps all three.
     is_merged = has_marks and any(mark[0] != "=" for mark in _CONFLICT_MARK.findall(text))

@@ -15,9 +15,9 @@ _MOST_BOXES = 4096
 _MOST_META_BYTES = 4 * 1024 * 1024
 _XMP = bytes.fromhex("be7acfcb97a942e89c71999491e3afac")
 _TITLES = b"mdir"
-"""Handler type of a `meta` box that has only a title and a cover, and is kept."""
+"""Handler type of an MP4 `meta` box that holds only a title and cover art. Such a box is not erased."""
 _NO_EXIF = b"\0\0\0\0MM\0*\0\0\0\x08\0\0\0\0\0\0"
-"""An Exif item with no entries."""
+"""Empty Exif metadata, written in place of a picture's original Exif data."""
 _RAW = b"crx "
 _MOTION = b"mpvd"
 """Box with the video of a motion photo, which has its own GPS location."""

@@ -12,7 +12,7 @@ Piece = tuple[int, int] | bytes | int
 
 
 class BadFormat(Exception):
-    """Error for a file that does not follow the format that its signature announces."""
+    """Error for a file whose content does not match the format that its magic bytes indicate."""
 
 
 class Change(NamedTuple):

@@ -1,7 +1,7 @@
 """Removal of metadata from JPEG, PNG and WebP pictures.
 
-The picture is not encoded again, and keeps its orientation and colours. A damaged picture keeps the parts
-that decoders read.
+The picture is not re-encoded and keeps its colours. JPEG and PNG also keep their orientation. A damaged
+picture keeps the parts that decoders read.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ _MOST_SEGMENT_BYTES = 64 * 1024
 _PNG_TOLD = frozenset({b"eXIf", b"tEXt", b"zTXt", b"iTXt", b"tIME"})
 _WEBP_DRAWN = frozenset({b"VP8X", b"VP8 ", b"VP8L", b"ALPH", b"ANIM", b"ANMF", b"ICCP"})
 _WEBP_TOLD = {b"EXIF": 0x08, b"XMP ": 0x04}
-"""Chunks of WebP with metadata, and the bit that announces each."""
+"""WebP chunk types that hold metadata, each with its flag bit in the `VP8X` header."""
 _ORIENTATION = 0x0112
 
 

@@ -10,7 +10,7 @@ from pknd.formats.capture.traces.pictures import JPEG, jpeg_changes
 
 _ORDERS = {b"II": "<", b"MM": ">"}
 _MAGIC = frozenset({42, 0x4F52, 0x5352, 0x55})
-"""Magic numbers: TIFF itself with DNG, NEF, ARW and CR2; ORF of Olympus; RW2 of Panasonic."""
+"""Magic numbers of TIFF (also used by DNG, NEF, ARW and CR2), Olympus ORF and Panasonic RW2."""
 _PLACE = 0x8825
 _TOLD = frozenset({0x02BC, 0x83BB, 0x8649, 0xC68C})
 """Tags to blank: XMP, IPTC and Photoshop data, which may name a street, and a DNG's original raw file."""
