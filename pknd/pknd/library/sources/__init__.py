@@ -1,1 +1,1 @@
-"""Sources of items: the files, texts and URLs that they are published from."""
+"""The files, texts and URLs from which items are published."""

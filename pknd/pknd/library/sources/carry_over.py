@@ -1,4 +1,4 @@
-"""Keeps the metadata that the user set in pkn when a changed file is published again.
+"""Preservation of the metadata that the user set in pkn, when a changed file is published again.
 
 This covers title, kind, language, date and tags. A value written in the file itself wins.
 """

@@ -1,4 +1,4 @@
-"""Finds the items that a circle already has of files that this machine has never published."""
+"""Matching of files that this machine has never published to items that already exist in a circle."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
 _FEW = 64
-"""For so few files, searching the bytes of all records is quicker than decoding them."""
+"""Up to this number of files, searching the raw bytes of all records is quicker than decoding them."""
 _CIRCLE_ITEMS = "SELECT item, folder, name, live FROM item_state WHERE circle = ? AND folder NOT NULL"
 _PRIVATE_ITEMS = (
     "SELECT item_state.item, folder, item_state.name, live FROM item_state"
@@ -34,8 +34,11 @@ _PRIVATE_ITEMS = (
 
 
 def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[str, str]]) -> dict[int, Cid]:
-    """Match files, each given as folder and name, to the circle's only item with that `source`, else with
-    that folder and name. An item in the trash yields to others, and no item matches twice."""
+    """Match files to a circle's existing items. `files` maps a number to a file's folder and name.
+
+    Match by the hash of the imported path (`source`) first, then by the item's folder and name.
+    A match must be unambiguous. Items outside the trash are preferred, and no item matches twice.
+    """
     rows = db.execute(_PRIVATE_ITEMS if circle == PRIVATE else _CIRCLE_ITEMS, (circle,)).fetchall()
     if not rows:
         return {}
@@ -68,7 +71,10 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
 def continued_source(
     db: sqlite3.Connection, state: ItemState, file: SourceFile, captured: Captured
 ) -> Source:
-    """Choose the version that a matched file goes on from. It counts as unchanged if one has its content."""
+    """Choose the base version for a file that was matched to an existing item.
+
+    The file counts as unchanged if any stored version has the same content.
+    """
     held, sizes = [one.record for one in versions(db, state.item) if one.shown], content_sizes(captured)
     # The version that came of the file is best: later ones with its text only have other fields.
     for one in (
@@ -83,9 +89,10 @@ def continued_source(
 
 
 def _last_by_owner(state: ItemState, held: list[Record]) -> Record | None:
-    """Find the owner's newest version. One that took in colleagues' edits would lose them to the file.
+    """Find the newest version whose whole history is stored here and was written by the item's owner.
 
-    A newcomer cannot tell who wrote the versions that they lack.
+    If the base version contained colleagues' edits, the file would overwrite them.
+    A missing earlier version, as on a new member's machine, could be such an edit.
     """
     history = History(held)
     own = {one.id: one for one in held if one.author == state.owner}
@@ -96,7 +103,7 @@ def _last_by_owner(state: ItemState, held: list[Record]) -> Record | None:
 def _sources_in(
     db: sqlite3.Connection, circle: str, wanted: Collection[bytes]
 ) -> Iterator[tuple[Cid, bytes]]:
-    """Yield the items whose last version from a file has one of these sources."""
+    """Yield (item, path hash) for each item last imported from a file whose path hash is in `wanted`."""
     rows = db.execute(
         "SELECT record.item, block FROM item_state CROSS JOIN record ON record.item = item_state.item"
         " WHERE circle = ? AND folder NOT NULL AND +shown AND instr(block, CAST('source' AS BLOB))",

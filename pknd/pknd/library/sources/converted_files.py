@@ -1,4 +1,4 @@
-"""Files whose items are pages that were converted from them."""
+"""Detection of files that are converted to Markdown pages on import."""
 
 from __future__ import annotations
 
@@ -15,12 +15,12 @@ _SUFFIXES = frozenset({*WRITTEN, *note_suffixes("html", "rst", "asciidoc"), ".tx
 
 
 def may_convert(path: Path) -> bool:
-    """Tell by its name whether a file may become a page."""
+    """Tell from a file's suffix whether the file can be converted to a page."""
     return suffix_of(path.name) in _SUFFIXES
 
 
 def is_converted(db: sqlite3.Connection, path: Path) -> bool:
-    """Tell whether a file became a page before. Its changes are then converted without being asked for."""
+    """Tell whether a file was converted to a page before. If so, later imports convert it automatically."""
     if not may_convert(path) or (source := source_at(db, path)) is None:
         return False
     held = get(db, source.record) or current_version(db, source.item)

@@ -1,6 +1,6 @@
-"""Files that may still have words that an admin has erased from their items.
+"""Detection of files that may still contain text that an admin has erased from the published item.
 
-No record states the words, so only the user can check the file.
+No record contains the erased text, so only the user can check the file.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ CHECK_FILE = "check the file, then use import with --again on this file alone"
 def may_have_erased_words(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, source: Source
 ) -> bool:
-    """Tell whether an admin has erased a version that the file may have been written from."""
+    """Tell whether a file may still contain text from a version that an admin has erased."""
     if state.circle is None:
         return False
     rows = db.execute(

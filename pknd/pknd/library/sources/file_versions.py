@@ -1,4 +1,4 @@
-"""The line of versions that a file makes in its item, beside the edits that people make in pkn."""
+"""Tracking of the versions of an item that were imported from a file, as opposed to edited in pkn."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def own_heads(db: sqlite3.Connection, state: ItemState, me: AuthorId) -> list[Re
 def replaced_by_file(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, source: Source, me: AuthorId
 ) -> tuple[Cid, ...]:
-    """List the versions that a changed file replaces. Edited texts stay current, to be merged with it."""
+    """List the versions that a changed file replaces. Text edits made in pkn are left out, to be merged."""
     if (came := get(db, source.record)) is None:
         earlier = last_from_file(db, source.item)
         return (source.record,) if earlier is None else replaced_with(db, [earlier.id])
@@ -49,12 +49,12 @@ def replaced_by_file(
 
 
 def last_from_file(db: sqlite3.Connection, item: Cid) -> Record | None:
-    """Find the newest held version that was made from anybody's file. Only those of circles say so."""
+    """Find an item's newest stored version that anyone imported from a file. Only circles record this."""
     return next((one.record for one in versions(db, item) if one.shown and body_of(one.record).source), None)
 
 
 def with_source_hash(draft: Draft) -> Draft:
-    """Name the file of a circle's version, once the draft has the folder that its import gives it."""
+    """Set a circle draft's `source_hash`, the hash of its file's path. Call this once its folder is set."""
     name = draft.captured.name
     if draft.source is None or not name or name_in(draft.audience) is None:
         return replace(draft, source_hash=None) if draft.source_hash else draft
@@ -66,7 +66,7 @@ def with_source_hash(draft: Draft) -> Draft:
 def lasting_source_hash(
     db: sqlite3.Connection, state: ItemState, came: Record, name: str | None
 ) -> bytes | None:
-    """Return the `source` of a file that stays in its folder, wherever people have moved its item."""
+    """Return the path hash (`source`) for a file's next version. It survives moving the item in pkn."""
     if state.circle is None or not name:
         return None
     before = body_of(came if body_of(came).source else last_from_file(db, state.item) or came)

@@ -39,7 +39,7 @@ ADDED_TO = b"bookmark"
 _DIGEST_BYTES = 16
 _SHORT_DIGEST_BYTES = 8
 _TELLING_BYTES = 64
-"""Two files with fewer bytes than this may be equal by chance."""
+"""Size in bytes below which two files may have the same content by chance."""
 
 
 def file_now(path: Path, captured: Captured, names: Iterable[str] = ()) -> SourceFile:
@@ -100,7 +100,7 @@ def file_of(db: sqlite3.Connection, item: Cid) -> Path | None:
 def note_on_edit(
     db: sqlite3.Connection, item: Cid, given: str | None, *, is_suggested: bool
 ) -> tuple[str, ...]:
-    """Tell the user whether the next import of an item's file will overwrite their edit."""
+    """Build the message that says whether importing an item's file again will overwrite the user's edit."""
     path = file_of(db, item)
     # An edit that was read from the item's own file (`given`) needs no message.
     if path is None or (given is not None and canonical(Path(given)) == path):

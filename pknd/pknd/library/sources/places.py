@@ -1,4 +1,4 @@
-"""Canonical paths, so that a file has one spelling however its folder was typed."""
+"""Canonical paths, so that a file has the same path however the user typed its folder."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ _WIKIS = (EXPORTS / "confluence", EXPORTS / "mediawiki")
 
 
 def are_other_entries(one: Path, other: Path) -> bool:
-    """Tell whether the keys of two entries of exports prove that they differ, whatever their content.
+    """Tell whether two fake paths under `EXPORTS` must be different exported entries, whatever the content.
 
-    A wiki's entries have ids. The key of a zip's entry is "family-archive-entry", or only the last part.
+    A wiki entry's path has its id. A zip entry's path ends in "family-archive-entry", or in "entry" alone.
     """
     if not one.parent.parent == other.parent.parent == EXPORTS or one.with_suffix("") == other.with_suffix(
         ""

@@ -107,7 +107,7 @@ class Plan:
         return None if self.source is None or self.source.path == self.file.path else self.source.path
 
     def left_item(self) -> LeftItem | None:
-        """Describe the old item that stays behind when a file is republished for other readers."""
+        """Describe the old item that remains when a file is republished for a different audience."""
         if self.left is None or self.source is None:
             return None
         return LeftItem(shown(self.file.path), cid_text(self.source.item), self.left, self.audience)
@@ -170,7 +170,7 @@ def _needs_version(
     *,
     traces: bool,
 ) -> bool:
-    """Tell whether an unchanged file has something that its item lacks."""
+    """Tell whether an unchanged file needs a new version: for a new name, lost content or camera metadata."""
     if source.path.name != file.path.name:
         return True
     if came is None or came.record.author != me:

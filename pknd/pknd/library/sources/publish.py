@@ -1,4 +1,4 @@
-"""Preparation of a request to publish a file, a text or a bookmark. Repeating the request changes nothing."""
+"""Preparation of a request to publish a file, a text or a bookmark. Such requests are idempotent."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Matches local files to items that the user already published, so that an import makes no duplicates."""
+"""Matching of local files to items that the user already published, so that imports make no duplicates."""
 
 from __future__ import annotations
 
@@ -71,9 +71,9 @@ class ReturnedItems:
     def caught_up(
         self, db: sqlite3.Connection, source: Source, file: SourceFile, captured: Captured
     ) -> Source:
-        """Match a changed file to a later version that has its content already.
+        """Match a changed file to a later version that already has the same content; else return `source`.
 
-        That version came from another machine, from a colleague's copy of the file, or before a restore.
+        Such a version came from another machine or a colleague's copy of the file, or predates a restore.
         """
         if source.digest == file.digest or source.path != file.path:
             return source
@@ -115,12 +115,12 @@ class ReturnedItems:
 
 
 def may_forget_files(db: sqlite3.Connection) -> bool:
-    """Tell whether the user may have published a file without this database noting it."""
+    """Tell whether the user may have published files that this database has no record of."""
     return recovery_progress(db) is not None or last_rollback(db) is not None or shares_state(db)
 
 
 def _came_of(record: Record, captured: Captured) -> bool:
-    """Tell whether a version with a file's content lacks none of the file's fields. It may carry others."""
+    """Tell whether a version with a file's content also has all the file's metadata. It may have more."""
     item = body_of(record)
     return _says_the_same(record, captured) or (
         item.source is not None and set(captured.tags) <= set(item.tags)

@@ -1,4 +1,4 @@
-"""Upkeep of admin right, by which records change and erase other people's work (SPEC, Pages, Erasing)."""
+"""Tracking of admin right: a record's permission to change or erase others' work (SPEC, Pages, Erasing)."""
 
 from __future__ import annotations
 
@@ -16,18 +16,18 @@ from pknd.storage.store.records.departures import apply_admin, digest_of, with_a
 from pknd.storage.store.records.lookup import decoded
 
 _NO_RIGHT = b"void"
-"""Noted in place of a digest for a person whose promotion turned out to be void."""
+"""Marker stored instead of a digest for a person whose promotion to admin turned out to be invalid."""
 
 
 def new_admins(db: sqlite3.Connection, view: PeopleView) -> list[tuple[str, AuthorId]]:
-    """Find the present admins whose right is not stored yet, each with their circle."""
+    """Find the current admins who are not yet stored as admins. Return (circle id, person) pairs."""
     noted = noted_admins(db)
     present = ((audience, one) for audience, circle in view.circles.items() for one in circle.admins)
     return [one for one in present if noted.get(one, b"") is not None]
 
 
 def grant_admins(db: sqlite3.Connection, view: PeopleView) -> None:
-    """Store the right of present admins, and let their held records act."""
+    """Store new admins as admins, and apply their stored records that change other people's items."""
     for audience, person in new_admins(db, view):
         apply_admin(db, audience, person, None, set())
 
@@ -35,7 +35,7 @@ def grant_admins(db: sqlite3.Connection, view: PeopleView) -> None:
 def former_admins_due(
     db: sqlite3.Connection, view: PeopleView
 ) -> list[tuple[str, AuthorId, bytes, set[Cid]]]:
-    """Find the former admins whose stored right is out of date, with the records that keep it."""
+    """Find the former admins whose stored rights are outdated, and their records that keep admin right."""
     noted, due = noted_admins(db), []
     for audience, circle in view.circles.items():
         former = {one for name, one in noted if name == audience}.union(circle.removers) - circle.admins
@@ -55,15 +55,16 @@ def former_admins_due(
 
 
 def apply_former_admins(db: sqlite3.Connection, view: PeopleView) -> bool:
-    """Store the rights of former admins. Return whether records that were refused must be fetched again."""
+    """Update the stored rights of former admins. Return True if refused records must be fetched again."""
     again = [apply_admin(db, *one) for one in former_admins_due(db, view)]
     return any(again)
 
 
 def with_right(db: sqlite3.Connection, circle: AnyCircle, departures: Sequence[Record]) -> list[Record]:
-    """Leave out a former admin's departures that the one about that admin does not list.
+    """Filter out departure records signed by a former admin, unless that admin's own departure lists them.
 
-    Its floor would let them count, and so a removed admin could date one back and undo any departure.
+    A departure lists a former member's valid records, and also accepts all records up to a cutoff time.
+    Without this filter, a removed admin could backdate a departure and so undo any other.
     """
     if all(one.author in circle.admins for one in departures):
         return list(departures)
@@ -73,7 +74,10 @@ def with_right(db: sqlite3.Connection, circle: AnyCircle, departures: Sequence[R
 
 
 def _departures(db: sqlite3.Connection, circle: AnyCircle) -> dict[AuthorId, list[DeparturePart]]:
-    """Read the departures with admin right, so that a demoted admin cannot list their own records."""
+    """Read a circle's departure records, grouped by the person who departed.
+
+    Only departures signed with admin right count, so a demoted admin cannot validate their own records.
+    """
     rows = db.execute(
         "SELECT sealed.id, record.block FROM record"
         " CROSS JOIN record AS sealed ON sealed.inner = record.rowid"

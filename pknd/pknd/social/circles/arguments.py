@@ -69,7 +69,7 @@ def found_people(
 
 
 def any_circle(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle:
-    """Find a circle by name: first among those that the user is in, then among those the user could join."""
+    """Find a circle by name. Search the user's circles first, then the circles that the user could join."""
     try:
         return find_circle(view, ref)
     except DomainError as error:

@@ -53,7 +53,7 @@ class CircleCommands:
         self._people = people
 
     async def circles(self, *, counted: bool = True) -> Circles:
-        """List the user's circles by name, then those on offer. `counted`: with the number of their items."""
+        """List the user's circles by name, then those the user could join. If `counted`, count items too."""
         view = self._people.view
 
         def work(db: sqlite3.Connection) -> Circles:

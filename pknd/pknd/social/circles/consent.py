@@ -1,4 +1,4 @@
-"""The question before a user exchanges a circle's member list for a rival one."""
+"""Confirmation prompts for switching to a circle's continuation, which replaces its member list."""
 
 from __future__ import annotations
 
@@ -15,13 +15,16 @@ from pknd.social.trust.member_names import with_key
 from pknd.social.trust.view import PeopleView
 
 _MOST_NAMED = 20
-"""People in one list of a question. The others are counted."""
+"""Maximum number of names in one list of a prompt. The rest appear as "and N more"."""
 
 
 def following_question(
     view: PeopleView, old: AnyCircle | None, new: AnyCircle, *, by_link: bool = False
 ) -> DomainError:
-    """Build the error that asks whether to follow `new`. `old` is None if this machine lacks the circle."""
+    """Build the error that asks the user to confirm a switch from the circle `old` to its variant `new`.
+
+    `old` is None if this machine does not have the circle.
+    """
     names = new.names
     facts = [f"{named(view, [new.owner], names)} {'continues' if new.root else 'made'} {new.name}"]
     admins = named(view, new.admins, names)
@@ -47,7 +50,10 @@ def following_question(
 
 
 def founding_facts(view: PeopleView, old: AnyCircle, brought: Collection[AuthorId]) -> str:
-    """Say what changes if the user continues a circle, and brings some admins or former members along."""
+    """Describe how admins and members change if the user takes over the circle `old`.
+
+    `brought` are the admins and former members whom the user keeps as plain members.
+    """
     added = {view.me, *brought} - old.people
     return (
         f"you would continue {old.name} as its only admin; admins now: {named(view, old.admins, old.names)};"
@@ -57,7 +63,7 @@ def founding_facts(view: PeopleView, old: AnyCircle, brought: Collection[AuthorI
 
 
 def left_out(view: PeopleView, old: AnyCircle, brought: Collection[AuthorId]) -> tuple[Candidate, ...]:
-    """List the former members whom the founder of a continuation may want to bring along."""
+    """List the former members whom the user may want to add, besides `brought`, when taking over `old`."""
     removers = disputed_people(old.log) if isinstance(old, Team) else {}
     # Without a dispute, a founder who is out may be one of many whom an admin removed.
     people = set(removers or (() if view.me in old.people else old.former))
@@ -71,7 +77,7 @@ def left_out(view: PeopleView, old: AnyCircle, brought: Collection[AuthorId]) ->
 
 
 def named(view: PeopleView, people: Collection[AuthorId], names: Mapping[AuthorId, str]) -> str:
-    """List people. A name that only `names` or the person gives may be anybody's, and gets the key."""
+    """Join people's names for a message. Add the key to unverified names, which anybody could claim."""
 
     def one(person: AuthorId) -> str:
         if person == view.me:

@@ -61,7 +61,7 @@ def continue_circle(
 
 
 def _seat_again(old: AnyCircle, person: AuthorId, name: str) -> Add:
-    """Give a person the past only if they had it, and keep a reader a reader."""
+    """Build the change that adds a person again, with their old role and old access to earlier items."""
     if not isinstance(old, Team):
         return Add(person, name, past=person == old.owner)
     past = any(add.past for seat, add in old.log.all_seats(person) if not old.log.is_void(seat.id))
@@ -111,7 +111,10 @@ def _alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
 def rival_of_link(
     db: sqlite3.Connection, me: AuthorId, circle: str, invitation: Invitation, key: bytes
 ) -> AnyCircle | None:
-    """Find the variant of a circle that a link leads to, unless the user follows that already."""
+    """Find the variant of a circle (the original or a takeover) that an invitation link belongs to.
+
+    Return None if there is none, or if the user already follows that variant.
+    """
 
     def has_link(one: AnyCircle) -> bool:
         if not isinstance(one, Team):
@@ -159,7 +162,7 @@ def continuation_to_join(
     """Find which of several rival circles the user means by `pkn circle join REF`.
 
     A circle gets a rival when a member takes it over as new admin. Return None for an ordinary join.
-    `asked`: the user sees the question, so a name that fits several may mean a rival.
+    If `asked`, the user will be asked to confirm, so an ambiguous name may select a rival.
     """
     offer, meant = offer_called(db, view, ref), _present_called(view, ref)
     if "/" in ref:
@@ -175,7 +178,7 @@ def continuation_to_join(
 
 
 def names_only_a_rival(view: PeopleView, ref: str) -> bool:
-    """Tell whether `ref` is a full name that none of the user's present circles has."""
+    """Tell whether `ref` is a full name (`OWNER/NAME`) that matches no joined or offered circle."""
     return "/" in ref and not _present_called(view, ref)
 
 

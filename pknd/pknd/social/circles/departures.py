@@ -1,6 +1,6 @@
 """Departure records, in which an admin lists the records of a former member or reader that remain valid.
 
-Members hide ("withhold") the former member's other records in the circle that are later than its floor.
+Members hide ("withhold") that person's unlisted records that are newer than the departure's floor (a time).
 """
 
 from __future__ import annotations
@@ -83,10 +83,11 @@ def write_departure(
     is_admin: bool = False,
     is_reader: bool = False,
 ) -> list[Record]:
-    """Sign a list of the records by a person that count, with those that are withheld so far.
+    """Write a departure record, which lists the records of `person` that stay valid, including hidden ones.
 
-    Unless `strict`, all their earlier records count too. `is_admin`: they were an admin until now.
-    `is_reader`: they were a reader until now, so their withheld records stay so, and no floor covers them.
+    Unless `strict`, all records that the person dated before now are valid too, even if unlisted.
+    `is_admin`: the person was an admin until now.
+    `is_reader`: the person was a reader until now. Their hidden records stay hidden, and `strict` is implied.
     """
     now = env.now()
     ids = _listable(db, circle, person, is_admin=is_admin, withheld=not is_reader)
@@ -97,7 +98,7 @@ def write_departure(
 def carry_over_departure(
     db: sqlite3.Connection, env: Environment, old: AnyCircle, epoch: EpochKey, person: AuthorId
 ) -> list[Record]:
-    """Sign a departure by which a person's records count in a continued circle as they did before."""
+    """Write a departure record that keeps the same records of `person` valid after a takeover of `old`."""
     now, is_admin = env.now(), person in old.admins
     floors = [now if is_admin else applied_floor(db, old.id, person), _quota_floor(db, person)]
     if isinstance(old, Team) and person in old.readers and not old.has_past(env.keys.author):
@@ -113,7 +114,10 @@ def carry_over_departure(
 
 
 def lacks_right(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a record needs admin right and lacks it. A listing would give a former admin that."""
+    """Tell whether a record needs admin right but does not have it.
+
+    A departure must not list such a record, since that would give a former admin's record the right.
+    """
     if record.kind == KIND:
         return not has_admin_right(db, record)
     if record.kind == DROP:
@@ -134,7 +138,7 @@ def lacks_right(db: sqlite3.Connection, record: Record) -> bool:
 def _listable(
     db: sqlite3.Connection, circle: str, person: AuthorId, *, is_admin: bool, withheld: bool
 ) -> list[Cid]:
-    """List the ids of the sealed records that a departure may name."""
+    """List the ids of a person's sealed records that a departure record may declare valid."""
     rows = db.execute(
         "SELECT outside.id, iif(?, NULL, record.block), ? OR record.understood, record.kind, record.item"
         " FROM record CROSS JOIN record AS outside ON outside.inner = record.rowid"
@@ -152,7 +156,7 @@ def _listable(
 
 
 def _quota_floor(db: sqlite3.Connection, person: AuthorId) -> int | None:
-    """Return the time up to which this machine keeps nothing of a person, and so can list nothing."""
+    """Return the time up to which this machine keeps no records of a person, or None without such a limit."""
     floor = floor_of(db, person)
     return None if floor is None else floor.time
 
@@ -217,7 +221,7 @@ def _parts(records: list[Record]) -> list[DeparturePart]:
 
 
 def _reader_after(circle: AnyCircle, person: AuthorId) -> list[bytes] | None:
-    """List the epochs from before a person became a reader; None if they are none."""
+    """List the ids of the circle keys from before a person became a reader; None if not a reader."""
     if isinstance(circle, Team) and person in circle.readers:
         return sorted(circle.epochs_before_reader(person))
     return None

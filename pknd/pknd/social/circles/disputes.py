@@ -1,4 +1,4 @@
-"""Reports of admins who removed each other, and the forgetting of removals that the members refused."""
+"""Alerts about admins who removed each other, and withdrawal of removals that the members refused."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _MOST_NAMED = 5
 
 
 def refused_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> list[tuple[Change, Remove]]:
-    """List the user's removals that members have refused, because the user's own removal came first."""
+    """List the removals signed by the user that members refused, because the user had been removed first."""
     # The other party of a dispute refuses in any case.
     is_refused = any(one in team.people or one not in team.removers for one in refusers(db, team.id))
     return own_disputed(team.log, me) if is_refused else []
@@ -42,7 +42,7 @@ def refused_team(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | N
 
 
 def forgetting_question(view: PeopleView, team: Team) -> str:
-    """Say what `forget_refused` does, for the question before it."""
+    """Build the confirmation prompt that explains the effect of `forget_refused`."""
     people = _named(view, team, (act.person for _, act in own_disputed(team.log, view.me)))
     return (
         f"the members of {team.name} refused your removal of {people}; this machine would forget it,"
@@ -52,7 +52,7 @@ def forgetting_question(view: PeopleView, team: Team) -> str:
 
 
 def forget_refused(db: sqlite3.Connection, me: AuthorId, circle: str) -> None:
-    """Forget the user's refused removals, so that this machine agrees with the members again."""
+    """Delete the user's removals that members refused, so that this machine's member list matches theirs."""
     if (team := team_of(db, circle)) is not None:
         refused = refused_removals(db, me, team)
         forget_changes(db, circle, [one.id for one, _ in refused])
@@ -62,12 +62,12 @@ def forget_refused(db: sqlite3.Connection, me: AuthorId, circle: str) -> None:
 
 
 def dispute_alerts(db: sqlite3.Connection, view: PeopleView, now: int) -> list[Alert]:
-    """Say for each team what a dispute left behind, and the step that goes on."""
+    """Build an alert, with a next step, for each team left with conflicting removals or without an admin."""
     return [alert for team in view.teams.values() if (alert := _alert(db, view, team, now)) is not None]
 
 
 def name_in_team(view: PeopleView, team: Team, person: AuthorId) -> str:
-    """Name a person in a sentence. The view has no member names of a team that the user is out of."""
+    """Return a person's name for a message. If the user is no longer in the team, use the team's names."""
     name, is_claimed = view.name(person)
     if person == view.me:
         return "you"

@@ -31,7 +31,8 @@ def stored_membership(db: sqlite3.Connection, audience: str | None) -> Membershi
 def writing_key(db: sqlite3.Connection, view: PeopleView, audience: str) -> EpochKey | None:
     """Read the key that encrypts the user's new records in a circle.
 
-    Return None if the user is not a member, the circle needs a new key, or it waits for a removal.
+    Return None if the user is not a member, or if the circle needs a new key.
+    Also return None for a section that still lists a person who is not in its team.
     """
     if audience not in view.circles:
         return None

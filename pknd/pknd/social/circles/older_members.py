@@ -1,4 +1,4 @@
-"""Members on a release before 0.4, which keeps the records that an admin drops (SPEC, Pages, Erasing).
+"""Members who run a pkn before 0.4, which keeps the records that an admin erases (SPEC, Pages, Erasing).
 
 Such a member offers these records on each connection. Updated members refuse them, and too many refusals
 close the connection.
@@ -19,7 +19,7 @@ from pknd.storage.store.records.lookup import decoded
 from pknd.storage.store.social.peers import peers
 
 WARNING_REFUSED = 2000
-"""Refused records from which the status warns. About half of the limit leaves time to update."""
+"""Number of refused records that triggers a warning. About half the limit leaves time to update."""
 _OLDER_AGENTS = ("pkn/0.1.", "pkn/0.2.", "pkn/0.3.")
 
 
@@ -36,13 +36,16 @@ def older_members(db: sqlite3.Connection, view: PeopleView, circle: str) -> list
 
 
 def refusal_room(db: sqlite3.Connection, view: PeopleView, circle: str) -> int | None:
-    """Count the records of other people that an admin may still drop; None without older members."""
+    """Count how many more records an admin may erase before connections to members before pkn 0.4 fail.
+
+    Only other people's records count. Return None if the circle has no such members.
+    """
     refused = refused_counts(db, view, older_members(db, view, circle))
     return max(0, MOST_REFUSED - max(refused.values())) if refused else None
 
 
 def refusal_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
-    """Warn before the connections with older members fail, and explain it afterwards."""
+    """Build an alert if members before pkn 0.4 keep so many erased records that connections will fail."""
     members = frozenset[AuthorId]().union(*map(view.members, view.circles))
     counts = refused_counts(db, view, seen_older(db, view, members)) if members else {}
     if not (people := [one for one, count in counts.items() if count >= WARNING_REFUSED]):
@@ -57,7 +60,7 @@ def refusal_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
 def refused_counts(
     db: sqlite3.Connection, view: PeopleView, people: Collection[AuthorId]
 ) -> dict[AuthorId, int]:
-    """Count the dropped records that each older member may still offer. One connection serves all circles."""
+    """Count the erased records that each of `people` may still offer, summed over all shared circles."""
     dropped = [
         (circle.people, _dropped_by_admins(db, audience, circle.removers))
         for audience, circle in view.circles.items()
@@ -67,7 +70,7 @@ def refused_counts(
 
 
 def _dropped_by_admins(db: sqlite3.Connection, circle: str, admins: Collection[AuthorId]) -> int:
-    """Count too many in doubt: the author of a deleted record is unknown, so an admin's own count too."""
+    """Count the records that admins erased in a circle. Their authors are unknown, so this may overcount."""
     query = "SELECT block FROM record WHERE kind = ? AND author = ? AND audience = ? AND understood"
     drops = (
         read_drop(decoded(block)) for one in admins for (block,) in db.execute(query, (DROP, one, circle))

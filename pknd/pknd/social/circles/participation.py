@@ -1,4 +1,4 @@
-"""The commands for the user's own place in a circle: leave, join and continue."""
+"""Commands with which the user leaves, joins or takes over (continues) a circle."""
 
 from __future__ import annotations
 
@@ -105,7 +105,7 @@ class Participation(CircleCommands):
         return with_warnings(await self.present(circle), *notes)
 
     async def join(self, ref: str, request: CircleRequest = _UNCONFIRMED) -> Circle:
-        """Join a circle, ask to come back to it, or follow a member who has continued it."""
+        """Join a circle, ask an admin to rejoin it, or accept another member's takeover of it."""
         store, view = self._env.store, self._people.view
         if rival := await store.read(
             lambda db: continuations.continuation_to_join(db, view, ref, asked=request.ask)
@@ -182,7 +182,7 @@ class Participation(CircleCommands):
 
 
 def _circle_to_join(db: sqlite3.Connection, view: PeopleView, ref: str) -> AnyCircle:
-    """Find a circle that waits for the user, else one that they are in, else one that they were in."""
+    """Find the circle named `ref`. Try circles offered to the user, then current ones, then former ones."""
     for known in (view.offered, view.circles):
         if circles_called(known, view, ref):
             return find_circle(view, ref, known)

@@ -1,4 +1,4 @@
-"""The refusal of a reader's own machine to change a circle's pages (SPEC, Roles)."""
+"""Local checks that stop a user with the reader role from changing a circle's pages (SPEC, Roles)."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def check_writer(view: PeopleView, audience: str | None) -> None:
 
 
 def check_may_sign(store: Store, view: PeopleView, kind: str, audience: str | None, item: Cid | None) -> None:
-    """Raise DomainError for a record that the other members would withhold. Blocking."""
+    """Raise DomainError if the user, as a reader, may not write this kind of record. This call blocks."""
     if kind not in WRITING_KINDS or not only_reads(view, audience):
         return
     if kind != "retraction" or store.read_now(lambda db: is_held_item(db, item)):

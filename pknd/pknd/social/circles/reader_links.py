@@ -1,4 +1,4 @@
-"""Links that admit readers (SPEC, Roles, Links)."""
+"""Invitation links that add people to a circle with the reader role (SPEC, Roles, Links)."""
 
 from __future__ import annotations
 
@@ -18,7 +18,10 @@ from pknd.storage.store.social.invitations import SavedInvitation
 def add_reader_link(
     db: sqlite3.Connection, env: Environment, members: Membership, saved: SavedInvitation
 ) -> list[Record]:
-    """Write a link for readers, and return the records to send. Rosters know no roles, so they end here."""
+    """Write an invitation link for readers to the circle's log, and return the records to send.
+
+    A circle with one owner is first converted to a team, since only teams have roles.
+    """
     link, team = invitation_act(saved), members.as_team(db, env).team
     return TeamWriter(db, env, team.id).finish(ReaderLink(link.key, link.until))
 
@@ -28,6 +31,6 @@ def admits_readers(team: Team | None, saved: SavedInvitation) -> bool:
 
 
 def role_by_link(circle: AnyCircle, key: bytes, guest: AuthorId) -> str | None:
-    """Return the `role` of a guest's seat. No link changes the role of a member."""
+    """Return READER for a newcomer who joins by a readers' link, else None. A member's role never changes."""
     is_for_readers = isinstance(circle, Team) and key in circle.reader_links
     return READER if is_for_readers and guest not in circle.people else None

@@ -1,4 +1,4 @@
-"""Key rotation for the user's circles after a reader's device was removed."""
+"""Key rotation for the user's circles after a device that could read them was removed."""
 
 from __future__ import annotations
 

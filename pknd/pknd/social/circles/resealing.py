@@ -1,4 +1,4 @@
-"""Sealing of the user's records again, after the changes that carried their key were forgotten."""
+"""Re-encryption of the user's records whose key was discarded when a refused removal was withdrawn."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def resealing_due(db: sqlite3.Connection, env: Environment, circle: str) -> bool
 
 
 def seal_again(db: sqlite3.Connection, env: Environment, circle: str) -> list[Record]:
-    """Seal this device's records under the members' key, and return them. No member has the old key."""
+    """Re-encrypt this device's records whose key no member has. Use the current key, and return them."""
     keys, written = env.keys, []
     if not resealing_due(db, env, circle):
         return []

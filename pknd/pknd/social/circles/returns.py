@@ -1,4 +1,4 @@
-"""Requests of former members to come back. Only an admin's command grants one."""
+"""Requests of former members to rejoin a circle. An admin must approve each one with a command."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.settings import get_setting, put_setting
 
 _MOST_ALERTS = 5
-"""Requests of one circle in the status. The circle lists all."""
+"""Maximum number of rejoin requests per circle in the status report. The circle's details list them all."""
 
 
 def needs_admin(circle: AnyCircle, person: AuthorId) -> bool:
-    """Tell whether a person was a member, and so cannot use a link."""
+    """Tell whether a person is a former member, who needs an admin to rejoin and cannot use an invitation."""
     # The guest of a removed admin never was one, unless an admin has removed them too.
     return person in circle.former and not (person in circle.never_seated and person in circle.voided)
 
@@ -28,12 +28,12 @@ def note_request(db: sqlite3.Connection, circle: AnyCircle, person: AuthorId) ->
 
 
 def has_asked(db: sqlite3.Connection, circle: AnyCircle, person: AuthorId) -> bool:
-    """Tell whether a person has ever asked this machine to come back."""
+    """Tell whether this machine has ever received a person's request to rejoin the circle."""
     return get_setting(db, _key(circle, person)) is not None
 
 
 def returning(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> list[AuthorId]:
-    """List the former members who wait for the user's answer."""
+    """List the former members whose requests to rejoin await the user's answer as an admin."""
     if view.me not in circle.admins or circle.id not in view.circles:
         return []
     # Few of the former members have ever asked.
@@ -65,7 +65,7 @@ def _key(circle: AnyCircle, person: AuthorId) -> str:
 
 
 def _absence(circle: AnyCircle, person: AuthorId) -> bytes:
-    """Identify a person's present absence. Any admin's answer changes the value, and so ends the request."""
+    """Return a token for a person's latest removal. Any admin's answer changes it, which ends the request."""
     if isinstance(circle, Team):
         return circle.root + b"removals %d" % len(circle.log.removals(person))
     return b"left %d" % circle.last.membership.left.get(mark(person), 0)

@@ -38,7 +38,7 @@ class Roles:
         self._env, self._people, self._circles = env, people, circles
 
     async def set_role(self, ref: str, request: RoleRequest) -> Circle:
-        """Give a member a role. A demotion also ends their admin's seats in the user's sections."""
+        """Set a member's role. A demoted admin is also demoted in sections where the user is an admin."""
         env, view, role = self._env, self._people.view, request.role
         if role not in ROLES:
             raise DomainError(
@@ -84,7 +84,10 @@ class Roles:
 def _write_role(
     db: sqlite3.Connection, env: Environment, circle: str, person: AuthorId, role: str
 ) -> list[Record]:
-    """Write the changes that make a member a writer or a reader, and the departure that this takes."""
+    """Make a member a writer or a reader, and return the records to send.
+
+    For a new reader or a demoted admin, also write a departure, which lists their records that stay valid.
+    """
     writer = TeamWriter(db, env, circle)
     team = writer.team
     is_admin = person in team.admins
@@ -123,7 +126,7 @@ def _ask(
     *,
     is_alone: bool,
 ) -> None:
-    """Raise the question that a change of role needs, if any."""
+    """Raise DomainError to ask the user for confirmation, if the role change is risky."""
     name, doubts = view.listed([person]), []
     if role == ADMIN:
         doubts.append(f"as an admin, {name} reads all of {circle.name} and can remove anybody, you too")
@@ -162,7 +165,7 @@ def _consequences(
 def _in_sections(
     view: PeopleView, team: AnyCircle, person: AuthorId, role: str, changed: set[str]
 ) -> Iterator[str]:
-    """Say which sections took the new role over, and where the person still has more rights."""
+    """Yield messages naming the sections where the role changed too, or where the person has a higher one."""
     name = view.listed([person])
     for section in view.sections_of(team.id):
         label, held = circle_label(view, section), _role_in(section, person)

@@ -176,7 +176,7 @@ class RosterMembership:
         return self.circle.last.id
 
     def _seat(self, me: AuthorId) -> bytes:
-        """Identify the user's present place on the roster by the time at which it began."""
+        """Return the time when the user last joined the circle, to identify this period of membership."""
         return b"%d" % self.circle.last.membership.joined.get(me, 0)
 
     def _name(self) -> str:

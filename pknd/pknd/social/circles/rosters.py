@@ -258,7 +258,7 @@ def take_rosters(
 
 
 def past_rosters(db: sqlite3.Connection) -> dict[Cid, bytes]:
-    """Map the held rosters of earlier epochs to their tags. Getting these again changes nothing."""
+    """Map the id of each stored roster of an earlier key to that key's id. Receiving one again is a no-op."""
     filed = {(one.circle, one.key.tag) for one in epochs(db)}
     filed -= {(name, one.last.tag) for name, one in rostered_circles(db).items()}
     return {one.id: one.tag for one in rosters(db) if (one.circle, one.tag) in filed}

@@ -1,4 +1,4 @@
-"""Refusals and notices about sections, in words for the user."""
+"""Checks and user-facing messages for a team's sections."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def check_new_section(
 
 
 def check_newcomers(db: Connection, view: PeopleView, circle: AnyCircle, people: list[AuthorId]) -> None:
-    """Raise DomainError if a circle is a section that some people cannot be in."""
+    """Raise DomainError if `circle` is a section and any of `people` may not be added to it."""
     if (audience := followed_team(circle)) is None:
         return
     if (team := known_circle(db, audience)) is None:
@@ -55,7 +55,7 @@ def _check_colleagues(db: Connection, view: PeopleView, team: AnyCircle, people:
 
 
 def check_linkable(view: PeopleView, circle: AnyCircle) -> None:
-    """Raise DomainError if a circle is a section."""
+    """Raise DomainError if a circle is a section, since sections have no invitation links."""
     if (team := followed_team(circle)) is not None:
         raise conflict(
             f"{circle.name} is a section, and has no links",
@@ -64,7 +64,7 @@ def check_linkable(view: PeopleView, circle: AnyCircle) -> None:
 
 
 def check_leaving_team(view: PeopleView, team: AnyCircle) -> None:
-    """Raise DomainError if the user's leaving would leave a section's people without an admin."""
+    """Raise DomainError if the user is the last admin of a section of `team` that has other members."""
     for one in view.sections_of(team.id):
         if view.members(one.id) & one.admins == {view.me} and view.readers(one.id):
             raise conflict(
@@ -74,7 +74,7 @@ def check_leaving_team(view: PeopleView, team: AnyCircle) -> None:
 
 
 def check_not_waiting(db: Connection, view: PeopleView, audience: str) -> None:
-    """Raise DomainError if a section lists a person who is out of its team."""
+    """Raise DomainError if `audience` is a section that still lists a person who is not in its team."""
     section = team_of(db, audience)
     if section is not None and (due := stored_due(db, section)):
         # All is in the message, since the editor in the browser shows no hint.
@@ -82,7 +82,7 @@ def check_not_waiting(db: Connection, view: PeopleView, audience: str) -> None:
 
 
 def waiting_words(view: PeopleView, section: AnyCircle, due: frozenset[AuthorId]) -> str:
-    """Say why nothing can be written in a section, and what ends that."""
+    """Explain that a section is read-only until the people in `due`, who are not in its team, are removed."""
     team, admins = audience_label(view, followed_team(section) or ""), section.admins - due
     who = f"{view.listed(due)}, who {'is' if len(due) == 1 else 'are'} not in {team}"
     fact = f"nothing can be written in {section.name} while it lists {who}"
@@ -105,7 +105,7 @@ def waiting_alerts(view: PeopleView) -> list[Alert]:
 def other_circles(
     before: PeopleView, view: PeopleView, circle: AnyCircle, people: Collection[AuthorId]
 ) -> Iterator[str]:
-    """Say what a removal from a circle means for the user's other circles with these people."""
+    """Yield messages that say which sections removed people lose, and which circles they are still in."""
     left = [one for one in before.sections_of(circle.id) if not one.people.isdisjoint(people)]
     if done := [circle_label(view, one) for one in left if one.id not in view.due]:
         yield f"they are also out of its {'sections' if done[1:] else 'section'} {', '.join(sorted(done))}"
@@ -118,7 +118,7 @@ def other_circles(
 
 
 def under_their_teams(circles: Collection[AnyCircle]) -> list[AnyCircle]:
-    """Move each section behind its team, and keep the order otherwise."""
+    """Sort circles so that each section follows its team. Keep the order otherwise."""
     places = {one.id: place for place, one in enumerate(circles)}
 
     def place(one: AnyCircle) -> tuple[int, bool]:

@@ -1,4 +1,4 @@
-"""Sections of a team: their creation, and the removal of people who are out of the team."""
+"""Creation of a team's sections, and removal of section members who are no longer in the team."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ from pknd.storage.store.social.teams import known_circle, teams
 def write_section(
     db: Connection, env: Environment, name: str, team: AnyCircle, people: Sequence[AuthorId]
 ) -> list[Record]:
-    """Begin a section. People have the role that they have in the team. Return the records to send."""
+    """Create a section in which `people` have the same roles as in the team. Return the records to send."""
     me, names = env.keys.author, {**claimed_names(db), **team.names}
     audience, roles = named_circle(me, name), dict.fromkeys(readers_of(team), READER)
     choose_circle(db, audience, is_in=True)
@@ -46,12 +46,12 @@ def managed_sections(db: Connection, me: AuthorId, team: str | None = None) -> l
 
 
 def sections_to_demote_in(db: Connection, me: AuthorId, team: str, person: AuthorId) -> list[Team]:
-    """List the sections in which the user repeats the demotion of an admin of a team."""
+    """List the team's sections in which both the user and `person` are admins, to demote `person` there."""
     return [one for one in managed_sections(db, me, team) if person in one.admins]
 
 
 def automatic_removals(db: Connection, env: Environment) -> dict[str, frozenset[AuthorId]]:
-    """Map sections to the people whom this machine removes from them without a command."""
+    """Map section ids to the people whom this machine must remove because they are not in the team."""
     me, found = env.keys.author, {}
     for section in managed_sections(db, me):
         team = known_circle(db, section.follows or "")
@@ -76,7 +76,7 @@ def remove_due_people(db: Connection, env: Environment) -> list[Record]:
 def repeat_removal(
     db: Connection, env: Environment, team: str, people: Sequence[AuthorId], *, strict: bool
 ) -> list[Record]:
-    """Repeat the user's removal from a team in the user's sections, and return the records to send."""
+    """Remove `people` from a team's sections that the user is an admin of. Return the records to send."""
     return [
         record
         for section in managed_sections(db, env.keys.author, team)
@@ -86,6 +86,9 @@ def repeat_removal(
 
 
 def stored_due(db: Connection, circle: AnyCircle | None) -> frozenset[AuthorId]:
-    """Read the due people of a circle. The store may have a removal that the view does not show yet."""
+    """Find the members of a section who must be removed from it because they are not in its team.
+
+    This reads the database, which may have a removal that the cached `PeopleView` does not show yet.
+    """
     team = followed_team(circle)
     return frozenset() if circle is None or team is None else due_people(circle, known_circle(db, team))

@@ -215,7 +215,7 @@ class NamedCircles(SectionCommands, Participation):
 def _fate_of_work(
     view: PeopleView, circle: AnyCircle, people: Sequence[AuthorId], request: CircleRequest
 ) -> Iterator[str]:
-    """Say what a removal means for the work of the removed people."""
+    """Yield messages that tell the user which work of the removed people stays visible."""
     readers = readers_of(circle).intersection(people)
     if circle.people.intersection(people) - readers:
         yield removal_rule(request.strict)

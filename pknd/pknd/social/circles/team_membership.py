@@ -207,7 +207,7 @@ class TeamMembership:
         put_setting(db, f"leaving:{self.team.id}", seats.encode())
 
     def is_leaving_due(self, db: Connection, me: AuthorId) -> bool:
-        """Tell whether the user, who chose to be out, still has to tell an admin."""
+        """Tell whether the user has chosen to leave the circle, but still has to tell an admin."""
         log, given_up = self.team.log, (get_setting(db, f"leaving:{self.team.id}") or b"").decode().split()
         was_out = log.removals(me) or any(act.person == me for _, act in log.acts(Former))
         return any(one.id.hex() in given_up or not was_out for one, _ in log.seats(me))
@@ -256,7 +256,7 @@ def invitation_act(saved: SavedInvitation) -> Link:
 
 
 def removal_rule(strict: bool) -> str:
-    """Say which work of removed people counts."""
+    """Return the message that explains which work of removed people stays visible."""
     if strict:
         return (
             "only their work that is on this machine stays, and the rest is hidden until an admin accepts it"

@@ -54,7 +54,7 @@ class Outcome:
     new: bool = False
     compared: bool = False
     refused: bool = False
-    """The peer brought stale removals that would have put an admin out."""
+    """True if the peer sent outdated removals that would have removed an admin, and they were refused."""
 
 
 def answer_pull(
@@ -124,9 +124,11 @@ def take_pulled(
 
 
 def people_to_tell(db: sqlite3.Connection, env: Environment, team: Team) -> tuple[bool, set[AuthorId]]:
-    """Tell whether a machine that is out goes on telling the members, and list the people that it dials.
+    """Decide whom to keep contacting after the user's removal from a team.
 
-    Members may lack the other side of a disputed removal. The user's guests may not know that they are out.
+    Return whether the removal is recent and disputed, and the people to connect to.
+    In a dispute these include all members, who may have seen only one of the conflicting removals.
+    They also include people whom the user added invalidly, who may not know that they are not members.
     """
     me, log, now, arrivals = env.keys.author, team.log, env.now(), arrivals_of(db, team.id)
     guests = {

@@ -61,7 +61,7 @@ def may_act(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
 def note_loss(
     db: sqlite3.Connection, device: DeviceId, time: int | None, received: int | None, now: int
 ) -> None:
-    """Store when the user lost a device, so that team changes it made after that time can be undone."""
+    """Store when the user lost a device, so that the device's later changes to teams can be undone."""
     put_setting(db, f"lost:{device.hex()}", json.dumps([time, received, now]).encode())
 
 

@@ -107,9 +107,9 @@ class TeamWriter:
         return epoch_key(secret, log.changes[-1].id)
 
     def finish(self, *acts: Act, strict: bool = False) -> list[Record]:
-        """Write `acts`, replace the key if needed, and return the records to send to peers.
+        """Write the member changes `acts`, replace the key if needed, and return the records to send.
 
-        `strict`: of the people who are out now, only the records that this machine holds count.
+        If `strict`, the records of removed people stay valid only if this machine already has them.
         """
         self.write(*acts)
         db, env, key, records = self._db, self._env, self.key(), []

@@ -41,7 +41,7 @@ def circle_work(
 ) -> CircleWork:
     """Report a circle's items that have fewer than two copies, are hidden, or are not on this machine.
 
-    Without `copies`, only the hidden ones are looked for. The others need a pass over all items.
+    If `copies` is False, report only hidden items, which avoids a scan of all items.
     """
     single: list[Content] = []
     lost: list[Content] = []
@@ -129,7 +129,7 @@ def _withheld(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[Rec
 
 
 def withheld_work(db: sqlite3.Connection, circle: str, people: Collection[AuthorId]) -> list[Record]:
-    """List the hidden records of some people. Deletions come first, so that an admin sees them."""
+    """List the hidden records of `people` that an admin could accept. Deletions come first, to be noticed."""
     authors = db.execute(
         "SELECT DISTINCT author FROM record INDEXED BY record_without_effect WHERE NOT understood"
     )
@@ -141,7 +141,7 @@ def withheld_work(db: sqlite3.Connection, circle: str, people: Collection[Author
 
 
 def _retracts_remark(db: sqlite3.Connection, circle: str, record: Record) -> bool:
-    """Tell whether a withheld record is a reader's deletion of a remark, which needs no acceptance."""
+    """Tell whether a hidden record is a reader's deletion of a remark, which needs no admin's approval."""
     is_by_reader = record.kind == "retraction" and is_noted_reader(db, circle, record.author)
     return is_by_reader and not is_held_item(db, record.item)
 
