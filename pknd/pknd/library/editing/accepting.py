@@ -1,4 +1,4 @@
-"""Accepts or declines the edits that readers suggest. Friends' edits to a wiki page need no approval."""
+"""Acceptance and refusal of suggested edits. Friends' edits to a wiki page are accepted automatically."""
 
 from __future__ import annotations
 
@@ -108,7 +108,7 @@ class Accepting:
         return await self._items.comment(ref)
 
     async def run(self, sync: Sync) -> None:
-        """Keep accepting the edits that friends make to the user's wiki pages."""
+        """Run the background loop that accepts friends' edits to the user's wiki pages."""
         store, topics = self._env.store, (Topic.REMARKS, Topic.OWN_ITEMS, Topic.PEOPLE)
         changed = store.changes.wakeup(*topics)
         changed_or_files = store.changes.wakeup(*topics, Topic.ITEMS, Topic.CONNECTIONS)
@@ -204,7 +204,7 @@ class Accepting:
         return replace(published, warnings=(*sent.notes, *published.warnings))
 
     async def _reply(self, one: Suggested, mark: str, version: tuple[Cid, ...]) -> None:
-        """Tell the decision to the readers of the suggestion, who may be an earlier item's."""
+        """Publish the decision as a reply to the suggestion's readers, even after an audience change."""
         state = await self._env.store.read(partial(state_of, item=one.record.item_id))
         if version and state.circle is not None and state.circle not in self._publisher.people.circles:
             return  # The text is published, and the user has left the suggestion's circle.

@@ -22,7 +22,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held
 
 _CUT_KINDS = (ItemKind.NOTE, ItemKind.PAGE)
-"""Kinds that an excerpt inherits from its origin. Any other excerpt is a note."""
+"""Item kinds that an excerpt keeps from its original. An excerpt of any other kind becomes a note."""
 _WITHOUT_YES = "with a pkn before 0.3, publish the text as a new item instead"
 """Hint for older clients, whose `pkn cut` has no `--yes`."""
 
@@ -67,7 +67,7 @@ def cutting_draft(
     if isinstance(item, Item) and not widens(was, audience, people):
         captured = replace(captured, title=captured.title or item.title, tags=captured.tags or item.tags)
     else:
-        # The yes is for the part that the user chose, not for the item's title and tags.
+        # The user confirmed the wider audience for the excerpt only, not for the item's title and tags.
         captured = replace(captured, title=captured.title or title_from(captured.text or ""))
     origin = held.record.item_id
     path = None if request.path is None else Path(request.path)
@@ -80,7 +80,7 @@ def _readers(
     record, was = held.record, held.record.audience or PUBLIC
     if was == PUBLIC:
         return audience_of(asked, captured.audience, default), ()
-    # The words of an own cutting may be another's.
+    # The user's item may itself be a cutting of another person's text.
     is_own = record.author == me and isinstance(record.body, Item) and record.body.derived_from is None
     most = was if record.author == me else PRIVATE
     audience = audience_of(asked, captured.audience, most)

@@ -1,4 +1,4 @@
-"""Pages that are made from one document: by `pkn publish --kind page`, or from a stored file."""
+"""Conversion of a document into a wiki page, from disk (`pkn publish --kind page`) or from a stored file."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ _FETCH_SECONDS = 30.0
 
 @value_class
 class Converted:
-    """Outcome of publishing a file as a page. Without a `record` the file is to be published as it is."""
+    """Result of converting a file into a page. If `record` is None, the caller publishes it unconverted."""
 
     record: Record | None = None
     notes: tuple[str, ...] = ()
@@ -66,7 +66,7 @@ class Converted:
 
 
 class DocumentPages:
-    """Service that lays out documents, and publishes them as pages with their pictures and the original."""
+    """Service that previews documents, and publishes them as pages with pictures and original attached."""
 
     def __init__(
         self,
@@ -89,7 +89,7 @@ class DocumentPages:
         return await self._media.picture(await self._env.store.read(lambda db: find_item(db, ref)), number)
 
     async def from_disk(self, request: PublishRequest, default: str) -> Converted:
-        """Convert the file of a request that asks for a page, or whose file became a page before."""
+        """Publish the request's file as a page, if a page is requested or the file became one before."""
         store, publisher, people = self._env.store, self._publisher, self._publisher.people
         if request.path is None or request.text is not None or request.url is not None:
             return Converted()
@@ -133,12 +133,15 @@ class DocumentPages:
         )
 
     def _may_convert(self, audience: str | None, *, is_own: bool) -> bool:
-        """Tell whether the user can write for just the readers of a file."""
+        """Tell whether the user may publish a page for exactly the same audience as a file."""
         people = self._publisher.people
         return not only_reads(people, audience) if audience in people.circles else is_own
 
     async def from_item(self, ref: str, linked: Mapping[str, str]) -> Converted:
-        """Make a page for the readers of a stored file, unless it has one. `linked` has its links' items."""
+        """Convert a stored file into a page with the same audience, or return the page made from it earlier.
+
+        `linked` maps each link in the file to the id of its target item.
+        """
         held = await self._env.store.read(lambda db: find_item(db, ref))
         record, item = held.record, body_of(held.record)
         name = name_on_disk(item.name or "")
@@ -174,7 +177,7 @@ class DocumentPages:
     async def _publish(
         self, draft: Draft, page: Page, original: Path, known: Mapping[str, Cid]
     ) -> tuple[Record, tuple[str, ...]]:
-        """Publish a page, and those of its files that are not `known` as items."""
+        """Publish a page, and attach its pictures and original file. Skip the files with an id in `known`."""
         uploads: dict[str, Upload] = {}
         notes: list[str] = []
         with TemporaryDirectory(prefix="pkn-upload-") as folder:
@@ -200,7 +203,7 @@ class DocumentPages:
 
 
 def _pictures_before(db: sqlite3.Connection, draft: Draft, page: Page) -> dict[str, Cid]:
-    """Find the pictures that the versions before show too. Their names tell their content."""
+    """Find the page's pictures that the replaced versions already embed. Equal names mean equal content."""
     before = (held.record for one in draft.replaces if (held := get(db, one)))
     linked = (held.record for one in before for cid in linked_ids(db, one) if (held := get(db, cid)))
     return {quote(name): one.item_id for one in linked if (name := body_of(one).name or "") in page.pictures}

@@ -82,7 +82,7 @@ def edited(
             *_undone(store, held, request, view),
         ),
         title=request.title or (_title(store, item, captured, before) if written else item.title),
-        # A draft from anywhere may become the next version; what it was called is nobody's business.
+        # Any local file may supply the next version, so do not reveal that file's name.
         name=item.name,
         tags=clean_tags(request.tags) if request.tags is not None else (captured.tags or item.tags),
         lang=given_language(request.lang) or captured.lang or item.lang,
@@ -92,7 +92,7 @@ def edited(
 
 
 def _overruled(held: Held, captured: Captured, request: EditRequest) -> tuple[str, ...]:
-    """Name the typed fields that lose against those of the request, or of the item."""
+    """Warn about front matter fields in the text that the request's or the item's values override."""
     if request.text is None or captured.media_type == "text/html":
         return ()
     differs = {
@@ -105,7 +105,7 @@ def _overruled(held: Held, captured: Captured, request: EditRequest) -> tuple[st
 
 
 def _undone(store: Store, held: Held, request: EditRequest, view: PeopleView) -> tuple[str, ...]:
-    """Warn if a new content may come from a saved file that lacks other people's later changes."""
+    """Warn if the edit may undo changes that others made after the user saved the item as a file."""
     if request.shown or request.base or request.restore or (request.path is None and request.text is None):
         return ()
     item = held.record.item_id
@@ -133,7 +133,7 @@ def _written(item: Item, request: EditRequest) -> Captured:
         return capture_html(request.text or "", name=item.name or item.title)
     captured = capture_markdown(request.text or "", fallback_title=item.title, name=item.name)
     if item.payload is not None and item.payload.type == "text/plain":
-        # Which has no headings.
+        # Plain text has no headings.
         return replace(captured, media_type="text/plain", heading=None)
     return captured
 
@@ -165,7 +165,7 @@ def _unchanged(store: Store, held: Held, item: Item, me: AuthorId) -> Captured:
     """Load a version's existing content, for an edit that changes only title or tags."""
     payload, files = item.payload, store.files
     if payload is not None and not is_text(payload):
-        # It may be a film: the next version has the same blocks.
+        # It may be a large file, so do not read it. The next version reuses its blocks.
         return Captured(
             ItemKind(held.record.kind), item.title, payload.type, size=payload.size, name=item.name
         )

@@ -1,6 +1,7 @@
-"""Trashing and erasing in a circle, by `place` and `drop` records (SPEC, Pages, Trash and erasure).
+"""Writing of the records that trash (`place`) or erase (`drop`) a circle's items.
 
-`erasing_plans` and `erasing_words` decide what goes. Each item's records are stored in one transaction.
+`erasing_plans` and `erasing_words` decide what to delete. Each item's records are stored in one transaction.
+See SPEC, Pages, Trash and erasure.
 """
 
 from __future__ import annotations
@@ -37,7 +38,7 @@ class Erasing:
     async def write(
         self, plan: Erasure, along: Callable[[sqlite3.Connection], object] | None = None
     ) -> Record:
-        """Carry a plan out, and return the last record that it wrote."""
+        """Write the records of a deletion plan, and return the last. `along` runs in the same transaction."""
         publisher, made = self._publisher, list[Made]()
         if plan.version is not None:
             draft = await asyncio.to_thread(plan.version, self._store)

@@ -1,4 +1,4 @@
-"""Plans for deleting in a circle, each with the sentences that tell the user what goes and what stays."""
+"""Plans for deleting a circle's items, with messages that tell the user what is deleted and what stays."""
 
 from __future__ import annotations
 
@@ -53,7 +53,10 @@ class Act(StrEnum):
 
 @value_class
 class Erasure:
-    """The records that one item loses. `version` drafts a version that stays, and else `about` names one."""
+    """Plan for deleting an item, or some of its versions and remarks (`dropped`).
+
+    `version` drafts a new version that remains afterwards. Without it, `about` names an existing one.
+    """
 
     state: ItemState
     act: Act
@@ -66,7 +69,7 @@ class Erasure:
 
     @property
     def lost(self) -> list[Record]:
-        """The dropped records, but for the current versions whose text the new version takes over."""
+        """The records to delete, except for current versions whose text is copied into the new version."""
         taken = () if self.version is None or self.is_whole else self.state.readable
         return [one for one in self.dropped if one.id not in taken]
 
@@ -76,12 +79,12 @@ class Erasure:
 
 
 def is_erased(state: ItemState) -> bool:
-    """Tell whether only an admin's notice of its erasure is left of an item."""
+    """Tell whether an admin has erased an item, so that only the "Erased" placeholder is left."""
     return state.is_trashed and state.wording.title == ERASED_TITLE
 
 
 def is_joint(db: sqlite3.Connection, view: PeopleView, state: ItemState) -> bool:
-    """Tell whether other people wrote on an item of one of the user's circles, also in dropped versions."""
+    """Tell whether an item is in one of the user's circles and has other authors. Erased versions count."""
     by_others = "+author <> ?5 AND +audience = ?6"
     query = (
         f"SELECT 1 FROM {distinct_records('?1')} AND kind IN (?2, ?3) AND {by_others}"  # noqa: S608
@@ -104,7 +107,7 @@ def lacks_versions(db: sqlite3.Connection, item: Cid) -> bool:
 def plan_deletion(
     db: sqlite3.Connection, held: Held, state: ItemState, view: PeopleView, how: RetractOptions
 ) -> Erasure | None:
-    """Choose what deleting an item or a remark means. None stands for a retraction."""
+    """Plan how to delete an item or a remark. Return None if the caller should retract it instead."""
     in_circle, erases_others = state.circle in view.circles, how.others and is_admin(state, view)
     if held.record.kind in ABOUT_KINDS:
         if how.trash:
@@ -128,7 +131,7 @@ def plan_deletion(
 
 
 def erase_item(db: sqlite3.Connection, state: ItemState, view: PeopleView | None = None) -> Erasure:
-    """Plan an admin's erasure of a whole item. With `view`, the plan says whose work goes."""
+    """Plan an admin's erasure of a whole item. With `view`, add a message naming the affected authors."""
     versions, remarks = _versions(db, state), remarks_in(db, state)
     kind = ItemKind.PAGE if state.kind == PAGE else ItemKind.NOTE
     captured = replace(
@@ -158,7 +161,10 @@ def erase_version(db: sqlite3.Connection, version: Record, state: ItemState, vie
 
 
 def with_survivor(db: sqlite3.Connection, plan: Erasure, view: PeopleView) -> Erasure:
-    """Name the version that stays. A merged text is written down first, since the drop may take its base."""
+    """Add to a deletion plan the version that will remain.
+
+    A merged text is first saved as a new version, because the deletion may remove its merge base.
+    """
     state = plan.state
     if len(state.wording.merged) < 2:
         return replace(plan, about=next(iter(state.wording.merged), None))
@@ -168,7 +174,7 @@ def with_survivor(db: sqlite3.Connection, plan: Erasure, view: PeopleView) -> Er
 def rewritten(
     db: sqlite3.Connection, state: ItemState, view: PeopleView, request: EditRequest
 ) -> Callable[[Store], Draft]:
-    """Make the function that drafts an item's current text as a version, with the changes of `request`."""
+    """Return a function that drafts a new version from the item's current text, with `request` applied."""
     lead = None if state.lead is None else get(db, state.lead)
     if lead is None:
         raise DomainError(ErrorCode.CONFLICT, "the item has no current version")
@@ -193,13 +199,13 @@ def rewritten(
 
 
 def remarks_in(db: sqlite3.Connection, state: ItemState) -> list[Record]:
-    """List all held versions of the remarks on an item that were written for its circle."""
+    """List the stored remarks on an item whose audience is the item's circle, with all their versions."""
     query = f"SELECT {COLUMNS} FROM record WHERE item = ? AND {REMARKS} AND +audience = ?"  # noqa: S608
     return [held_of_row(row).record for row in db.execute(query, (state.item, state.circle))]
 
 
 def described(records: Sequence[Record], view: PeopleView) -> str:
-    """Count versions and comments, and name their writers."""
+    """Describe records for the user, as in "2 versions and 1 comment by Anna"."""
     versions, comments = sum(one.is_item for one in records), sum(one.kind == "comment" for one in records)
     counts = (
         (versions, "version"),
@@ -242,7 +248,7 @@ def _trash(state: ItemState, view: PeopleView) -> Erasure:
 
 
 def _trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Erasure:
-    """Erase as much as a writer may: their versions behind the current text."""
+    """Plan to trash an item and erase the user's own old versions, which is all that a non-admin may do."""
     versions, merged = _versions(db, state), state.wording.merged
     past = history_of(db, state).upto(merged).difference(merged if len(merged) == 1 else ())
     own = tuple(one for one in versions if one.author == view.me and one.id in past)
@@ -259,7 +265,7 @@ def _trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleView) 
 
 
 def _take_back(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Erasure | None:
-    """Drop the user's versions of another person's item. Unlike a retraction, this lets them write again."""
+    """Plan to erase the user's versions of another's item. Unlike a retraction, this allows later edits."""
     versions = _versions(db, state)
     own = tuple(one for one in versions if one.author == view.me)
     if own and len(own) == len(versions) and dropped_versions(db, state.item):
@@ -273,7 +279,7 @@ def _take_back(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Er
 
 
 def _note_on_quotes(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> list[str]:
-    """Warn that comments on passages outlast the versions that they quote."""
+    """Warn that comments stay, and may still quote text from the deleted versions."""
     found = [one for one in remarks_in(db, state) if isinstance(one.body, Comment) and one.body.quote]
     if not found:
         return []

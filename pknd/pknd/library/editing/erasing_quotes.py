@@ -1,4 +1,4 @@
-"""Finding of erased words in the quotes of comments, which may hold only a part of them."""
+"""Search for comments that quote the words that an admin is erasing, even if they quote only a part."""
 
 from __future__ import annotations
 
@@ -10,14 +10,17 @@ from pkn_protocol.text.passages import squeezed
 from pknd.formats.capture.syntax.marks import plain_prose
 
 _LEAST_CHARS = 3
-"""A shorter part tells nothing."""
+"""Shortest fragment of the erased words that counts. A shorter one reveals nothing."""
 _END_CHARS = 20
-"""So much of a quote's end shows that it was taken from the place of the words."""
+"""Number of characters at each end of a quote that are compared with the text around the erased words."""
 _MOST_PLACES = 1000
 
 
 def quoting(remarks: Iterable[Record], typed: str, texts: Iterable[str]) -> Iterator[Record]:
-    """Yield the comments whose quote or context has the words, or ends within them in one of `texts`."""
+    """Yield the comments whose quoted passage, with its context, contains all or part of the words `typed`.
+
+    A part counts if the quote begins or ends inside an occurrence of the words in one of `texts`.
+    """
     quotes = [(one, one.body.quote) for one in remarks if isinstance(one.body, Comment) and one.body.quote]
     if not quotes:
         return
@@ -32,7 +35,10 @@ def quoting(remarks: Iterable[Record], typed: str, texts: Iterable[str]) -> Iter
 
 
 def _places(text: str, forms: Iterable[str]) -> Iterator[str]:
-    """Yield the words with so little context that each end of a quote in it has a part of them."""
+    """Yield each occurrence in `text` of the erased words (`forms`), with a little context on both sides.
+
+    The context is shorter than `_END_CHARS`, so a quote's end found in the result must overlap the words.
+    """
     reach = _END_CHARS - _LEAST_CHARS
     for form in forms:
         at = -1

@@ -48,13 +48,13 @@ from pknd.storage.store.store import Store
 
 GAP = "[erased]"
 _LEAST_CHARS = 4
-"""Fewer would be found in most texts."""
+"""Minimum length of the words to erase. A shorter string would match most texts."""
 _MOST_NAMED = 20
 _READ_BYTES = 64 * 1024 * 1024
 
 
 class Words:
-    """Finder of typed words, whatever their case, accents' encoding, spacing or Markdown escapes."""
+    """Matcher for the words to erase. Ignores case, Unicode normalization, spacing and Markdown escapes."""
 
     def __init__(self, typed: str) -> None:
         if len("".join(typed.split())) < _LEAST_CHARS:
@@ -78,7 +78,7 @@ class Words:
 
 @value_class
 class Finding:
-    """The plan for one item, if it has the words, and the reason why some may stay."""
+    """Result of searching one item for words to erase: a plan if any, and why some occurrences may remain."""
 
     plan: Erasure | None = None
     problem: str | None = None
@@ -91,7 +91,7 @@ def circle_items(db: sqlite3.Connection, circle: str) -> list[Cid]:
 
 
 def note_on_folders(db: sqlite3.Connection, circle: str, words: Words) -> list[str]:
-    """Name the folders that have or had the words in their name or title. No drop deletes these."""
+    """Warn about folders whose present or former name or title contains the words. Erasing leaves these."""
     query = f"SELECT block FROM record WHERE audience = ? AND understood AND kind IN (?, {ITEM_KIND_LIST})"  # noqa: S608
     found = set()
     for (block,) in db.execute(query, (circle, PLACE)):
@@ -108,7 +108,7 @@ def note_on_folders(db: sqlite3.Connection, circle: str, words: Words) -> list[s
 def find_words(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, words: Words, view: PeopleView
 ) -> Finding:
-    """Plan to drop each version and remark of an item that has the words, and to clean its current text."""
+    """Plan to erase an item's versions and remarks that contain the words, and to redact its current text."""
     held = [
         one
         for one in records_of(db, state.item)
@@ -145,7 +145,7 @@ def find_words(
 
 
 def _unmerged(db: sqlite3.Connection, state: ItemState, versions: Sequence[Record]) -> list[Record]:
-    """Select the versions whose changes the readable text lacks."""
+    """Select the versions whose changes are not yet in the text that readers see."""
     if not versions or not state.wording.awaited:
         return []
     past = history_of(db, state).upto(state.readable)
@@ -160,7 +160,10 @@ def _clean_version(
     view: PeopleView,
     beside: dict[Cid, str],
 ) -> Callable[[Store], Draft]:
-    """Draft the current text without the words. The lines of the dropped heads beside it go to its end."""
+    """Return a function that drafts the item's current text with the words redacted.
+
+    `beside` has the texts of unmerged concurrent versions being erased. Their extra lines are appended.
+    """
     now = read_wording(db, files, state.wording)
     text = None
     if now is not None:
@@ -186,7 +189,7 @@ def _clean_version(
 
 
 def _linked_by_words(db: sqlite3.Connection, now: ItemText, words: Words) -> dict[str, str]:
-    """Find the items that a text links to by a name with the words. Cleaning would break these links."""
+    """Map each link that contains the erased words to its target's id. Redacting would break these links."""
     return {
         href.removeprefix("[[").removesuffix("]]"): cid_text(item)
         for one in (now.versions if now.media_type == "text/markdown" else ())
@@ -204,7 +207,7 @@ def _with_lines(text: str, others: Sequence[str]) -> str:
 
 
 def _text(db: sqlite3.Connection, files: BlockFiles, held: Held) -> str | None:
-    """Read the words of a version's content; None if its text has not arrived."""
+    """Read a version's text, or the text extracted from its file. Return None if the text has not arrived."""
     payload = body_of(held.record).payload
     if payload is not None and is_text(payload):
         return read_text(db, files, held, most=_READ_BYTES)

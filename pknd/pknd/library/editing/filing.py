@@ -1,4 +1,7 @@
-"""Writing of the places of items, and of the titles and ranks of folders. No text is written or revealed."""
+"""Writing of the `place` records that move items, and set a folder's title or rank (sort key).
+
+They neither write nor reveal an item's text.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +34,10 @@ _AHEAD = "its last change is dated ahead of this machine's clock; check the cloc
 
 @dataclass(slots=True)
 class Filing:
-    """Settings that are yet to be written. `folders` has them by tree and path."""
+    """Pending changes to the positions of items and folders, and to folder titles, not yet written.
+
+    The keys of `folders` are (tree, path). A tree is the folder hierarchy of a circle or of the user.
+    """
 
     items: dict[Cid, Placement] = field(default_factory=dict)
     folders: dict[tuple[str, str], Placement] = field(default_factory=dict)
@@ -61,7 +67,7 @@ def obstacle(state: ItemState, view: PeopleView) -> str | None:
 def file_items(
     store: Store, publisher: Publisher, folders: Mapping[Cid, str]
 ) -> AsyncGenerator[Progress | UnmovedItem, None]:
-    """Move each item into its folder, without a rank."""
+    """Move each item into the folder that `folders` gives for it, with no explicit position there."""
     return place_items(
         store, publisher, {item: Placement(path=checked_folder(path)) for item, path in folders.items()}
     )
@@ -70,7 +76,7 @@ def file_items(
 async def place_items(
     store: Store, publisher: Publisher, places: Mapping[Cid, Placement]
 ) -> AsyncGenerator[Progress | UnmovedItem, None]:
-    """Give each item its folder and rank. Yield progress, and the items that stay where they were."""
+    """Set each item's folder and rank (sort key). Yield progress, and each item that could not be moved."""
 
     def plan(db: sqlite3.Connection, items: Sequence[Cid]) -> list[RecordDraft]:
         states = (state_of(db, cid) for cid in items)
@@ -98,7 +104,7 @@ async def place_items(
 async def set_folders(
     store: Store, publisher: Publisher, folders: Mapping[tuple[str, str], Placement]
 ) -> list[str]:
-    """Write the titles and ranks that differ. Return a sentence for each folder that did not take them."""
+    """Save changed folder titles and ranks (sort keys). Return a warning for each folder that failed."""
 
     def plan(db: sqlite3.Connection, keys: Sequence[tuple[str, str]]) -> dict[tuple[str, str], RecordDraft]:
         drafts = {}

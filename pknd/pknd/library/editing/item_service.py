@@ -15,7 +15,7 @@ from pknd.library.publishing.publisher import Draft
 
 
 class ItemService(Protocol):
-    """The operations on items that the code for merges and audience changes needs."""
+    """The methods of the item service that merges and audience changes call."""
 
     contents: ContentReader
     attaching: Attaching

@@ -1,4 +1,7 @@
-"""Writing of merged texts for members who lack their bases (SPEC, Pages, Merging)."""
+"""Automatic publishing of joins: versions that store the merged text of concurrent versions (heads).
+
+Circle members who cannot read the merge bases need them (SPEC, Pages, Merging).
+"""
 
 from __future__ import annotations
 
@@ -25,14 +28,14 @@ from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.states import state_of
 
 TURN_SECONDS = 5.0
-"""Each further writer waits so much longer, so that mostly one join is written."""
+"""Delay between the authors' turns to publish a merged version, so that usually only one does."""
 _GATHER_SECONDS = 0.5
 _CATCH_UP_SECONDS = 30.0
 _RETRY_SECONDS = 600.0
 _CAUSES = (Topic.ITEMS, Topic.REMARKS, Topic.PEOPLE)
 
 _Limits = Mapping[str, set[frozenset[bytes]]]
-"""For each circle with members who lack its past, the epochs that each of them may read."""
+"""For each circle, the sets of epochs readable by members who lack access to its full history."""
 
 
 class Joins:
@@ -40,7 +43,7 @@ class Joins:
         self._env = env
         self._publisher = publisher
         self._due: dict[tuple[Cid, ...], float] = {}
-        """The time at which this machine joins some heads, unless another has done so."""
+        """For each set of concurrent versions, when this machine publishes their merge if no peer has."""
 
     async def run(self, sync: Sync) -> None:
         store = self._env.store
@@ -62,7 +65,7 @@ class Joins:
             states = await store.read(partial(_states, items=items))
             await self._join(states, limits)
             wait = min(self._due.values(), default=math.inf) - self._env.monotonic()
-            # No topic tells of a text that has arrived.
+            # No topic signals the arrival of a text.
             changed = commits if any(one.wording.awaited for one in states) else records
             await changed.wait(None if wait == math.inf else max(wait, 0), gather=_GATHER_SECONDS)
 
@@ -74,7 +77,7 @@ class Joins:
         return {name: limits for name, limits in found.items() if limits}
 
     def _forked(self, db: sqlite3.Connection, circles: Sequence[str]) -> list[Cid]:
-        """List the items that have several heads, one of them the user's."""
+        """List the circles' items that have several concurrent versions, at least one of them by the user."""
         query = (
             "SELECT item FROM item_state WHERE circle = ? AND live AND NOT attached AND state IS NOT NULL AND"
             " (SELECT count(*) > 1 AND max(author = ?) FROM record WHERE item = item_state.item AND head)"
@@ -96,7 +99,7 @@ class Joins:
         self._due = due
 
     def _turn(self, db: sqlite3.Connection, state: ItemState, limits: _Limits) -> int | None:
-        """Count the machines that write a join before this one. None if it has no join to write."""
+        """Return this machine's turn, from 0, to publish an item's merged text. None if it should not."""
         merged, keys = state.wording.merged, self._env.keys
         if len(merged) < 2 or state.is_trashed or not set(merged) <= set(state.heads):
             return None
@@ -110,14 +113,14 @@ class Joins:
             for epochs in limits.get(state.circle or "", ())
         ):
             return None
-        # Equal texts, such as two joins, read the same without their bases. So joining comes to rest.
+        # Equal texts, such as two joins, merge without their bases. So joins do not trigger more joins.
         if len({read_text(db, self._env.store.files, one, most=SHOWN_TEXT_BYTES) for one in heads}) == 1:
             return None
         newest = next(one.record for one in heads if one.record.author == keys.author)
         return authors.index(keys.author) + (0 if newest.by == keys.device else len(authors))
 
     async def _write(self, state: ItemState) -> bool:
-        """Write a join. False means that it has to be tried again."""
+        """Publish an item's merged text as a new version. Return False if the caller should retry later."""
         store, me = self._env.store, self._env.keys.author
         now, draft = await store.read(
             lambda db: (state_of(db, state.item), restated(db, store.files, state, me))

@@ -44,9 +44,9 @@ class Merging:
     held: Held  # a version of the item that gets the result
     own: tuple[Held, ...]  # the versions of that item to merge
     others: tuple[Held, ...]  # the versions to merge from the item's excerpts, or from its original
-    numbers: dict[Cid, int]  # those of `own`, as in `pkn history`
+    numbers: dict[Cid, int]  # the version numbers of `own`, as in `pkn history`
     plan: MergePlan[Cid]
-    base: Item | None  # the nearest version that `own` share
+    base: Item | None  # the nearest common ancestor of `own`
 
     @property
     def versions(self) -> tuple[Held, ...]:
@@ -109,7 +109,10 @@ def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], view: Pe
 def discarded_by(
     db: sqlite3.Connection, files: BlockFiles, ref: str, request: MergeRequest, me: AuthorId
 ) -> tuple[Sequence[str], Sequence[str]]:
-    """Recognise a merge by hand that leaves the text as it is. Return the kept and other versions."""
+    """Detect a manual merge that keeps the current text unchanged, and so discards the unmerged versions.
+
+    Return the references of the kept and of the discarded versions. Both are empty for any other merge.
+    """
     if request.text is None or request.title is not None:
         return (), ()
     state = state_of(db, find_record(db, ref).record.item_id)

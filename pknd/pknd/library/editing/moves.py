@@ -1,4 +1,4 @@
-"""Planning of a move: the settings that give an item or a folder its new folder, position and title."""
+"""Planning of a move, which gives an item or a folder a new parent folder, position or folder title."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from pknd.storage.store.records.trees import Child, Entry, TreeReader, in_order,
 
 @dataclass(slots=True)
 class Move(Filing):
-    """The settings of one move. The `moving` items change their folder, and the others only their rank."""
+    """Planned changes of one move. Items in `moving` change folder; others change only their position."""
 
     to: str = TOP
     moving: set[Cid] = field(default_factory=set)
@@ -115,7 +115,10 @@ class _Planner:
             self._note_circles(old)
 
     def _rename(self, reader: TreeReader, old: str, new: str) -> None:
-        """Move a folder's items with their ranks. Its settings follow in each tree that has one of them."""
+        """Plan a folder's rename: move its items, keeping their order.
+
+        The folder's title and position are copied in each tree (a circle's or the user's) with a moved item.
+        """
         move, carried, staying = self.move, set[tuple[str, str]](), set[str]()
 
         def renamed(path: str) -> str:
@@ -155,7 +158,7 @@ class _Planner:
                 move.set_folder(tree, target, title=setting.title, rank=setting.rank)
 
     def _position(self, reader: TreeReader, parent: str, moved: Key, former: Key | None = None) -> None:
-        """Rank an item or folder beside its neighbour. `former` is a renamed folder's old path."""
+        """Sort `moved` first, or next to the requested neighbour. `former` is a renamed folder's old path."""
         children, neighbour = reader.children(parent), self._neighbour
         front = next((one.key for one in children if isinstance(one, Entry) and one.is_front), None)
         if moved == front:
@@ -181,7 +184,7 @@ class _Planner:
         neighbour, view = self._neighbour, self._view
 
         def is_shared(key: Key) -> bool:
-            """An item has one rank, so a new one in the user's own tree changes its circle's order too."""
+            """Tell whether reordering an item in the user's own tree also reorders it in a circle's tree."""
             if isinstance(key, str) or reader.tree != OWN_TREE:
                 return False
             return state_of(self._db, key).circle is not None
@@ -212,7 +215,10 @@ class _Planner:
     def _follow_by_name(
         self, parent: str, children: Sequence[Child], order: Sequence[Key], moved: Key
     ) -> None:
-        """Put an item after a neighbour that the user cannot rank. Only the unranked come after that one."""
+        """Put an item after an unranked neighbour that the user may not move, by leaving it unranked too.
+
+        Ranked items sort before unranked ones. Raises DomainError if the default order does not fit.
+        """
         listed = set(order) - {moved}
         others = [one for one in children if one.key in listed]
         if not isinstance(moved, str):
@@ -237,7 +243,7 @@ class _Planner:
             )
 
     def _reader_for(self, state: ItemState) -> TreeReader:
-        """Choose the tree for an item's position: its circle's, unless the neighbour is not there."""
+        """Choose the folder tree to position an item in: its circle's, unless the neighbour is elsewhere."""
         neighbour = self._neighbour
         if self._audience is not None:
             return self._reader(self._audience)

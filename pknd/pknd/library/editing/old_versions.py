@@ -127,7 +127,7 @@ class OldVersions:
         return alerts
 
     def _plan(self, db: sqlite3.Connection, ref: str) -> tuple[Erasure, Held, list[Held]]:
-        """Plan the drop. Also return the current version, and other people's versions."""
+        """Plan to delete the user's old versions. Also return the current version and others' versions."""
         item, view = find_item(db, ref).record.item_id, self._publisher.people
         found, state = versions(db, item), state_of(db, item)
         others = [one for one in found if one.record.author != view.me]

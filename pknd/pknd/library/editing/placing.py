@@ -11,7 +11,10 @@ from pknd.storage.store.records.states import current_version
 
 
 def place_draft(db: sqlite3.Connection, state: ItemState, placement: Placement) -> RecordDraft:
-    """Draft a record that is dated after the setting that it changes, and expires with its item."""
+    """Draft a `place` record that moves or trashes an item.
+
+    The record is dated after the folder or trash setting that it overrides, and expires with the item.
+    """
     head = current_version(db, state.item)
     return RecordDraft(
         KIND,

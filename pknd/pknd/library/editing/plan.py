@@ -1,4 +1,4 @@
-"""The plan of an edit: the versions that it starts from, merged with what arrived while the user wrote."""
+"""Planning of an edit: finding its base versions, and merging in changes that arrived in the meantime."""
 
 from __future__ import annotations
 
@@ -28,18 +28,18 @@ from pknd.storage.store.records.lookup import Held
 
 @value_class
 class SharedEdit:
-    """An edit that was typed in a shared draft: the versions whose changes it has, and its fields."""
+    """Details of an edit typed in a shared draft: the versions it includes, and its co-writers."""
 
     bases: tuple[Cid, ...]
     writers: tuple[AuthorId, ...]
     draft: bytes
     is_by_others: bool
-    """Others could type in it. Their batches may name any author."""
+    """Whether other people could type in the draft. The author names on their changes are not verified."""
 
 
 @value_class
 class EditPlan:
-    """The newest version that an edit starts from, with the fields and text of all that it starts from."""
+    """Input for writing an edit. `held` is its newest base version; `item` and `text` merge all its bases."""
 
     held: Held
     item: Item
@@ -117,7 +117,7 @@ def _check(
 
 
 def _said(held: Held) -> Item:
-    """Leave out the fields that a version only repeats."""
+    """Return a version's body without bookkeeping fields, such as the owner, to compare content."""
     return replace(body_of(held.record), owner=None, formerly=None, placed=None, writers=(), draft=None)
 
 
@@ -129,7 +129,10 @@ def _rebased(
     state: ItemState,
     me: AuthorId,
 ) -> tuple[EditRequest, ItemText]:
-    """Merge an edit with the changes since its base. On a conflict it stays apart, and readers see both."""
+    """Rebase an edit of the text `then` onto the current text. Return the request and its new base.
+
+    On a conflict, return both unchanged. The edit becomes a concurrent version, and readers see both.
+    """
     if then.ids == state.wording.merged or request.path is not None:
         return request, then
     if (now := read_wording(db, files, state.wording)) is None:

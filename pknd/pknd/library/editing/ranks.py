@@ -1,4 +1,4 @@
-"""Choice of ranks that put items and folders into an order, with as few records as possible."""
+"""Choice of ranks, the sort keys of items and folders. A reordering changes as few of them as possible."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import RANK_BYTES
 
 Key: TypeAlias = Cid | str
-"""An item, or the path of a folder."""
+"""An item's id, or a folder's path."""
 _DIGITS = digits + ascii_lowercase
 _BASE = len(_DIGITS)
 
@@ -21,9 +21,10 @@ def new_ranks(
     moved: Container[Key],
     may_rank: Callable[[Key], bool],
 ) -> dict[Key, str] | None:
-    """Rank the `moved` ones for their places in `order`. Return None if fixed neighbours leave no room.
+    """Compute the ranks (sort keys) that put the `moved` keys at their positions in `order`.
 
-    The unranked ones before them need ranks too, or they would come last.
+    Unranked keys before them get ranks too, or they would sort last. `may_rank` tells which keys may change.
+    Return None if neighbours that may not change leave no room.
     """
     now = {key: None if key in moved else ranks.get(key) for key in order}
     last = max((at for at, key in enumerate(order) if key in moved), default=-1)
@@ -49,7 +50,10 @@ def new_ranks(
 
 
 def ranks_between(low: str | None, high: str | None, count: int) -> list[str]:
-    """Spread short ranks evenly between two others, read as fractions. Empty if there is no room."""
+    """Return `count` short sort keys, evenly spaced between `low` and `high`, or [] if they do not fit.
+
+    Keys are read as base-36 fractions.
+    """
     for width in range(1, RANK_BYTES + 1):
         first = _number(low or "", width)
         end = _BASE**width if high is None else _number(high, width) + (len(high) > width)

@@ -1,4 +1,4 @@
-"""Versions that change nothing for readers: they only replace several versions by one."""
+"""Drafts that replace several concurrent versions with one, without changing the text that readers see."""
 
 from __future__ import annotations
 
@@ -22,12 +22,15 @@ from pknd.storage.store.contents.files import BlockFiles
 def restated(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, me: AuthorId, discarded: Collection[Cid] = ()
 ) -> Draft | None:
-    """Draft an item's current text as a version. None if it is no text, or would not read the same."""
+    """Draft a version with the item's current merged text. It also replaces the versions in `discarded`.
+
+    Return None if the item is not a text, or if publishing would alter the text.
+    """
     now = read_wording(db, files, state.wording)
     if now is None or now.ids != state.wording.merged:
         return None
     record, text = now.versions[0].record, now.own_text(db, files, me)
-    # Between marks, code can look like a hidden comment, which publishing would take out.
+    # Between conflict markers, code can look like a hidden comment, which publishing would remove.
     if without_comments(text, now.media_type) != now.text:
         return None
     item, data = body_of(record), text.encode("utf-8", "replace")

@@ -119,7 +119,7 @@ class Editing:
         )
 
     async def discard(self, ref: str, others: Sequence[str]) -> Published:
-        """Replace versions that stand beside an item's text, and take nothing from them."""
+        """Discard the unmerged concurrent versions `others`, by replacing them with the current text."""
         store, view = self._env.store, self._people.view
 
         def plan(db: sqlite3.Connection) -> Draft | tuple[Held, EditRequest]:

@@ -111,7 +111,7 @@ async def suggest(
 
 
 def _deciders(state: ItemState, view: PeopleView) -> str:
-    """Name the people for whom a suggestion waits."""
+    """Name the people who can accept or decline a suggestion on an item, for a message to the user."""
     if state.circle is None:
         return "its author" if state.begun_by is None else view.name(state.begun_by)[0]
     is_present = state.owner in view.readers(state.circle) - circle_readers(view.circles.get(state.circle))

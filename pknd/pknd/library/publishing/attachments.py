@@ -78,7 +78,10 @@ def attachments_of(
 
 
 def orphaned_attachments(db: sqlite3.Connection, dropped: Collection[Record]) -> list[ItemState]:
-    """Find the attachments that only these versions show. Old versions and those in the trash count too."""
+    """Find the attachments that only the `dropped` versions link to.
+
+    A link from any other version keeps an attachment, even from an old or trashed one.
+    """
     ids = {one.id for one in dropped}
     shown = {cid: one for one in dropped for cid in linked_ids(db, one) if cid != one.item_id}
     linking = f"SELECT id FROM record NOT INDEXED WHERE {LINKING} AND shown AND item <> ?1"  # noqa: S608
@@ -93,7 +96,7 @@ def orphaned_attachments(db: sqlite3.Connection, dropped: Collection[Record]) ->
 
 
 def is_only_attached(db: sqlite3.Connection, state: ItemState) -> bool:
-    """Tell whether a file may be deleted unasked, because it was published only for a note."""
+    """Tell whether a file was published only as an attachment, and so may be deleted without asking."""
     return state.is_attached and not is_standalone(db, state.item)
 
 
@@ -150,7 +153,7 @@ def _came_with(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool
     # Earlier programs wrote no such field.
     if imported_together(db, file, note):
         return True
-    # In a followed folder a pasted picture comes to rest before its note does.
+    # In a followed folder, a pasted picture stops changing, and is imported, before its note.
     is_picture = item.payload is not None and item.payload.type.startswith("image/")
     return is_picture and any(
         all(any(one.path.is_relative_to(folder.path) for one in sources_of(db, cid)) for cid in (file, note))

@@ -1,4 +1,4 @@
-"""The time of an item's next record, and the fields that a version repeats (SPEC, Pages)."""
+"""Timestamp of an item's next record, and the fields that each version carries forward (SPEC, Pages)."""
 
 from __future__ import annotations
 
@@ -16,18 +16,21 @@ from pknd.storage.store.records.lookup import time_of
 
 
 def time_after(now: int, earlier: Iterable[int]) -> int:
-    """Date a record after others. Readers would hide it if it followed one that is far ahead."""
+    """Choose a timestamp that is at least `now` and later than the `earlier` ones.
+
+    Skip times far in the future, because readers would hide a record dated after them.
+    """
     return max([now, *(time + 1 for time in earlier if time < now + MOST_AHEAD_MS)])
 
 
 def version_time(db: sqlite3.Connection, state: ItemState, replaces: Collection[Cid], now: int) -> int:
-    """Date a version after the heads that stay beside it, and after the setting of its folder."""
+    """Choose a new version's timestamp, later than the item's concurrent versions and its last move."""
     others = (time_of(db, cid) or 0 for cid in state.heads if cid not in replaces)
     return time_after(now, [*others, state.position.time])
 
 
 def with_lasting(body: Item, state: ItemState, time: int) -> Item:
-    """Repeat the item's facts in a later version, for readers who lack the earlier ones."""
+    """Copy the item's folder, owner, former names and such into a new version, for peers without old ones."""
     position, own_names = state.position, names_of(body)
     path = body.path or position.path
     rank = body.rank or (position.rank if path == position.path else None)

@@ -79,42 +79,42 @@ class Draft:
     replaces: tuple[Cid, ...] = ()
     links: tuple[Cid, ...] = ()
     source: SourceFile | None = None
-    """The file that it is published from."""
+    """The source file on disk that the draft was read from."""
     moved_from: Path | None = None
-    """The previous path of that file, if it has moved."""
+    """The previous path of the source file, if it has moved."""
     traces: bool = False  # keep the camera metadata of a picture or video
     same_as: Record | None = None
-    """The version whose binary content it reuses."""
+    """An existing version whose binary content the draft reuses."""
     derived_from: Cid | None = None
-    """The version that it is an excerpt of."""
+    """The version that the draft is an excerpt of."""
     expires: int | None = None
-    """When it expires and is deleted on all machines, in ms since 1970."""
+    """When the item expires and is deleted on all machines, in ms since 1970."""
     web_page_text: str = ""
     """The freshly fetched text of a bookmark's web page."""
     targets: Targets | None = None
     """The targets of the text's links, if an import has already resolved them. They are added to `links`."""
     handle: bytes | None = None
-    """A temporary id, by which texts signed before this item link to it."""
+    """A temporary id, so that texts signed before this item can already link to it."""
     written_at: Path | None = None
     """The file that relative links start from, if that is not the item's source file."""
     is_attached: bool = False
     """Whether it is a new item, published only because a note embeds it."""
     path: str | None = None
-    """Its folder. This and the next three fields keep the item's present values unless they are set."""
+    """The item's folder. If `path`, `rank`, `was` or `editors` is unset, the item keeps its current value."""
     rank: str | None = None
     was: tuple[Cid, ...] = ()  # the item's ids before its audience changes
     editors: str | None = None
     is_by_others: bool = False
-    """Whether other people wrote some of it. Its new links then must not resolve to the user's files."""
+    """Whether others wrote part of the text. If so, new links must not resolve to the user's local files."""
     is_notice: bool = False
     """Whether it is the "This has moved" version that ends an old item after an audience change."""
     is_join: bool = False
-    """Whether it only writes down the merge of the versions that it replaces."""
+    """Whether the draft only stores the automatic merge of the versions that it replaces."""
     source_hash: bytes | None = None
-    """The field `source`, by which a colleague's import of the same file finds the item."""
+    """The record's `source` field, which lets a colleague's import of the same file find this item."""
     writers: tuple[AuthorId, ...] = ()
     shared_draft: bytes | None = None
-    """The field `draft`. It and `writers` are set for a text that was typed in a shared draft."""
+    """The record's `draft` field. Like `writers`, it is set only for a text typed in a shared draft."""
 
     def parted(self) -> tuple[Captured, Sequence[Insertion]]:
         """Split the content into the part for readers and the private comments in it, such as `<!-- -->`."""
@@ -140,7 +140,7 @@ class Made:
 
 @value_class
 class RecordDraft:
-    """Record without content that is not signed yet, such as a drop. It is dated after the time `after`."""
+    """Unsigned record without content, such as a `drop` (erasure). It will be dated later than `after`."""
 
     kind: str
     audience: str | None
@@ -258,7 +258,7 @@ class Publisher:
         return Made(record, wire, plan, draft, analysed.sketch, hidden)
 
     async def sign(self, drafts: Sequence[RecordDraft]) -> list[Arrival]:
-        """Sign records for `write`, which can store them in one transaction with versions."""
+        """Sign records without storing them. `write` can then store them in one transaction with versions."""
         epochs = {
             name: await self.epoch(name) for name in {one.audience or PUBLIC for one in drafts} - {PUBLIC}
         }
@@ -298,7 +298,7 @@ class Publisher:
             if len(block) > IN_ROW_BYTES
         ]
         for cid, block in large:
-            # Synced in a thread of their own: the writer's is for everybody.
+            # Write and sync large blocks in a separate thread, so as not to block the shared writer.
             await asyncio.to_thread(files.write, cid, block)
         for one in made:
             if one.plan is not None and one.plan.is_copied and one.plan.reference is not None:
@@ -358,7 +358,7 @@ class Publisher:
         extra: dict[str, Value] | None = None,
     ) -> tuple[Record, Outcome]:
         """Publish a record that has no file content, such as a profile or a comment."""
-        # What was written into a circle can be taken back by somebody who has left it.
+        # A former member of a circle may still retract what they wrote there.
         has_left = kind == "retraction"
         epoch = (
             None if audience in (None, PUBLIC) else await self.epoch(audience or TRUSTED, has_left=has_left)
@@ -420,9 +420,9 @@ class Publisher:
         return TeamWriter(db, self._env, audience).key()
 
     def _completed(self, body: Item, draft: Draft) -> tuple[Item, int, str | None]:
-        """Add the fields that depend on the store, in at most one read.
+        """Fill in the body's fields that depend on stored data, such as link targets, in at most one read.
 
-        Also return the version's time, and its text if a link in it may need another spelling.
+        Also return the version's timestamp, and a new text if a link in it may have to be rewritten.
         """
         hrefs, item, now = hrefs_of(draft.captured), draft.item, self._env.now()
         body = replace(
@@ -465,7 +465,7 @@ class Publisher:
         return read(lambda db: linked(db, first))[0] if hrefs else first, now, None
 
     def _opened(self, body: Item, draft: Draft, kind_before: str) -> Item:
-        """Let this device take friends' edits to an item that becomes a page for them."""
+        """Make this device the one that accepts friends' edits, when an item becomes a page for `trusted`."""
         opens = (draft.captured.kind, draft.audience) == (
             ItemKind.PAGE,
             TRUSTED,
@@ -594,7 +594,7 @@ def _source(made: Made) -> Source | None:
 
 
 def _kept(captured: Captured) -> Captured:
-    """Have a large file copied, if it will not stay where it lies."""
+    """Mark a browser upload for copying into the store, because its temporary file will be deleted."""
     return replace(captured, is_copied=True) if captured.path and is_uploaded(captured.path) else captured
 
 

@@ -20,7 +20,7 @@ _UPLOAD = re.compile(rf"[/\\]{UPLOAD_PREFIX}[0-9a-f]{{{2 * UPLOAD_ID_BYTES}}}[/\
 
 
 def is_uploaded(path: Path) -> bool:
-    """Tell whether a file is the temporary copy of one that a browser has sent."""
+    """Tell whether a path is the temporary file of a browser upload."""
     return _UPLOAD.search(str(path)) is not None
 
 

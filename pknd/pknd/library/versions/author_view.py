@@ -31,7 +31,7 @@ def with_hidden(
     in_text: bool,
     slot_of: Callable[[Hashable], Slot[tuple[str, tuple[str, ...]]]],
 ) -> ItemDetail:
-    """Add the comments that the user hid in an item's text to its details. `slot_of` keeps the scan."""
+    """Add the user's private `<!-- -->` comments to an item's details. `slot_of` caches the text scan."""
     if detail.text is None:
         return detail
     whole = (

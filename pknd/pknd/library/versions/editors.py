@@ -17,7 +17,7 @@ from pknd.storage.store.records.removed_devices import removed_devices
 
 
 def is_own(state: ItemState, me: AuthorId) -> bool:
-    """Tell whether the user began an item. The oldest held version of a page proves nothing."""
+    """Tell whether the user created an item. For a page, writing the oldest stored version is no proof."""
     return state.begun_by == me and (state.owner is not None or state.kind != PAGE)
 
 
@@ -28,7 +28,10 @@ def is_admin(state: ItemState, view: PeopleView) -> bool:
 
 
 def governs(state: ItemState, view: PeopleView) -> bool:
-    """Tell whether the user may change an item of any kind, and decides on its suggestions."""
+    """Tell whether the user controls an item, as its owner with write access or as an admin of its circle.
+
+    Such a user may edit the item whatever its kind, and accept or decline its suggestions.
+    """
     return (is_own(state, view.me) and not only_reads(view, state.circle)) or is_admin(state, view)
 
 

@@ -57,7 +57,7 @@ def version_of(held: Held, number: int, state: ItemState, view: PeopleView) -> V
         replaces=tuple(map(cid_text, record.replaces)),
         head=record.id in state.heads,
         own=record.author == view.me,
-        # The id of an item's first version is the item's, and means the newest.
+        # The first version's id is also the item's id, which as a reference means the newest version.
         ref=cid if state.heads == (record.id,) or record.item is not None else cid + FIRST_VERSION,
         number=number,
         hidden=None if held.shown else _why_hidden(record, view),

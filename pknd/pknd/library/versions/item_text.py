@@ -39,7 +39,7 @@ class ItemText:
 
     @property
     def conflicts(self) -> int:
-        """The number of places with two wordings."""
+        """The number of merge conflicts in the text."""
         return count_conflicts(self.text)
 
     def own_text(self, db: sqlite3.Connection, files: BlockFiles, me: AuthorId) -> str:
@@ -50,7 +50,7 @@ class ItemText:
 
 
 def read_wording(db: sqlite3.Connection, files: BlockFiles, wording: Wording) -> ItemText | None:
-    """Read and merge the texts of a wording. None if it is no text, too long, or missing."""
+    """Read and merge the versions that `wording` lists. None if one is not a text, too long, or missing."""
     held = {
         cid: one for cid in versions_in(wording.plan) if (one := get(db, cid)) and merged_type(one.record)
     }
@@ -70,21 +70,21 @@ def current_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> ItemTe
 
 
 def merged_text(db: sqlite3.Connection, files: BlockFiles, held: Held) -> ItemText | None:
-    """Read the text that readers of a current version get, if that is not the version's own."""
+    """Read the item's merged text. None if `held` is not a current version, or is the text's only source."""
     state = state_of(db, held.record.item_id)
     is_other = state.is_current(held.record.id) and state.wording.merged != (held.record.id,)
     return read_wording(db, files, state.wording) if is_other else None
 
 
 def text_of(db: sqlite3.Connection, files: BlockFiles, wanted: Sequence[Held]) -> ItemText | None:
-    """Merge these versions of an item. None unless all of them can be merged."""
+    """Merge the texts of the `wanted` versions of an item. Return None unless all of them can be merged."""
     wording = wording_for(db, wanted)
     text = read_wording(db, files, wording)
     return text if text is not None and not wording.beside and text.ids == wording.merged else None
 
 
 def wording_for(db: sqlite3.Connection, wanted: Sequence[Held]) -> Wording:
-    """Plan the merge of some versions. Only those that are not the current ones need the history."""
+    """Plan how to merge the `wanted` versions. Read the history only if they differ from the current ones."""
     if len(ids := {one.record.id for one in wanted}) < 2:
         return wording_of(wanted[0].record) if wanted else Wording()
     item = wanted[0].record.item_id
@@ -96,7 +96,7 @@ def wording_for(db: sqlite3.Connection, wanted: Sequence[Held]) -> Wording:
 
 
 def _history(db: sqlite3.Connection, item: Cid, versions: Collection[Cid]) -> History:
-    """Offer an item's history for a merge of some versions. Only an item with drops is read whole."""
+    """Load the history needed to merge `versions`. Read all of it only if the item has erased records."""
     if not has_drops(db, item):
         recent = recent_history(db, item)
         for cid in versions:

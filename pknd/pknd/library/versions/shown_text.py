@@ -1,4 +1,4 @@
-"""The text that a reader gets, with missing texts fetched from peers."""
+"""Loading of an item's merged text for display, with missing versions fetched from peers."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ from pknd.storage.store.store import Store
 async def fetch_shown(
     store: Store, contents: ContentReader, ref: str, timeout_s: float
 ) -> tuple[Held, ItemText | None]:
-    """Find the version that a reference shows, and the item's text if it is not that version's own."""
+    """Find the version to show for `ref`. Also return the merged text, if several versions make it up."""
 
     def find(db: sqlite3.Connection) -> tuple[Held, bool]:
         held = find_item(db, ref)
@@ -86,7 +86,7 @@ async def _fetch(
 
     while clock() < deadline and (held := await store.read(missing)) is not None:
         tried.add(held.record.id)
-        # Without room for the text the versions stay apart, and the reader is told of them.
+        # If there is no room to store the text, the versions stay unmerged, and the reader is told so.
         with contextlib.suppress(DomainError):
             await bring(held, max(deadline - clock(), 0.0))
 

@@ -26,7 +26,7 @@ def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> lis
     """Find the versions of an item that have these ids, newest first.
 
     Raises:
-        DomainError: one of them is not stored, or the item has got other readers since.
+        DomainError: a version is not stored, or the item's audience has changed since it was written.
     """
     found = []
     for text in set(ids):
@@ -52,12 +52,15 @@ def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> lis
 
 
 def kind_after(state: ItemState, edited: Record) -> ItemKind:
-    """Decide the kind of an item's next version. An old version does not make or unmake a page."""
+    """Decide the next version's kind. Editing an old version never changes whether the item is a page."""
     return ItemKind(state.kind if state.kind and PAGE in (state.kind, edited.kind) else edited.kind)
 
 
 def replaced_with(db: sqlite3.Connection, bases: Iterable[Cid]) -> tuple[Cid, ...]:
-    """List the versions that an edit replaces, without reading the history. Each base names those needed."""
+    """List the versions that an edit of `bases` replaces.
+
+    The history is not read, because each base already lists the ancestors that are needed.
+    """
     held = held_versions(db, list(bases))
     older = held_versions(db, {cid for one in held for cid in one.record.replaces})
     own = [one for one in (*held, *older) if one.record.item_id == held[0].record.item_id]

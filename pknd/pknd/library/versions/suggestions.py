@@ -24,7 +24,7 @@ OPEN = "open"
 MARKED = f"kind = 'comment' AND {REMARKS} AND instr(block, CAST('dmark' AS BLOB))"
 """SQL for comments that may carry a decision or a verdict. The bytes are the CBOR of the key `mark`."""
 _DIFF_CHARS = 512 * 1024
-"""Limit on the diffs read of one person's suggestions. A patch can unpack to 500 times its size."""
+"""Limit on the total diff size read per author of suggestions. A patch can unpack to 500 times its size."""
 
 
 @value_class

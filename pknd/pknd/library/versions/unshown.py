@@ -1,4 +1,4 @@
-"""Sentences about the parts of an item that its text does not show, for exports, feeds and embeds."""
+"""Notices that an item's text lacks unmerged or not yet received changes, for exports, feeds and embeds."""
 
 from __future__ import annotations
 
@@ -12,7 +12,10 @@ def unshown_in(item: ItemDetail) -> str:
 
 
 def unshown(beside: int, *, is_awaited: bool) -> str:
-    """Name no people, since the readers of a site or feed must not learn the user's names for them."""
+    """Build the notice that a text lacks `beside` unmerged versions, or a change not yet received.
+
+    It names no authors, because the readers of a site or feed must not learn the user's petnames.
+    """
     versions = "Another version was" if beside == 1 else f"{beside} other versions were"
     apart = f"{versions} written at the same time, and could not be merged." if beside else ""
     return f"{apart} {AWAITED if is_awaited else ''}".strip()
