@@ -11,8 +11,8 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.fields.lines import FENCES
 from pknd.formats.capture.omissions import OmissionKind
 
-# Text beyond this is stored whole but not read for the sketch: a sketch holds 1,024 stems at most, and a
-# text of 4 MiB has long since shown them.
+# Text beyond this is stored whole but not read for the sketch: a sketch holds 1,024 stems at most, and the
+# first 4 MiB are enough to fill it.
 ANALYSED_TEXT_BYTES = 4 * 1024 * 1024
 # Own files above this stay where they lie and are referenced (DESIGN: own files are not held twice).
 REFERENCE_ABOVE_BYTES = 1024 * 1024
@@ -57,15 +57,15 @@ class Captured:
     warnings: tuple[str, ...] = field(default=())
     circle: str | None = None  # A circle or person named as audience. It is private until they are found.
     missing_text: str | None = None
-    """Explanation for the user of why a document gave no text, or only a part."""
+    """Message that tells the user why a document's text could not be extracted, or only in part."""
     hidden_links: tuple[str, ...] = ()
     """Hrefs that occur only in hidden comments. `text` and `data` still contain those comments."""
     omissions: tuple[tuple[OmissionKind, str], ...] = ()
-    """For an import's account: each kind with the name of its case, or "" for that of the file."""
+    """Losses for the import's final report, as (kind, name of the lost thing). "" means the file's name."""
 
 
 def first_line(text: str, *, strip: str = "") -> str:
-    """Return the first line of a text that has real content."""
+    """Return a text's first line that is not blank or a front matter delimiter, trimmed of `strip`."""
     lines = (line.strip().strip(strip + " ") for line in text.splitlines())
     # Blank lines and the `---` around front matter are no content.
     return next((line for line in lines if line and line not in FENCES), "")

@@ -1,4 +1,4 @@
-"""Count of what an import leaves out or cannot convert, for its closing account."""
+"""Counts of the content that an import skips or cannot convert, for the import's final report."""
 
 from __future__ import annotations
 
@@ -9,18 +9,18 @@ from pkn_protocol.control.work import Omission
 from pkn_protocol.values import value_class
 
 _MOST_NAMES = 1000
-"""Limit on the names of one kind in a reply. The others are only counted."""
+"""Maximum number of names that the report lists for one kind of omission. The rest are only counted."""
 _NAME_CHARS = 200
 
 
 @value_class
 class OmissionKind:
-    """Wording of one kind, as in "3 restricted pages: kept private; share each with `pkn edit`"."""
+    """Wording of one kind of omission in the import's report, as in "3 restricted pages: kept private"."""
 
     one: str  # "restricted page"
     many: str  # "restricted pages"
     outcome: str  # What became of them, and why.
-    cure: str = ""  # What the user can do about it.
+    cure: str = ""  # Advice for the user, such as "share each with `pkn edit`".
 
 
 @dataclass(slots=True)
@@ -28,7 +28,7 @@ class Omissions:
     _found: dict[OmissionKind, Counter[str]] = field(default_factory=dict)
 
     def add(self, kind: OmissionKind, name: str = "", count: int = 1) -> None:
-        """Count cases of a kind. `name` tells the user which: a title, a file or a macro."""
+        """Record `count` omissions of one kind. `name` is the affected title, file or macro."""
         if count:
             self._found.setdefault(kind, Counter())[name[:_NAME_CHARS]] += count
 
@@ -37,7 +37,7 @@ class Omissions:
             self._found.setdefault(kind, Counter()).update(names)
 
     def listed(self) -> tuple[Omission, ...]:
-        """List the kinds for a reply, each with its most frequent names first."""
+        """Build the import's report: one entry per kind of omission, with the most frequent names first."""
         return tuple(
             Omission(
                 names.total(),

@@ -52,14 +52,14 @@ from pknd.formats.capture.files.regular_files import open_regular
 
 _TEXT_BYTES = 16 * 1024 * 1024
 XML_PROLOG = r"\s*+(?>(?><\?[^>]*+>|<!--.*?-->|<!DOCTYPE[^>\[]*+(?:\[.*?\]\s*)?>)\s*+)*+"
-"""All that may stand before the root element."""
+"""Regex for the text before an XML root element: declarations, comments and a DOCTYPE."""
 _SEARCHED_BYTES = 1024 * 1024
 _CUT_ZIP = re.compile(
     rb"PK\x03\x04.{26}[^\0-\x1f]{0,300}?(?:entities\.xml|exportDescriptor\.properties|attachments/\d+/"
     rb"|_\d+\.html|styles/site\.css|images/icons/|\.obsidian/|\.textbundle/|Takeout/|Export-[0-9a-f]{8}|\.md)",
     re.DOTALL,
 )
-"""An entry that tells an export, in a zip that has lost its list of entries."""
+"""Regex that finds a file name typical of an export in the raw bytes of a truncated zip."""
 _MOST_WRAPPERS = 3
 
 
@@ -94,7 +94,7 @@ READABLE = {
     layouts.KEEP: KEEP,
     layouts.SIMPLENOTE: SIMPLENOTE,
 }
-"""The formats that are also read from a folder, by the program of their layout."""
+"""Export formats that pkn can also import from an unpacked folder, keyed by `Layout.program`."""
 
 
 def _refuse(path: Path, out: Unfolding) -> Generator[int, None, None]:
@@ -110,7 +110,7 @@ def _html(name: str, place: str) -> Format:
 
 
 _BROWSER = _html("Browser bookmarks", "browser")
-# The first expression that the beginning of a text matches tells the program.
+# The first regex that matches the beginning of a text identifies the program.
 _TEXTS = (
     (re.compile(XML_PROLOG + r"<hibernate-generic[\s>]", re.DOTALL), CONFLUENCE_XML),
     (re.compile(XML_PROLOG + r"<mediawiki[\s>]", re.DOTALL), MEDIAWIKI),
@@ -229,7 +229,7 @@ def _in_zip(path: Path) -> Format | None:
 
 
 def layouts_in(archive: ZipFile) -> Iterator[layouts.Layout]:
-    """Find the exports in a zip, the outermost first."""
+    """Yield the file layout of each known program's export found in a zip, the outermost folder first."""
     files = {one.filename: one for one in visible_files(archive)}
     folders = defaultdict[str, set[str]](set)
     for name in files:

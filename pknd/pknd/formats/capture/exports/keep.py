@@ -26,10 +26,10 @@ GZIP_MARK = b"\x1f\x8b"
 _READ_BYTES = 1024 * 1024
 _MOST_ENTRIES = 200_000
 _SEARCHED_BYTES = 256 * 1024 * 1024
-"""How far to search an archive for a note. One of photos may have 50 GB."""
+"""Maximum bytes of a Takeout archive searched for a Keep note. An archive of photos may be 50 GB."""
 _MOST_RATIO = 300
 _FILES_TRIED = 3
-"""JSON files examined in each folder. Google Photos has one for every picture."""
+"""Maximum number of JSON files examined per folder, since Google Photos has one for every picture."""
 
 
 class _Unpacked(gzip.GzipFile):

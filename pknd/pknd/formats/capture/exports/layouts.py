@@ -1,6 +1,6 @@
 """Detection of exports that consist of several files, in a folder or in a zip.
 
-Only the export's own entries count. So other files in the folder that it was unpacked into stay ordinary.
+Only files that match a program's layout belong to its export. Other files in that folder are ordinary files.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ MATTERMOST_LINE = (
 WHATSAPP_LINE = r"\W{0,3}\d{1,4}[./-]\d\d?[./-]\d{1,4},? \d\d?[:.]\d\d"
 TELEGRAM_CHAT = r'"type"\s*:\s*"(?:personal_chat|saved_messages|private_(?:group|supergroup|channel))"'
 _TRIED = 3
-"""Files read from each end of a folder's list. Google Photos has a JSON file for every picture."""
+"""Number of files sampled at each end of a folder listing. Google Photos has a JSON file per picture."""
 _MEDIA = r".*\.(?:png|jpe?g|gif|webp|heic|3gp|m4a|aac|amr|opus|mp[34])"
 _DAY = r"\d{4}-\d\d-\d\d\.json"
 _CHATS = "direct messages and private channels"
@@ -27,10 +27,10 @@ _CHATS = "direct messages and private channels"
 
 @value_class
 class Layout:
-    """The files of one program's export. Names and contents are regular expressions."""
+    """Regular expressions for the file names and file contents that identify one program's export."""
 
     program: str
-    marker: str  # The name of a file that tells the program.
+    marker: str  # The name of a file that identifies the program.
     content: str  # Found in the beginning of that file.
     members: str  # The names of the files and folders beside it that belong to the export.
     inner: str = ""  # A folder also belongs to it if "folder/entry" matches for one of its entries.
@@ -149,9 +149,9 @@ _ANY_MARKER = re.compile("|".join(one.marker for one in _LAYOUTS))
 def exports_among(
     entries_of: Callable[[str], Collection[str]], head_of: Callable[[str], str]
 ) -> Iterator[tuple[Layout, frozenset[str]]]:
-    """Yield the exports in a folder, each with the names of its entries.
+    """Detect the exports in a folder. Yield each export's layout and the names of its files and subfolders.
 
-    `entries_of` lists a subfolder, and the folder itself for "". `head_of` reads the beginning of a file.
+    `entries_of(name)` lists a subfolder, or the folder itself for "". `head_of(name)` reads a file's start.
     """
     names = entries_of("")
     if "source" in names and '"activeNotes"' in head_of("source/notes.json"):

@@ -1,4 +1,4 @@
-"""Import of MediaWiki's XML dumps: the newest revision of each page, as a file in its own markup."""
+"""Import of MediaWiki's XML dumps: the newest revision of each page becomes a wikitext file."""
 
 from __future__ import annotations
 

@@ -13,7 +13,7 @@ from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.syntax.encodings import decode_html
 
 MOST_BYTES = 256 * 1024 * 1024
-"""Limit on a bookmark file: some 500,000 bookmarks with their icons."""
+"""Maximum size of a bookmark file, enough for about 500,000 bookmarks with their icons."""
 _TAG = re.compile(
     r"<(/?)(a|h1|h3|dl|dt|dd|li|ul)(?=[\s/>])"
     r"((?>[^>\"']++|\"[^\"]{0,500000}+\"|'[^'>]{0,4000}+'|[\"'])*+)>",

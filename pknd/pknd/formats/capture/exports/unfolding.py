@@ -25,9 +25,9 @@ from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.omissions import OmissionKind, Omissions
 
 MOST_ENTRIES = 1_000_000
-"""Limit on the files of one export."""
+"""Maximum number of files in one export."""
 _NAME_BYTES = 180
-"""Limit on a file name. File systems allow 255 bytes, and a number and a suffix may be added."""
+"""Maximum length of a file name. It leaves room for a number and a suffix within the usual 255 bytes."""
 _ROOM_STEP = 64 * 1024 * 1024
 """Bytes written between two checks of the free disk space."""
 _NOT_IN_NAMES = re.compile(r"[\x00-\x1f\x7f/\\]+")
@@ -77,7 +77,7 @@ class Unfolding:
     unread: set[str] = field(default_factory=set)  # Data files that may contain private notes.
     omissions: Omissions = field(default_factory=Omissions)
     outline: list[tuple[int, str, str]] = field(default_factory=list)
-    """The pages in the order of the program's navigation: depth, title and path."""
+    """Page tree of the exporting program, as (depth, title, path) in the order of its navigation."""
     private: dict[str, str] = field(default_factory=dict)  # Paths that stay private, each with the reason.
     family: str | None = None  # Set if another archive of this name may have the same keys.
     former_addresses: Sequence[str] = ()  # As in ImportRequest.
@@ -103,7 +103,7 @@ class Unfolding:
     def write_note(self, path: str, key: str, note: Note) -> None:
         """Write a note as Markdown with front matter. `key` identifies it in later exports."""
         if note.held_back is None and note.body.lstrip().startswith(("---", "+++")):
-            # The note's own front matter becomes text behind ours, but its word on readers counts.
+            # The note's own front matter becomes body text, but an audience limit in it still applies.
             stated = readers_of(read_front_matter(note.body.lstrip()).entries).audience
             if stated not in (None, "public"):
                 note.held_back = ("private", "true")

@@ -1,4 +1,4 @@
-"""Exports that lie unpacked in a folder. Readers get them in the form of a zip."""
+"""Detection of exports that are already unpacked in a folder, and a `ZipFile` interface to read them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ _MOST_WRAPPERS = 3
 
 @value_class
 class Unpacked:
-    """Export in `folder`, of which it has the entries `members`."""
+    """Export found unpacked in `folder`. `members` names the files and subfolders that belong to it."""
 
     layout: Layout
     folder: Path
@@ -39,14 +39,14 @@ def read_head(path: Path) -> bytes:
 
 
 def unpacked_in(folder: Path) -> list[Unpacked]:
-    """Find the exports that lie directly in a folder. Blocking."""
+    """Find the unpacked exports whose files are at the top level of a folder. Blocking."""
     listed = cache(lambda name: _listed(folder / name))
 
     @cache
     def head_of(name: str) -> str:
         parent, _, last = name.rpartition("/")
         entry = listed(parent).get(last)
-        # A look at a placeholder would download it.
+        # Reading a cloud placeholder would download the file.
         is_here = entry is not None and system.mark_of(entry) not in ("cloud", "link")
         return head_text(read_head(folder / name)) if is_here else ""
 
@@ -54,7 +54,7 @@ def unpacked_in(folder: Path) -> list[Unpacked]:
 
 
 def unpacked_at(folder: Path) -> Unpacked | None:
-    """Find the export in a folder, or in the only folder within it. Blocking."""
+    """Find an unpacked export in a folder, descending into a subfolder that is its only entry. Blocking."""
     for _ in range(_MOST_WRAPPERS + 1):
         if found := unpacked_in(folder):
             return found[0]
@@ -71,7 +71,7 @@ def has_others(found: Unpacked) -> bool:
 
 
 class ExportFolders:
-    """Folders that were looked at, each with the export that it is a part of."""
+    """Cached lookup of the unpacked export that a path belongs to. Each folder is examined only once."""
 
     def __init__(self) -> None:
         self._folders: dict[str, tuple[Unpacked | None, list[Unpacked]]] = {}
@@ -91,7 +91,7 @@ class ExportFolders:
 
 @contextmanager
 def open_export(path: Path, name: str) -> Iterator[ZipFile]:
-    """Open a zip, the folder of an unpacked export, or a single file with the attachments beside it.
+    """Open an export as a `ZipFile`, whether it is a zip, a folder, or one file plus its attachments folder.
 
     Raises:
         CaptureError: the export is damaged, too large or unsafe to extract.
@@ -108,7 +108,7 @@ def open_export(path: Path, name: str) -> Iterator[ZipFile]:
 
 
 class _Folder(ZipFile):
-    """The regular files below some entries of a folder. Symbolic links are not followed."""
+    """`ZipFile` view of the files and subfolders `members` of a folder. Symbolic links are not followed."""
 
     def __init__(self, folder: Path, members: Iterable[str], name: str) -> None:
         self._folder, self.filelist, self.fp = folder, [], None

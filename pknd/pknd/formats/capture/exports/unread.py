@@ -1,4 +1,4 @@
-"""Privacy for archives and exports that pkn imports without unpacking. They may contain private notes."""
+"""Rules that keep archives and exports private when imported as plain files. They may hold private notes."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ _OTHER_EXPORTS = {
     "ChatGPT": ('"mapping"', '"create_time"'),
     "Telegram": ('"messages"', '"date_unixtime"'),
 }
-"""Exports in JSON that pkn cannot read, with the strings that identify each one's beginning."""
+"""Programs whose JSON exports pkn cannot read, each with strings that all occur near the file's start."""
 _JSON = re.compile(r'\s*(?:\[\s*)?\{\s*"(?!cells"|nbformat|nodes")')
 _OTHER_TEXTS = {
     program: re.compile(start, re.DOTALL)
@@ -79,7 +79,7 @@ _OTHER_TEXTS = {
     }.items()
 }
 _ORDINARY_NOTE = re.compile(rb"(?:\xef\xbb\xbf)?\s*+(?!From )(?:[^<\[{\s][^,;\t\n]*+(?:\n|\Z)|\Z)")
-"""A first line that no export has. Most notes need no closer look."""
+"""Regex for a first line that rules out an export, so that most notes skip the format detection."""
 _RISK = "may hold private notes"
 
 
@@ -95,7 +95,7 @@ def with_archive_private(captured: Captured, path: Path) -> Captured:
 
 
 def is_archive_or_export(path: Path) -> bool:
-    """Tell whether a file would stay private as an archive or an export. Blocking."""
+    """Tell whether a file is an archive or an export, which an import keeps private. Blocking."""
     return _described(path, read_head(path)) is not None
 
 
@@ -108,7 +108,10 @@ def kept_private(captured: Captured, what: str, advice: str = "") -> Captured:
 
 
 def part_of_export(captured: Captured, layout: Layout, *, is_told: bool) -> Captured:
-    """Make a file of an unpacked export private. With `is_told` another of its files has the warning."""
+    """Make a file private, with a warning, because it belongs to an unpacked export.
+
+    `is_told` omits the warning, since another file of the same export already carries it.
+    """
     if captured.audience == PRIVATE and captured.circle is None:
         return captured
     found = kept_private(captured, f"a part of an export of {layout.program}", _cure(layout))
@@ -116,7 +119,7 @@ def part_of_export(captured: Captured, layout: Layout, *, is_told: bool) -> Capt
 
 
 def unpacked_omission(layout: Layout) -> OmissionKind:
-    """Word the files of an unpacked export for the import's account."""
+    """Build the wording with which the import's report says that an unpacked export's files stay private."""
     what = f"of an export of {layout.program}"
     outcome = f"kept private, because it may hold {layout.holds}"
     return OmissionKind(f"file {what}", f"files {what}", outcome, _cure(layout) or "pkn cannot read it")

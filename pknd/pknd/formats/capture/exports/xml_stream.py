@@ -13,16 +13,16 @@ from pknd.formats.capture.syntax.html_markdown import CONTROLS, Element
 _CHUNK_BYTES = 64 * 1024
 _ENTRY_BYTES = 32 * 1024 * 1024
 _ENTRY_TAGS = 1_000_000
-"""Limits on one entry, which is in memory as a whole."""
+"""Maximum size and number of tags of one XML entry, since a whole entry is held in memory."""
 _DECLARATION = re.compile(r"\s*(?:<\?xml[^>]*>)?")
 _ENCODING = re.compile(rb"""\s*<\?xml[^>]*encoding=["'](iso-8859-\d\d?|windows-125\d)["']""", re.IGNORECASE)
 
 
 def xml_entries(file: IO[bytes], name: str, *tags: str) -> Iterator[Element]:
-    """Yield each element with one of these tags, and then forget it.
+    """Stream an XML file, and yield each element whose tag is in `tags`. The element is cleared afterwards.
 
     Raises:
-        CaptureError: the XML is damaged. No part of it counts then, since the rest may say who reads it.
+        CaptureError: the XML is damaged. Discard all results: the unread part may hold access restrictions.
     """
     from lxml import etree
 
@@ -48,7 +48,7 @@ def xml_entries(file: IO[bytes], name: str, *tags: str) -> Iterator[Element]:
 
 
 def _texts(file: IO[bytes]) -> Iterator[str]:
-    """Decode a file, without the control characters that people paste and that XML forbids."""
+    """Decode an XML file in chunks. Replace pasted control characters, which XML forbids, with spaces."""
     data = file.read(_CHUNK_BYTES)
     stated = _ENCODING.match(data)
     encoding = "utf-16" if data[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig"

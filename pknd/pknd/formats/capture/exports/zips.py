@@ -18,7 +18,7 @@ from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.unfolding import MOST_ENTRIES, Unfolding
 
 _LIST_BYTES = 256 * 1024 * 1024
-"""Limit on the central directory, which is read at once. A million entries take less."""
+"""Maximum size of a zip's central directory, which is read whole. A million entries fit within it."""
 _END = b"PK\x05\x06"
 _END_BYTES = 22
 _COMMENT_BYTES = 65_535
@@ -29,7 +29,7 @@ _COPY_BYTES = 1024 * 1024
 _ENCRYPTED, _UTF8 = 0x1, 0x800
 _TEXT_BYTES = 64 * 1024 * 1024
 _MOST_LEVELS = 60
-"""Limit on nested folders. The folder walk itself ends at 64."""
+"""Maximum folder depth in a zip. It is below 64, the depth at which an import stops listing folders."""
 _DAMAGE = (
     zipfile.BadZipFile,
     zlib.error,
@@ -43,7 +43,10 @@ _DOCUMENT_MARKS = frozenset({"[Content_Types].xml", "mimetype"})
 _MAIN_PARTS = frozenset(
     {"word/document.xml", "xl/workbook.xml", "ppt/presentation.xml", "content.xml", "META-INF/container.xml"}
 )
-"""Small programs leave out the marks. One of these counts too, if the suffix agrees."""
+"""Zip entries that identify a document if its suffix is in `_MARKED_SUFFIXES`.
+
+They are needed because some small programs omit the `_DOCUMENT_MARKS` entries.
+"""
 _MARKED_SUFFIXES = (".docx", ".xlsx", ".pptx", ".odt", ".ods", ".odp", ".epub")
 _UNMARKED_SUFFIXES = (
     *(".pages", ".numbers", ".key", ".xmind", ".sketch", ".fig", ".kmz", ".cbz"),

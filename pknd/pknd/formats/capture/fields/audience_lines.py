@@ -10,7 +10,7 @@ from pknd.formats.capture.fields.audience import AUDIENCE
 from pknd.formats.capture.fields.lines import FENCES, bare, fence_end, first_line_at, paragraph_end
 from pknd.formats.capture.fields.parsing import KEY, Field, Value, folded, visible
 
-# `audiance` is a slip of the pen; taken for a field that nobody knows, it would publish the text.
+# Similarity at which a name counts as a typo. Ignoring `audiance` as an unknown field would publish the text.
 _ALIKE = 0.8
 # A fence that an editor has made typographic, that somebody made longer, or that says its language.
 _LIKE_A_FENCE = re.compile(r"(?:[-–—―−]{2,}|—|\+{2,}).*")

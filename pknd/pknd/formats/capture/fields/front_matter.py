@@ -1,7 +1,7 @@
 """Front matter: the block of fields at a text's beginning, in YAML, TOML or JSON.
 
-No text may go to more people than its front matter says. So an unreadable line that may name the audience
-makes the text private. Other fields are used as far as they can be read.
+A text must never reach more readers than its front matter allows. So an invalid line that may set the
+audience makes the text private. Other fields are used as far as they can be parsed.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ KNOWN_FIELDS = ("title", "tags", "lang", AUDIENCE, "kind", "date", "dated", "url
 ID_FIELD, ID_SCHEME, LINKS_FIELD = "id", "pkn:", "links"
 """Fields that `pkn export` writes: the item's id, and links that are not in the text."""
 REMARKS_MARK = "\n\n<!-- What follows was said about this text. It is no part of it. -->\n"
-"""Separator in an exported text, after which the comments on it follow."""
+"""Separator between an item's text and its comments, in a file that `pkn export` writes."""
 # Properties behind front matter begin here at the latest.
 _PROPERTIES_CHARS = 1024
 _ENDS_LATER = re.compile(r"^(?:---|\+\+\+|\.\.\.)[ \t\r]*$", re.MULTILINE)

@@ -71,7 +71,7 @@ def language_named(text: str) -> str | None:
 
 
 def language_note(tag: str | None) -> str | None:
-    """Return a warning if search cannot match different word endings in this language."""
+    """Return a warning if search has no stemming for the language `tag`, and so matches only exact words."""
     if tag is None or primary(tag) in LANGUAGES:
         return None
     return f"words in {tag} are found only as written; other endings are found in {', '.join(LANGUAGES)}"

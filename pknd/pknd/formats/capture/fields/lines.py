@@ -26,7 +26,7 @@ def paragraph_end(lines: Sequence[str], begin: int) -> int:
 
 
 def fence_end(lines: Sequence[str], at: int) -> int | None:
-    """Find the line that closes a block of front matter."""
+    """Return the index of the line that closes the front matter opened by `lines[at]`, or None."""
     opening = bare(lines[at])
     ends = (TOML_FENCE,) if opening == TOML_FENCE else (YAML_FENCE, YAML_END)
     indented = None

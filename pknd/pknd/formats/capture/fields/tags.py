@@ -1,4 +1,4 @@
-"""Normalization of tags, the same for options, front matter and filters."""
+"""Normalization of tags, shared by command options, front matter and filters."""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ NEVER_TAKEN = frozenset(
         *(".directory", ".nomedia", ".stfolder", ".stignore", ".pkn-export.json"),
     }
 )
-"""Names that are skipped without a report: files of version control, file managers and exports."""
+"""Names that an import skips silently: metadata of version control, file managers and `pkn export`."""
 
 _FOLDERS = {
     "node_modules": "installed packages",
@@ -64,7 +64,7 @@ _BUILDS = {
     "_book": ("book.json", "_bookdown.yml", "_quarto.yml"),
     "book": ("book.toml",),
 }
-"""Folders that count as build output only if one of these project files is beside them."""
+"""Names of build output folders, each with the project files of which one must be in the parent folder."""
 _LOGSEQ = {"bak": "old versions", "version-files": "old versions", ".recycle": "trash"}
 
 # CACHEDIR.TAG: the Cache Directory Tagging Specification; Cargo, pytest, restic and others write it.

@@ -1,4 +1,4 @@
-"""Walk of a folder for an import, in sorted order and without following symbolic links."""
+"""Recursive listing of a folder for an import, in sorted order and without following symbolic links."""
 
 from __future__ import annotations
 
@@ -33,9 +33,9 @@ from pknd.formats.capture.secrets.files import (
 if TYPE_CHECKING:
     from pathspec import GitIgnoreSpec
 
-# Nobody writes as much by hand; a larger file is read in part.
+# Limit on an ignore file, more than people write by hand. A larger file is read in part.
 _MOST_BYTES = 256 * 1024
-# Deeper than any garden; a loop of mounts ends here too.
+# Deeper than any real tree of notes. It also ends a loop of mounts.
 MOST_LEVELS = 64
 
 
@@ -59,7 +59,7 @@ class IgnoreRules:
         """Return the ignore rules that apply inside a subfolder."""
         rules, names = self, frozenset(names)  # `names` are the folder's entries.
         if ".git" in names:
-            # A repository inside another one is told nothing by it.
+            # A nested repository does not inherit the outer one's git rules.
             exclude = _read(folder, os.path.join(".git", "info", "exclude"))  # noqa: PTH118
             rules = replace(rules, git=exclude)
         if ".gitignore" in names:
@@ -127,13 +127,13 @@ class FoundFile:
 
 
 class KnownFiles(Protocol):
-    """Record of the files that an earlier walk saw, so that a later one can skip unchanged files."""
+    """Cache of the files seen in an earlier folder scan, so that a later scan can skip unchanged files."""
 
     def enter(self, folder: str) -> None:
-        """Record that the walk has entered a folder."""
+        """Record that the scan has entered a folder."""
 
     def is_known(self, entry: os.DirEntry[str]) -> bool:
-        """Tell whether a regular file is unchanged since the earlier walk."""
+        """Tell whether a regular file is unchanged since the earlier scan."""
 
 
 def walk(
@@ -179,7 +179,7 @@ class _Reason:
 
 @value_class
 class _Walk:
-    """State of the walk through one root. It keeps paths as strings, which is faster."""
+    """State of the recursive scan of one root folder. It keeps paths as strings, which is faster."""
 
     root: Path
     seen: set[str]
@@ -307,7 +307,7 @@ class _Walk:
 
 
 class HiddenFiles:
-    """Finder of the files below a root that a walk skips only because they or their folders are hidden."""
+    """Lookup of the files under `root` that an import skips only because they or their folders are hidden."""
 
     def __init__(self, root: Path) -> None:
         self._walk = _Walk(root, set(), frozenset(), False, frozenset(), None)
@@ -333,7 +333,10 @@ class HiddenFiles:
         return self._folders[folder]
 
     def _rules(self, folder: Path) -> IgnoreRules | None:
-        """Find the rules above a folder; None if it is skipped for more than being hidden."""
+        """Return the ignore rules that a folder inherits from its parents.
+
+        Return None if an import skips the folder for a reason other than being hidden.
+        """
         if folder == self._walk.root:
             rules = rules_above(str(folder))
             return IgnoreRules() if rules.ignoring(str(folder), is_folder=True) else rules

@@ -44,7 +44,7 @@ from pknd.formats.capture.syntax.links import links_of
 
 _SECTION, _KEY = "InternetShortcut", "URL"
 _NOTION_ID = re.compile(r" [0-9a-f]{32}$")
-# Folders whose files a program keeps from its site: Jekyll's drafts.
+# Folders that site generators do not publish, such as Jekyll's drafts.
 _HELD_BACK = frozenset({"_drafts", "_private"})
 # Front matter that matters stands within the first bytes.
 _ROUGH_BYTES = 8 * 1024
@@ -215,7 +215,7 @@ def _decoded(data: bytes) -> tuple[str, str] | None:
 
 
 def _hidden(captured: Captured, data: bytes) -> Captured:
-    """Make a file private if it cannot be decoded but seems to say who may see it."""
+    """Make a file private if it cannot be decoded but seems to have front matter that sets an audience."""
     rough = rough_text(data[:_ROUGH_BYTES])
     if rough.lstrip()[:1] not in ("-", "+", "{") and "audience" not in rough.lower():
         return captured

@@ -20,7 +20,7 @@ class NotRegular(OSError):
 
 
 def open_regular(path: Path | str) -> BinaryIO:
-    """Open a regular file for reading. A plain `open` of a pipe would wait for ever.
+    """Open a file for reading, and refuse anything but a regular file. A plain `open` would block on a pipe.
 
     Raises:
         OSError: it cannot be opened, or is `NotRegular`.

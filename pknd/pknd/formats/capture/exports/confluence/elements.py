@@ -1,4 +1,4 @@
-"""Small changes to parsed HTML, shared by both exports."""
+"""Helpers that edit parsed HTML elements, used for both Confluence's HTML and XML exports."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pknd.formats.capture.syntax.html_markdown import CONTROLS, Element
 
 MACROS = OmissionKind("macro without a counterpart", "macros without a counterpart", "only the text is kept")
 CALLOUTS = {"info": "info", "information": "info", "tip": "tip", "note": "caution", "warning": "warning"}
-"""Confluence's "note" is the yellow one."""
+"""pkn's callout type for each Confluence macro. Confluence's "note" is yellow, so it maps to "caution"."""
 _EMOTICONS = {
     "smile": "🙂",
     "sad": "🙁",
@@ -33,7 +33,7 @@ _EMOTICONS = {
 
 
 def become(element: Element, tag: str, text: str | None = None, **attributes: str) -> Element:
-    """Turn an element into another one. With `text` it loses its content."""
+    """Replace an element's tag and attributes in place. If `text` is given, it replaces the content."""
     element.tag = tag
     if text is not None:
         element.clear(keep_tail=True)
@@ -51,7 +51,7 @@ def add(parent: Element, tag: str, text: str = "", **attributes: str) -> Element
 
 
 def add_box(entry: Element, *, is_checked: bool) -> None:
-    """Make a task of a list entry."""
+    """Insert a checkbox at the start of an HTML list item, which turns the item into a task."""
     box = entry.makeelement("input", type="checkbox", **({"checked": ""} if is_checked else {}))
     box.tail, entry.text = entry.text, None
     entry.insert(0, box)
@@ -62,9 +62,12 @@ def words(element: Element | None) -> str:
 
 
 def emoji(code: str | None, name: str | None, otherwise: str | None) -> str:
-    """Spell an emoticon by its code points, or by its name in older versions."""
+    """Convert a Confluence emoticon to an emoji, by its hex `code` or, for older versions, its `name`.
+
+    `otherwise` is the fallback text for an unknown emoticon.
+    """
     if code and re.fullmatch(r"(?:1?[0-9a-f]{4}|[0-9a-f]{2})(?:-1?[0-9a-f]{4}){0,12}", code):
         return "".join(chr(int(one, 16)) for one in code.split("-"))
-    if name == "blue-star" and otherwise:  # Cloud gives this name to all that it has no name for.
+    if name == "blue-star" and otherwise:  # Confluence Cloud's name for any unnamed emoji.
         return otherwise
     return _EMOTICONS.get(name or "", "⭐" if (name or "").endswith("-star") else otherwise or "")

@@ -13,7 +13,7 @@ from pknd.formats.capture.exports.xml_stream import xml_entries
 from pknd.formats.capture.syntax.html_markdown import Element
 
 Fields = dict[str, str]
-"""The properties of an object. One that refers to other objects has their ids, with spaces between."""
+"""Properties of a Confluence object, by name. References to other objects are space-separated ids."""
 
 _CONTENT = ("title", "contentStatus", "creationDate", "bodyContents", "contentPermissionSets")
 _PAGE = (*_CONTENT, "space", "parent", "position", "children", "childrens", "attachments", "labellings")
@@ -37,11 +37,14 @@ _WANTED = {
 }
 _MOST_OBJECTS = 1_000_000
 _MOST_CHARS = 128 * 1024 * 1024
-"""Limits on the objects that stay in memory, and on their properties. Texts wait on the disk."""
+"""Maximum number of objects in memory, and total size of their properties. Page bodies are kept on disk."""
 
 
 class Entities:
-    """Current objects by class and id. `spool` is an empty file for the texts."""
+    """Index of the objects in Confluence's `entities.xml` by class and id, without their old versions.
+
+    `spool` is an empty temporary file in which the bodies of pages and comments are stored.
+    """
 
     def __init__(self, spool: IO[bytes], out: Unfolding) -> None:
         self.of = defaultdict[str, dict[str, Fields]](dict)

@@ -1,4 +1,4 @@
-"""Confluence's HTML export: a file for each page, and the tree in `index.html`."""
+"""Import of Confluence's HTML export, which has one file per page and the page tree in `index.html`."""
 
 from __future__ import annotations
 
@@ -82,7 +82,7 @@ def unfold_html(path: Path, out: Unfolding) -> Generator[int, None, None]:
 
 
 class _Reader:
-    """Reader of all pages, first for their titles, parents and anchors, and then for their texts."""
+    """Two-pass reader of the export's pages: first titles, parents and anchors, then the page bodies."""
 
     def __init__(self, archive: ZipFile, out: Unfolding) -> None:
         self._archive, self._out = archive, out
@@ -116,7 +116,7 @@ class _Reader:
                 self._out.omissions.add(STRAYS, name)
 
     def pages(self) -> list[Page]:
-        """List the pages in the order of the index."""
+        """Set each page's parent, and return the pages in the order of `index.html`."""
         for name, page in self._pages.items():
             above = self._parents.get(name, "")
             page.parent = self._pages.get(above) or self._pages.get(self._parents.get(above, ""))
@@ -129,7 +129,7 @@ class _Reader:
         return pages
 
     def addresses(self) -> list[str]:
-        """Name the address of the wiki, which its pictures and links state."""
+        """Return the wiki's former base URL: the most frequent `data-base-url` attribute, if there is any."""
         return [address for address, _ in self._addresses.most_common(1)]
 
     def body_of(self, page: Page) -> Element:
@@ -197,7 +197,7 @@ def _moment(byline: str) -> int | None:
 
 
 def _body(root: Element, page: Page, omissions: Omissions) -> Element:
-    """Cut out the text and the comments of a page, as plain HTML."""
+    """Extract the body and the comments from an exported Confluence page, as plain HTML."""
     found = (root.find(f".//*[@id='{name}']") for name in ("main-content", "content"))
     body = next((one for one in found if one is not None), root)
     for section in root.xpath("//*[@id='comments']/ancestor::div[contains(@class, 'pageSection ')][1]"):
@@ -215,7 +215,7 @@ def _body(root: Element, page: Page, omissions: Omissions) -> Element:
 
 
 def _plain(element: Element, omissions: Omissions) -> None:
-    """Turn what a macro has drawn into plain HTML."""
+    """Simplify the HTML that a Confluence macro rendered to plain HTML, in place."""
     classes = set((element.get("class") or "").split())
     macro = element.get("data-macro-name") or next(
         (_LIVE_MACROS[c] for c in classes & _LIVE_MACROS.keys()), ""

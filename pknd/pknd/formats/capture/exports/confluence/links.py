@@ -1,4 +1,4 @@
-"""Targets of Confluence's links, in all forms that its versions write."""
+"""Resolution of Confluence links to exported pages and attachments, for the URL forms of all its versions."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ _DOWNLOAD = re.compile(r"/download/(?:attachments|thumbnails)/(\d+)/([^/]+)$")
 
 
 def squeezed(name: str) -> str:
-    """Reduce the name of a heading or anchor to what all of Confluence's spellings have in common."""
+    """Reduce a heading or anchor name to lower-case letters and digits, so Confluence's variants match."""
     return re.sub(r"[\W_]", "", re.sub(r"\\u[0-9a-f]{4}", "", name.casefold()))
 
 
 def note_anchors(page: Page, body: Element) -> None:
-    """Note where the names of a page's headings and anchors will lead."""
+    """Fill `page.anchors`, which maps Confluence's heading and anchor names to the new URL fragments."""
     seen, prefix = Counter[str](), squeezed(page.title)
     for heading in body.iter(*HEADINGS):
         words = "".join(heading.itertext())
@@ -55,7 +55,7 @@ def note_anchors(page: Page, body: Element) -> None:
 
 
 class Targets:
-    """Index of an export's pages and attachments. `addresses` are those that the wiki had."""
+    """Index of an export's pages and attachments. `addresses` are the wiki's former base URLs."""
 
     def __init__(self, pages: Sequence[Page], addresses: Iterable[str]) -> None:
         self._hosts = {_host(one if "//" in one else f"//{one}") for one in addresses}
@@ -71,7 +71,7 @@ class Targets:
         return self._by_title.get((space.casefold(), title.casefold()))
 
     def find(self, href: str) -> Page | Attachment | None:
-        """Find what a link means, if it is in the export."""
+        """Return the exported page or attachment that a link points at, or None."""
         host = _host(href)
         if not host or host in self._hosts:
             return self._at(href)
@@ -80,7 +80,7 @@ class Targets:
         return page if isinstance(page, Page) and f"/spaces/{page.space}/" in href else None
 
     def would_find(self, href: str) -> str:
-        """Return the host of a link that would lead to a page, if the wiki had been there."""
+        """Return a link's host if the rest of its URL matches an exported page, or else ""."""
         return _host(href) if isinstance(self._at(href), Page) else ""
 
     def _at(self, href: str) -> Page | Attachment | None:

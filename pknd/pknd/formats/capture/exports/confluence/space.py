@@ -1,4 +1,4 @@
-"""The pages and attachments of a Confluence export, and the path that each gets."""
+"""Pages and attachments of a Confluence export, and the assignment of their output file paths."""
 
 from __future__ import annotations
 
@@ -14,16 +14,19 @@ from pknd.formats.capture.exports.unfolding import Unfolding, file_name
 
 MOST_PAGE_BYTES = 32 * 1024 * 1024
 MOST_TAGS = 400_000
-"""Limit on the tags of one page, which take some 100 MiB once they are parsed."""
+"""Maximum number of HTML tags in one page. That many take about 100 MiB once parsed."""
 MOST_PAGES = 100_000
 TITLE_CHARS = 255
-"""Confluence's own limit."""
+"""Maximum length of a page title, the same as in Confluence."""
 _FOLDER_CHARS = 60
-"""A folder shows the whole title of its front page, so its name may be short."""
+"""Maximum length of a folder name. It can be short, since pkn shows the full title of its index page."""
 _PATH_BYTES, _MOST_LEVELS = 600, 24
-"""A record's path has room for these and `--folder`. Deeper pages lie beside their parents."""
+"""Maximum length and depth of a folder path, which leave room for the `--folder` prefix in a record.
+
+Pages nested more deeply go into the same folder as their parent page.
+"""
 _RESERVED = ("readme", "index", "_index", "home", "summary", "_sidebar", "_footer")
-"""File names that would give a page a role in its folder."""
+"""File names with a special meaning, such as a folder's index page. Ordinary pages must not get them."""
 
 
 @dataclass(slots=True, eq=False)
@@ -37,7 +40,7 @@ class Attachment:
 
 @dataclass(slots=True, eq=False)
 class Page:
-    """Page or blog post. `private` says why Confluence kept it from readers of the space."""
+    """Confluence page or blog post. `private` says why the space's readers could not see it, or ""."""
 
     id: str
     space: str
@@ -55,9 +58,9 @@ class Page:
 
 
 def arrange(pages: Iterable[Page], out: Unfolding) -> list[Page]:
-    """Give pages and attachments their paths, and list the pages as the tree shows them.
+    """Assign an output path to each page and attachment. Return the pages in depth-first order.
 
-    Siblings keep their order. A page with children is the front page of a folder.
+    Siblings keep their order. A page with children becomes the `index.md` of a new folder.
     """
     pages = list(pages)
     if len(pages) > MOST_PAGES:
@@ -107,7 +110,7 @@ def _unreserved(name: str) -> str:
 
 
 def _cut_loops(pages: list[Page]) -> None:
-    """Make a root of each page that a damaged export names as its own ancestor."""
+    """Break each parent cycle in a damaged export by making one of its pages a top-level page."""
     walks = defaultdict[Page, int](int)
     for number, page in enumerate(pages, 1):
         at: Page | None = page

@@ -35,13 +35,13 @@ _FILES = ("view-file", "viewpdf", "viewdoc", "viewxls", "viewppt", "multimedia")
 _HIDDEN = ("show-if", "hide-if", "show-to", "hide-from", "restrict", "secure", "secret", "hide")
 _PANELS = {**CALLOUTS, "note": "note", "success": "tip", "error": "warning"}
 _MOST_LISTED = 500
-"""Limit on the child pages that one page lists. Its record has room for about so many links."""
+"""Maximum number of child pages that macros list on one page. A record holds about that many links."""
 _SAID = ("", "title", "text", "label", "name", "key", "body", "jqlQuery", "url")
-"""Parameters that a reader sees."""
+"""Names of the macro parameters with visible text, which is kept when a macro is unsupported."""
 
 
 def parsed_storage(source: str) -> Element:
-    """Parse a body. Confluence's own tags are named `ac-…` and `ri-…`."""
+    """Parse Confluence's storage format as HTML. Its `ac:…` and `ri:…` tags become `ac-…` and `ri-…`."""
     plain = _CDATA.sub(lambda text: html.escape(text[1]), CONTROLS.sub(" ", source))
     plain = _EMPTY.sub(r"<\1\2></\1>", _PREFIX.sub(r"<\1\2-", plain))
     root = parsed_html(f"<body><div>{plain}</div>")
@@ -51,7 +51,7 @@ def parsed_storage(source: str) -> Element:
 
 
 class StorageConverter:
-    """Converter of one page. Its links get the addresses that they have in Confluence."""
+    """Converter of one page from Confluence's storage format to plain HTML. Links get Confluence URLs."""
 
     def __init__(self, page: Page, targets: Targets, people: Mapping[str, str], omissions: Omissions) -> None:
         self._page, self._targets, self._people, self._omissions = page, targets, people, omissions
@@ -70,7 +70,7 @@ class StorageConverter:
                 _simple(one)
 
     def _address(self, element: Element) -> tuple[str, str]:
-        """Return the address and the name of the resource that an element names."""
+        """Return the URL and display name of the page, file or user named by an element's `ri-…` child."""
         found = next((one for one in element.iterchildren("*") if one.tag.startswith("ri-")), None)
         if found is None:
             return "", ""
@@ -152,7 +152,7 @@ class StorageConverter:
             element.append(become(rich, "span"))
 
     def _inline_macro(self, element: Element, name: str, parts: Mapping[str, Element]) -> bool:
-        """Convert a macro without a body, if it has a counterpart."""
+        """Convert a macro that has no body, such as `status`, to HTML. Return False if it is unsupported."""
         if name == "status":
             become(element, "code", words(parts.get("title", parts.get("colour"))).upper())
         elif name == "anchor":
@@ -184,7 +184,7 @@ class StorageConverter:
 
 
 def fill_contents(body: Element) -> None:
-    """Write out the page's first table of contents."""
+    """Fill the page's first table-of-contents placeholder with a nested list of links to the headings."""
     if (place := body.find(".//*[@data-contents]")) is None:
         return
     lists = [(0, add(place, "ul"))]
@@ -200,7 +200,7 @@ def fill_contents(body: Element) -> None:
 
 
 def _simple(element: Element) -> None:
-    """Convert an element that needs no knowledge of other pages."""
+    """Convert a Confluence element that refers to no other page, such as a task, to plain HTML."""
     match element.tag:
         case "ac-emoticon":
             drawn = element.get("ac:emoji-fallback") or ""
@@ -227,7 +227,10 @@ def _simple(element: Element) -> None:
 
 
 def _extension(element: Element) -> None:
-    """Convert a part of Cloud's editor, which is stored twice: as its own node, and as plain HTML."""
+    """Convert an `ac-adf-extension` element from Confluence Cloud's editor to plain HTML.
+
+    It holds its content twice, as an editor node and as fallback HTML. Only one copy is kept.
+    """
     node, fallback = element.find("ac-adf-node"), element.find("ac-adf-fallback")
     if node is None:
         return

@@ -42,7 +42,10 @@ _PICTURES = (".png", ".jpg", ".jpeg", ".jfif", ".gif", ".webp", ".svg", ".bmp", 
 
 
 class PageWriter:
-    """Writer of arranged pages. `addresses` are those that the wiki had."""
+    """Writer of Confluence pages as Markdown files. `addresses` are the wiki's former base URLs.
+
+    The pages must already have their output paths from `arrange`.
+    """
 
     def __init__(self, pages: Sequence[Page], addresses: Sequence[str], out: Unfolding) -> None:
         self._pages, self._out = pages, out
@@ -50,7 +53,10 @@ class PageWriter:
         self.targets = Targets(pages, addresses)
 
     def write(self, archive: ZipFile, body_of: Callable[[Page], Element]) -> Generator[int, None, None]:
-        """Write all pages. `body_of` gives plain HTML with Confluence's links."""
+        """Write all pages and their attachments as files. Yield the count of pages so far.
+
+        `body_of` returns a page's body as plain HTML, whose links still have Confluence URLs.
+        """
         out = self._out
         out.family = "confluence"
         for page in self._pages:
@@ -75,7 +81,7 @@ class PageWriter:
             yield out.notes
 
     def _relink(self, element: Element, page: Page) -> Page | Attachment | None:
-        """Let a link or picture lead to the file that its target becomes, and return the target."""
+        """Rewrite a link or picture to point at the converted file. Return the target page or attachment."""
         attribute = "src" if element.tag == "img" else "href"
         if not (link := (element.get(attribute) or "").strip()):
             return None

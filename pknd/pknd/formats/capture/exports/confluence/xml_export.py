@@ -1,4 +1,4 @@
-"""Confluence's XML export of a space or a site. It also has what readers could not see."""
+"""Import of Confluence's XML export of a space or site, which also has restricted pages, drafts and trash."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def _dump_in(archive: ZipFile, name: str) -> ZipInfo:
 
 
 class _Site:
-    """The pages that the objects describe, in the order of their positions."""
+    """Confluence pages built from the objects in `entities.xml`, sorted by their position among siblings."""
 
     def __init__(self, entities: Entities, out: Unfolding) -> None:
         self._entities, self._out, of = entities, out, entities.of
@@ -158,7 +158,10 @@ class _Site:
             yield page
 
     def _restricted(self) -> Iterator[str]:
-        """Yield the ids of the objects that only some may read. A rule that the export lacks counts too."""
+        """Yield the ids of the pages, attachments and comments that have a view restriction.
+
+        An object whose permission set is missing from the export also counts as restricted.
+        """
         of = self._entities.of
         rules = of["ContentPermissionSet"]
         viewed = {
@@ -175,7 +178,7 @@ class _Site:
                 yield number
 
     def _closed_spaces(self) -> set[str | None]:
-        """Find the spaces of one person, and those that not all users may read."""
+        """Return the ids of personal spaces, and of spaces that not all users may read."""
         is_open = defaultdict[str | None, bool](bool)
         for one in self._entities.of["SpacePermission"].values():
             if one.get("type") == "VIEWSPACE":
@@ -190,7 +193,7 @@ class _Site:
         }
 
     def _why_hidden(self, number: str) -> OmissionKind | None:
-        """Tell why readers could not see a page. It inherits that from the pages above it."""
+        """Return why a page was hidden (draft or restricted), or None. Pages inherit this from ancestors."""
         line: dict[str, None] = {}
         while number and number not in self._hidden and number not in line:
             line[number] = None
@@ -217,7 +220,7 @@ class _Site:
         }
 
     def attach(self, entries: list[ZipInfo]) -> None:
-        """Give pages the current versions of their attachments."""
+        """Find the current version of each attachment among the zip `entries`, and add it to its page."""
         files = defaultdict[str, dict[int, ZipInfo]](dict)
         for entry in entries:
             if found := _FILE.search(entry.filename):
@@ -287,7 +290,7 @@ def _number(text: str | None) -> int:
 
 
 def _rank(fields: Fields) -> tuple[int, list[str]]:
-    """Order as Confluence does: by position, and those without one by title, with numbers by value."""
+    """Return a page's sort key for Confluence's order: by position, then by title in natural sort order."""
     parts = re.split(r"([0-9]+)", fields.get("title", "").casefold())
     return _number(fields.get("position")), [one.zfill(12) if one.isdigit() else one for one in parts]
 
