@@ -1,5 +1,5 @@
 """Writing, reading and finding items.
 
-Each package holds one subject, whether it reads or writes. `items.py` offers them to the front ends. Read
-`publishing/publisher.py` first.
+Each subpackage covers one subject, both reading and writing. `items.py` offers their functions to the front
+ends. Read `publishing/publisher.py` first.
 """

@@ -100,12 +100,12 @@ RelatedTo = Callable[[sqlite3.Connection, Held, int], Sequence[Held]]
 """Function that finds items similar to a version, up to a given number."""
 _MOST_RELATED = 3
 _MEMO_CHARS = 8_000_000
-"""Rendered texts and resolved links that are kept: some hundred pages of usual length."""
+"""Size of the cache of rendered texts and resolved links. It fits a few hundred typical pages."""
 _PLACE = "it may still say where it was taken: pkn cannot clean this format"
 _SEALED = "sealed"
 """Audience filter that matches all items that are not public."""
 _FETCH_SECONDS = 30.0
-"""Timeout for fetching a missing content that an edit keeps."""
+"""Timeout for downloading an item's content when an edit leaves that content unchanged."""
 
 
 class Items:
@@ -343,11 +343,14 @@ class Items:
         related: bool = False,
         page: int = 1,
     ) -> ItemDetail:
-        """Describe an item. `page` is as in `ShowOptions`; `related` costs a search."""
+        """Return an item's details. `page` selects a page of comments and backlinks (see `ShowOptions`).
+
+        `related` adds similar items, which takes an extra search.
+        """
         began = self._env.monotonic()
         held, joined = await fetch_shown(self._env.store, self.contents, ref, timeout_s if fetch else 0)
         item = held.record.body
-        # A film is fetched by those who watch it, from where they are.
+        # A video is fetched only when it is played, from the playback position.
         if (
             fetch
             and isinstance(item, Item)
@@ -360,7 +363,7 @@ class Items:
         return await self._described(held, joined, hidden=hidden, related=related, page=page)
 
     async def show_versions(self, versions: Sequence[str], *, timeout_s: float) -> ItemDetail:
-        """Describe the text that some versions make together, as in `ItemDetail.shown`, at any later time."""
+        """Return an item's details with the merged text of `versions`, the ids from an `ItemDetail.shown`."""
         store = self._env.store
         held = await store.read(lambda db: held_versions(db, [parse_cid(one) for one in versions]))
         if not held or len(held) < len(versions):
@@ -426,7 +429,7 @@ class Items:
         )
 
     async def page_with(self, ref: str, comment: str) -> int:
-        """Return the number of the page of an item's comments that has one; 1 if it is gone."""
+        """Return the page number of `comment` in an item's paginated comments, or 1 if it is not found."""
 
         def work(db: sqlite3.Connection) -> int:
             try:
@@ -438,7 +441,7 @@ class Items:
         return await self._env.store.read(work)
 
     async def has_old_versions(self, item: ItemDetail) -> bool:
-        """Tell whether the user wrote a version of an item that is no longer a current one."""
+        """Tell whether the user wrote any of an item's superseded versions."""
         if item.versions < 2 or not any(one.own for one in item.contributors):
             return False
         cid, me = parse_cid(item.item), self._people.view.me
@@ -533,7 +536,7 @@ def _filter(db: sqlite3.Connection, wanted: ListFilter, view: PeopleView, env: E
     audience = wanted.audience
     if audience not in (None, _SEALED):
         audience = find_audience(view, audience)
-    # What sites write would hide what the user wrote.
+    # Feed entries would crowd out the user's own items.
     return Filter(
         clean_tags(wanted.tags),
         author,

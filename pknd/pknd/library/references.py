@@ -1,4 +1,4 @@
-"""Looks up items, versions and comments by what users type: an id or its prefix, a link, or a title."""
+"""Lookup of items, versions and comments by what users type: an id or its prefix, a link, or a title."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ _ALPHABET = frozenset("abcdefghijklmnopqrstuvwxyz234567")
 _MOST_CANDIDATES = 10
 _LISTED_CHARS = 10
 SHOWN_CHARS = 8
-"""Characters of an id that tables show after `bafyrei`, unless two ids would look alike."""
+"""Number of id characters that tables show after the common prefix `bafyrei`, unless two ids would match."""
 
 
 def find_item(db: sqlite3.Connection, typed: str) -> Held:
@@ -63,7 +63,7 @@ def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> H
 
 
 def exact_ref(version: Record) -> str:
-    """Spell a reference to this very version. The bare id of a first version means the item's newest."""
+    """Return a reference to exactly this version. A first version's bare id would mean the newest version."""
     return cid_text(version.id) + (FIRST_VERSION if version.item is None else "")
 
 

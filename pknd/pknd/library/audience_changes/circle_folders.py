@@ -1,4 +1,4 @@
-"""The items and subfolders that an admin moves into another circle with a folder."""
+"""Selection of the items and subfolder settings to move when an admin moves a folder to another circle."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from pknd.storage.store.records.states import state_of
 
 @value_class
 class CircleFolder:
-    """A folder of the circle `source`, which becomes `new_path` in the circle `target`."""
+    """Folder to be moved from `path` in the circle `source` to `new_path` in the circle `target`."""
 
     source: str
     target: str
@@ -35,16 +35,16 @@ class CircleFolder:
     new_path: str
     items: tuple[ItemState, ...] = ()
     copied: int = 0
-    """The items that are left out, because an earlier attempt has copied them."""
+    """Number of items left out of `items` because an earlier attempt already copied them."""
 
     def moved(self, path: str | None) -> str:
-        """Return the new path of this folder, or of one below it."""
+        """Return the path that this folder, or one of its subfolders, will have in the target circle."""
         below = folder_key(path or TOP).removeprefix(folder_key(self.path))
         return (folder_key(self.new_path) + below)[:-1] or TOP
 
 
 def find_folder(db: sqlite3.Connection, typed: str, asked: ReadersRequest, view: PeopleView) -> CircleFolder:
-    """List a folder's items. Raises DomainError unless the user may move it to the audience."""
+    """Look up a folder to move, with its items. Raise DomainError if the requested move is not allowed."""
     source, target = find_own_circle(view, asked.circle or "").id, find_audience(view, asked.audience)
     if target not in view.circles or target == source:
         raise DomainError(
@@ -79,7 +79,10 @@ def find_folder(db: sqlite3.Connection, typed: str, asked: ReadersRequest, view:
 def folder_settings(
     db: sqlite3.Connection, folder: CircleFolder, moving: Collection[Cid]
 ) -> dict[tuple[str, str], Placement]:
-    """Carry over the titles and ranks of the folders that get an item. The target's own settings stay."""
+    """Return the titles and sort positions to set on the target folders of the `moving` items.
+
+    A title or position that is already set in the target circle is kept.
+    """
     paths = set[str]()
     for path in (one.path or TOP for one in folder.items if one.item in moving):
         while path != TOP and folder_key(path).startswith(folder_key(folder.path)):
@@ -89,14 +92,14 @@ def folder_settings(
     for path in sorted(paths):
         if (new := folder.moved(path)) != TOP:
             old, there = setting_of(db, folder.source, path), setting_of(db, folder.target, new)
-            # The folder itself gets other neighbours.
+            # The moved folder gets new siblings, so its old sort position does not apply.
             rank = None if path == folder.path or there.rank else old.rank
             settings[folder.target, new] = Placement(folder=new, title=there.title or old.title, rank=rank)
     return settings
 
 
 def trashed_below(db: sqlite3.Connection, folder: CircleFolder) -> int:
-    """Count the folder's items in the trash, but for the erased ones."""
+    """Count the folder's items that are in the trash, excluding erased items."""
     key = folder_key(folder.path)
     query = (
         "SELECT count(*) FROM item_state WHERE circle = ? AND trashed NOT NULL"

@@ -1,4 +1,4 @@
-"""Service that deletes what the user names: by a retraction, or in a circle by the trash or an erasure."""
+"""Deletion of items, versions and remarks: by retracting them or, in a circle, trashing or erasing them."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ _EARLIER_STAYS = "the versions from before it moved stay in pkn:{}, because othe
 
 @value_class
 class _Deletion:
-    """An erasure, with the reference and title by which the user knows its subject."""
+    """Planned erasure, with the reference and title of the item, version or remark to erase."""
 
     ref: str
     title: str
@@ -102,7 +102,7 @@ class Deleting:
     async def several(
         self, request: RetractRequest, *, is_typed: bool = False
     ) -> AsyncGenerator[Progress | RetractSummary, None]:
-        """Delete all that a request names, and yield progress. Finished deletions outlast a stop."""
+        """Delete everything in a request, and yield progress. If interrupted, it does not roll back."""
         store, view = self._store, self._publisher.people
         deletions, retracted, problems = list[_Deletion](), list[Held](), list[str]()
         if request.words is not None:
@@ -154,7 +154,7 @@ class Deleting:
         )
 
     async def after_drop(self, dropped: Sequence[Record]) -> list[str]:
-        """Delete the user's attachments that only these versions show. Say what becomes of each."""
+        """Delete the user's attachments that only the `dropped` versions embed. Return a message for each."""
         orphans = await self._store.read(partial(self._orphans, dropped=dropped, erases_others=False))
         await self._delete_orphans(orphans)
         return [f"the attachment {one.title!r} {one.note}" for one, _ in orphans]
@@ -178,7 +178,7 @@ class Deleting:
     def _plan(
         self, db: sqlite3.Connection, request: RetractRequest, paths: Sequence[Path]
     ) -> tuple[list[_Deletion], list[Held], list[str]]:
-        """Divide the named things into erasures and retractions. Also name the earlier items that stay."""
+        """Split the request into erasures and retractions. Also warn about older copies that stay."""
         view, how = self._publisher.people, RetractOptions(request.archive, request.trash, request.others)
         deletions: dict[str, _Deletion] = {}
         retracted: list[Held] = []
@@ -240,7 +240,7 @@ class Deleting:
     def _orphans(
         self, db: sqlite3.Connection, dropped: Sequence[Record], *, erases_others: bool
     ) -> list[tuple[AttachmentOutcome, Erasure | Held | None]]:
-        """Decide on each attachment that loses its last version: erase it, retract it, or name it."""
+        """Decide whether to erase, retract or keep each attachment that only the `dropped` versions embed."""
         view = self._publisher.people
 
         def decide(state: ItemState) -> tuple[AttachmentOutcome, Erasure | Held | None]:
@@ -280,7 +280,7 @@ def _administered(view: PeopleView, typed: str) -> str:
 
 
 def _erases(request: RetractRequest) -> bool:
-    """Tell whether the user has said yes to erasing other people's work."""
+    """Tell whether the user has agreed to erase other people's work."""
     return request.words is not None or (request.others and not (request.archive or request.trash))
 
 
@@ -299,7 +299,7 @@ def _too_many(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]
 
 
 def _warnings(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]) -> list[str]:
-    """Name the people who may keep a copy."""
+    """Build the warnings for planned deletions, mainly about who may keep a copy of the erased text."""
     said = []
     for circle in sorted({one.state.circle or "" for one in plans}):
         mine = [one for one in plans if one.state.circle == circle]

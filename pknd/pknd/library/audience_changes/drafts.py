@@ -122,7 +122,7 @@ def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
 
 
 def restored_draft(store: Store, notice: Held, people: PeopleView) -> Draft:
-    """Draft a version that gives a moved item its old content back. Blocking."""
+    """Draft a version that replaces an item's "This has moved" notice with its old content. Blocking."""
     item = notice.record.item_id
     before, found = store.read_now(lambda db: (version_before(db, notice), versions(db, item)))
     captured, body = stored(store, before, people), body_of(before)
@@ -133,7 +133,7 @@ def restored_draft(store: Store, notice: Held, people: PeopleView) -> Draft:
         item,
         replaced_by(found, [notice.record.id]),
         body.links,
-        # As they were: the items that they lead to now are about to go.
+        # Use the old link targets, because the current targets are about to be deleted.
         targets={href: table[key] for href in hrefs_of(captured) if (key := link_key(href)) in table},
         same_as=before.record if captured.data is None and body.payload is not None else None,
     )

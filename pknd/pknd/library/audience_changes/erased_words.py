@@ -1,4 +1,7 @@
-"""Picks the user's words from the saved records of an erased item (SPEC, Pages, Kept words)."""
+"""Recovery of the text that the user wrote in an erased item (SPEC, Pages, Kept words).
+
+It is read from copies of the item's records, which the store saves just before deleting them.
+"""
 
 from __future__ import annotations
 
@@ -30,11 +33,14 @@ from pknd.storage.store.records.seen import read_seen
 from pknd.storage.store.records.states import state_of
 
 _FIELDS = 2
-"""A version's lines begin with its title and its file name."""
+"""Number of leading entries in `_lines` that hold a version's title and file name."""
 
 
 class ErasedWords:
-    """One item's saved records, oldest first. An instance lives within one read of the store."""
+    """Extractor of the user's text from backups (`saved`, oldest first) of an erased item's records.
+
+    An instance is valid for one read transaction only.
+    """
 
     def __init__(
         self,
@@ -65,7 +71,7 @@ class ErasedWords:
         return self._saved[self._saved[lost.id].cause or lost.id].record
 
     def whole_texts(self) -> list[tuple[str, str]]:
-        """Return the retracted text and the heads beside it, each with its media type."""
+        """Return a retracted item's last text and its unmerged concurrent versions, with media types."""
         if not self._retracted:
             return []
         history = self._history
@@ -86,7 +92,7 @@ class ErasedWords:
         ]
 
     def own_lines(self) -> str:
-        """Return the lines of dropped versions that the user wrote, and that the remaining text lacks."""
+        """Return the user's own lines from the erased versions, except lines that are still in the item."""
         known, found = set(self._remaining), [""]
         for version in reversed(self._versions):
             if version in self._retracted or (foreign := self._foreign(version)) is None:
@@ -106,14 +112,14 @@ class ErasedWords:
         return [text for one in current if (text := self._said(one))]
 
     def hidden_comments(self) -> list[str]:
-        """Return the hidden comments of the user's deleted versions, which no remaining version has."""
+        """Return the user's hidden comments (`<!-- -->`) that occur only in deleted versions."""
         newest = self._history.newest(one.id for one in self._retracted)
         lost = [one.id for one in self._versions if one not in self._retracted or one.id in newest]
         stay = self._hidden(cid for cid in self._history.versions if get(self._db, cid))
         return [one for one in self._hidden(lost) if one not in stay]
 
     def files(self) -> list[Record]:
-        """Return the user's deleted versions of a file, each content once."""
+        """Return the user's deleted versions of a file, skipping versions with duplicate content."""
         heads = (get(self._db, cid) for state in self._states for cid in state.heads)
         known = {body_of(one.record).payload for one in heads if one}
         found = []
@@ -127,12 +133,12 @@ class ErasedWords:
         return found
 
     def own_field(self, version: Record, value: str | None) -> str | None:
-        """Return a title or file name of the user's version, unless it is another person's erased one."""
+        """Return `value`, the title or file name of `version`, or None if others may have written it."""
         foreign = self._foreign(version)
         return value if value and foreign is not None and value.strip() not in foreign else None
 
     def title(self, kept_text: str) -> str | None:
-        """Find a title that gives away no erased word by another person."""
+        """Choose a title for the user's private copy that reveals none of other people's erased words."""
         live = [one.wording.title for one in self._states if self._is_complete]
         live = [one for one in live if one != ERASED_TITLE]
         own = [self.own_field(one, body_of(one).title) for one in reversed(self._versions)]
@@ -140,7 +146,10 @@ class ErasedWords:
         return next(filter(None, (*live, *own, *(one for one in titles if one in kept_text))), None)
 
     def borrowed(self) -> dict[Cid, list[int]]:
-        """Number the lines that the user's remaining versions took from others, for a later erasure."""
+        """Map the user's remaining versions to the numbers of their lines that other people wrote.
+
+        A later erasure uses the numbers to leave those lines out of the user's private copy.
+        """
         gone = {cid for cid in self._history.versions if get(self._db, cid) is None}
         return {
             cid: [number for number, line in enumerate(self._lines(one)) if line.strip() in foreign]
@@ -162,7 +171,7 @@ class ErasedWords:
         return record.by == self._device and not any(one and self._is_same(one, record) for one in seen)
 
     def _is_same(self, one: Record, other: Record) -> bool:
-        """Tell whether two versions have one text, as when two machines follow one folder."""
+        """Tell whether two versions have the same text, as when two machines import the same folder."""
         return (
             self._text(one.id) is not None
             and self._lines(one) == self._lines(other)
@@ -170,7 +179,10 @@ class ErasedWords:
         )
 
     def _foreign(self, version: Record) -> set[str] | None:
-        """Collect the lines that others wrote before a version. None leaves it to the writing machine."""
+        """Collect the lines that other people wrote in a version and its ancestors.
+
+        Return None if this machine lacks their texts. The device that wrote the version then handles it.
+        """
         if version.by != self._device and not self._knows_sources(version):
             return None
         found = set[str]()
@@ -182,7 +194,7 @@ class ErasedWords:
         return found
 
     def _knows_sources(self, version: Record) -> bool:
-        """Tell whether this machine has the texts by others that a version was written from."""
+        """Tell whether this machine has the texts by other people that `version` is based on."""
         waiting, done = [version.id], set[Cid]()
         while waiting:
             if (cid := waiting.pop()) in done:

@@ -1,4 +1,4 @@
-"""Drafts the private items that hold the user's erased words."""
+"""Drafts of the private items that preserve the user's own text after an erasure."""
 
 from __future__ import annotations
 
@@ -23,11 +23,11 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import PeopleView
 
 _MARK = " (kept)"
-"""Ends each title, so that links by title do not lead to the copy."""
+"""Title suffix of each private copy, so that links to the original title do not resolve to the copy."""
 
 
 def kept_drafts(words: ErasedWords, people: PeopleView) -> list[Draft]:
-    """Draft one note with the texts and comments, and one item for each file."""
+    """Draft private copies of the user's erased work: a note for texts and comments, an item per file."""
     files = [_file(words, version) for version in words.files()]
     texts = [text if kind == MARKDOWN else _quoted(text) for text, kind in words.whole_texts()]
     comments = words.comments()
@@ -88,6 +88,6 @@ def _handle(parts: Iterable[bytes]) -> bytes:
 
 
 def _quoted(text: str) -> str:
-    """Quote as code, since single lines may open a comment or a block that nothing closes."""
+    """Wrap text in a code fence, because extracted lines may have an unclosed comment or Markdown block."""
     fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", text))])
     return f"{fence}\n{text.rstrip()}\n{fence}"

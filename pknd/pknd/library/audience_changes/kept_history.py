@@ -76,7 +76,7 @@ def history_drafts(
 
 
 def _diff_in(comment: Record) -> str:
-    """Return a suggestion's whole change. Its text describes only the beginning."""
+    """Return the full diff of a suggested edit. The comment's own text describes only the first changes."""
     return f"\n\n{patch.diff}" if (patch := patch_of(comment)) else ""
 
 

@@ -1,4 +1,4 @@
-"""Private copies of the user's words that another person erased (SPEC, Pages, Kept words)."""
+"""Background task that privately keeps the user's text when others erase it (SPEC, Pages, Kept words)."""
 
 from __future__ import annotations
 
@@ -34,19 +34,19 @@ from pknd.storage.store.records.seen import seen_fields
 from pknd.storage.store.records.states import state_of
 
 _GATHER_SECONDS = 0.5
-"""One erasure may have several records."""
+"""Delay for batching changes, because one erasure may arrive as several records."""
 _PATIENCE_SECONDS = 10.0
-"""Longest wait for the text that remains. Without it, more of the user's lines are kept than were erased."""
+"""Longest wait for an item's remaining text. Without that text, lines that were not erased are copied too."""
 _RETRY_SECONDS = 60.0
 
 
 class _ErasedMore(Exception):
-    """More of an item was saved while its copies were signed."""
+    """Signal that more of an item was erased while the user's private copies were being signed."""
 
 
 @value_class
 class _Plan:
-    """The work for one item. `written` pairs drafts with the equal copies that exist already."""
+    """Private copies to write for one erased item. `written` pairs drafts with the ids of existing copies."""
 
     saved: Sequence[Saved]
     eraser: AuthorId
@@ -61,7 +61,7 @@ class KeptWords:
         self._publisher = publisher
 
     async def run(self, sync: Sync) -> None:
-        """Turn the saved records into private items, and delete those that another machine wrote too."""
+        """Keep turning backups of erased records into private items. Delete duplicates from other devices."""
         store = self._env.store
         changed = store.changes.wakeup(Topic.KEPT)
         while True:
@@ -122,7 +122,7 @@ class KeptWords:
         )
 
     async def _delete(self, surplus: Cid, first: Cid) -> None:
-        """Retract a copy, and let the one that stays take its place in the inbox."""
+        """Retract the duplicate private copy `surplus`, and show the copy `first` in the inbox instead."""
         me = self._env.keys.author
         seen, about = await self._env.store.read(
             lambda db: (seen_fields(db, surplus, me), copy_of(db, surplus))
@@ -139,7 +139,7 @@ class KeptWords:
 
 
 def _has_remaining_texts(db: sqlite3.Connection) -> bool:
-    """Tell whether the versions that remain after the drops have arrived, with their texts."""
+    """Tell whether this machine has received the versions that survive the erasures, and their texts."""
     for item in saved_items(db):
         saved = saved_records(db, item)
         causes = {one.cause for one in saved}

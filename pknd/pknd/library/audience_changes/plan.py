@@ -47,7 +47,7 @@ _TEXT_KINDS = {ItemKind.NOTE, ItemKind.PAGE}
 
 
 class Ending(Enum):
-    """What happens to an old item after it is copied for new readers."""
+    """Fate of the original item after it is copied for new readers."""
 
     STAYS = auto()
     NOTICE = auto()  # It becomes a link to the copy.
@@ -122,7 +122,7 @@ def plan_audience_change(
     people: PeopleView,
     folder: CircleFolder | None = None,
 ) -> AudienceChangePlan:
-    """Work out what must be copied and deleted to give an item new readers. It may move with a `folder`."""
+    """Plan what to copy and delete to give an item new readers. `folder` is set if its whole folder moves."""
     old, had, now = held.record.item_id, held.record.audience or PUBLIC, find_audience(people, asked.audience)
     check_writer(people, now)
     kind, is_wider = ItemKind(asked.kind or held.record.kind), widens(had, now, people)
@@ -186,7 +186,7 @@ def plan_audience_change(
 def _is_by_admin(
     db: sqlite3.Connection, state: ItemState, now: str, asked: ReadersRequest, people: PeopleView
 ) -> bool:
-    """Tell whether the user takes other people's work into another circle, as an admin of the old one."""
+    """Tell whether the user, as admin of the item's circle, moves other people's work to another circle."""
     is_allowed = is_admin(state, people) and now in people.circles and now != state.circle
     if is_own(state, people.me):
         # Without `others` the owner of a single item gets what earlier releases did.
@@ -210,7 +210,7 @@ def _is_by_admin(
 
 
 def _erased(db: sqlite3.Connection, item: ReplacedItem) -> tuple[Cid, ...]:
-    """List the attachments that only an erased item shows, and then that item."""
+    """List the ids that an admin's move erases: attachments that only this item embeds, then the item."""
     if item.ending is not Ending.ERASED:
         return ()
     orphans = orphaned_attachments(db, [one.record for one in versions(db, item.id)])
@@ -222,7 +222,7 @@ def _erased(db: sqlite3.Connection, item: ReplacedItem) -> tuple[Cid, ...]:
 def _circle_attachments(
     db: sqlite3.Connection, note: ItemState, linked: Sequence[Cid], now: str, erased: Collection[Cid]
 ) -> list[ReplacedItem]:
-    """Choose the files of any member that go along into another circle."""
+    """Choose the attachments, by any member, to copy with a note into the circle `now`."""
     found = []
     for cid in dict.fromkeys(linked):
         held, place = current_version(db, cid), place_of(db, cid)

@@ -80,13 +80,16 @@ class Retracting:
         self._people = people
 
     async def alone(self, held: Held) -> None:
-        """Retract an item, and nothing with it."""
+        """Retract one item, without its attachments or older copies."""
         await self._retract(await self._env.store.read(lambda db: _planned(db, held)))
 
     async def several(
         self, named: Sequence[Held], request: RetractRequest, *, is_typed: bool
     ) -> AsyncGenerator[Progress | RetractSummary, None]:
-        """Retract some of the user's items and remarks, newest first. `is_typed`: one item, and no import."""
+        """Retract the user's `named` items and remarks, newest first, and yield progress.
+
+        `is_typed` means that the user named a single item, so the request never undoes an import.
+        """
         planned = await self._env.store.read(partial(self._plan, named=named, request=request))
         undone = set() if is_typed else await self._env.store.read(partial(_undone, request=request))
         earlier = (
@@ -122,7 +125,7 @@ class Retracting:
             followed.append(await self._follow(attachment))
             yield Progress(0, len(planned), attachment.item.title)
         retract = partial(self._retract, replaced=request.moved)
-        # So do the earlier items, but the answer begins with the named ones.
+        # Older copies also go first, but the reply lists the named items first.
         for some in (*parts(earlier, _AT_ONCE), *parts(asked, _AT_ONCE)):
             done += await asyncio.gather(*map(retract, some))
             yield Progress(len(done), len(planned), done[-1].title)
@@ -196,7 +199,7 @@ class Retracting:
         return told("kept", f"stays for {readers}: {reason}")
 
     async def remembering(self, item: Cid) -> Callable[[sqlite3.Connection], None]:
-        """Make the write that keeps a deleted item's texts out of later imports."""
+        """Return a callback that stores a deleted item's text fingerprints, so imports skip that text."""
         texts = await self._env.store.read(partial(_fingerprints, files=self._env.store.files, item=item))
 
         def remember(db: sqlite3.Connection) -> None:

@@ -83,7 +83,7 @@ class ItemReaders:
             return ReadersChanged(lines, await self._published(plan, captured), bool(plan.erased))
 
     async def _change_folder(self, path: str, request: ReadersRequest) -> ReadersChanged:
-        """Move a folder into another circle, item by item. An item that cannot move stays, and is named."""
+        """Move a folder to another circle, item by item. Items that cannot move stay and are reported."""
         store, people, now = self._env.store, self._publisher.people, self._env.now()
         folder = await store.read(lambda db: find_folder(db, path, request, people))
         plans, moved, left = [], [], []
@@ -122,7 +122,7 @@ class ItemReaders:
     async def _planned(
         self, ref: str, request: ReadersRequest, folder: CircleFolder | None = None
     ) -> tuple[AudienceChangePlan, Captured]:
-        """Plan one item's change, fetch what it copies, and check that for secrets."""
+        """Plan one item's audience change, download the content to copy, and scan it for secrets."""
         store, people = self._env.store, self._publisher.people
         held = await store.read(lambda db: changeable_item(db, ref, people))
         await self._need(held)
@@ -184,7 +184,10 @@ class ItemReaders:
         return record, notes
 
     async def _erase(self, plan: AudienceChangePlan) -> None:
-        """Keep the old item's past privately, and erase it. It goes last, so a second call finds all."""
+        """Save the old item's versions and comments in a private note, then erase it and its attachments.
+
+        The item is erased last, so that a retry after an interruption still finds the attachments.
+        """
         store, people, item = self._env.store, self._publisher.people, plan.item
         if drafts := await store.read(
             lambda db: history_drafts(db, store.files, item.id, people, self._env.now())

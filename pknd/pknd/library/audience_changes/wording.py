@@ -123,7 +123,7 @@ def folder_sentences(
 
 
 def erased_records(db: sqlite3.Connection, plans: Iterable[AudienceChangePlan]) -> list[Record]:
-    """List the versions and remarks that an admin's move erases."""
+    """List the versions and remarks that are erased when an admin moves items to another circle."""
     items = dict.fromkeys(cid for plan in plans for cid in plan.erased)
     return [record for cid in items for record in erase_item(db, state_of(db, cid)).dropped]
 
@@ -165,7 +165,7 @@ def _erasure(
 def _suggestions(
     db: sqlite3.Connection, plans: Sequence[AudienceChangePlan], people: PeopleView, now: int
 ) -> Iterator[str]:
-    """Name the suggestions that wait for a decision."""
+    """Yield sentences that tell the user what the audience change does to pending suggested edits."""
     items = [
         cid
         for plan in plans

@@ -1,4 +1,7 @@
-"""The beginning of an office file as it was read here. Earlier releases signed excerpts with hidden parts."""
+"""Excerpts of office files, built from locally extracted text.
+
+The signed excerpts from earlier pkn releases may contain hidden parts of the document.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,7 @@ _NO_TEXT = Facts(problem=Problem.EMPTY).missing_text
 
 
 def excerpt_here(db: sqlite3.Connection, held: Held) -> str:
-    """Return the excerpt to show. It is the signed one, unless the item is an office file that was read."""
+    """Return an item's excerpt: from an office file's extracted text if available, else from the record."""
     if not isinstance(item := held.record.body, Item):
         return ""
     if (kind := document_of(held.record)) is not None and kind.suffixes[0] in LAID_OUT:

@@ -15,14 +15,17 @@ _WORD = re.compile(r"\w+")
 _PHRASE_WORDS = 3
 """Words in a phrase. Unrelated texts share many words, but few phrases."""
 _HASHED_WORDS = 4
-"""Words in a hashed phrase. One of three words could be guessed from its hash."""
+"""Number of words in a hashed phrase. A three-word phrase could be guessed from its hash."""
 _READ_CHARS = 20_000
 _SAMPLES = 32
 _HASH_MASK = (1 << 20) - 1
-"""Hashes are cut to 20 bits, so that none identifies its phrase."""
+"""Mask that cuts hashes to 20 bits, so that a hash does not identify its phrase."""
 _LEAST_SHARE = 0.65
 _ADDED_PHRASES = 20
-"""A matching text may be twice as long plus this many phrases. A longer one only used it as a template."""
+"""A matching text may be twice as long as the indexed text, plus this many phrases.
+
+A longer text has only used the indexed text as a template.
+"""
 
 
 def phrases(text: str, length: int = _PHRASE_WORDS) -> list[str]:

@@ -37,7 +37,7 @@ from pknd.storage.store.records.version_list import last_by
 
 _READ_BYTES = 1024 * 1024
 _MOST_BYTES = 128 * 1024 * 1024
-"""Limit on a file with hidden comments, which is in memory several times while they are removed."""
+"""Size limit for a file with hidden comments. Removing them needs several copies of the file in memory."""
 
 
 def split(data: bytes, media_type: str | None) -> tuple[bytes, list[Insertion]]:
@@ -133,7 +133,10 @@ def with_earlier_comments(
 
 
 def with_comments_of(own: str, changed: str, media_type: str | None) -> str:
-    """Put the hidden comments of a text into a changed text that has none. Those of deleted lines stay."""
+    """Copy the hidden comments (`<!-- -->`) of the text `own` into `changed`, an edit that has none.
+
+    A comment is kept even if its line was deleted.
+    """
     before, comments = split(own.encode("utf-8", "replace"), media_type)
     after = changed.encode("utf-8", "replace")
     return _with_comments(after, list(_shifted(comments, before, after)), media_type) or changed

@@ -1,4 +1,4 @@
-"""Reading parts of a large content by offset, for parsers that seek."""
+"""Random access to an item's large content, for parsers that seek."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from pknd.storage.store.store import Store
 
 
 def part_reader(store: Store, payload: Payload) -> Callable[[int, int], bytes]:
-    """Return a function that reads parts of a complete payload; for a thread.
+    """Return a blocking `read(offset, count)` function for fully downloaded content. Use it in a thread.
 
-    Raises, as that does:
-        LookupError: it is not here. BadManifest, BadChunk, OriginalChanged.
+    This function and the returned one raise LookupError if the content is not on this machine.
+    They may also raise BadManifest, BadChunk or OriginalChanged.
     """
     files = store.files
     cids = store.read_now(lambda db: chunks(db, payload, files))

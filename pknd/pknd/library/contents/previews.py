@@ -28,12 +28,15 @@ from pknd.storage.store.store import Store
 
 SMALL_PIXELS = 480
 SHOWN_CHARS = 1024 * 1024
-"""Limit on the text shown of a document, some 400 printed pages."""
+"""Maximum length of the text shown for a document, about 400 printed pages."""
 _MOST_NAMED = 10
 _MOST_REMEMBERED = 256
 """Number of entries in each cache. A thumbnail takes some 20 KB."""
 _MOST_LAYOUTS = 4
-"""A layout may take megabytes. Its pictures are asked for right after it."""
+"""Number of cached HTML renderings of documents. Each may take megabytes.
+
+They are cached because the browser requests a rendering's pictures right after the rendering.
+"""
 _Found = TypeVar("_Found")
 
 
@@ -49,7 +52,7 @@ class Media:
         self._layouts: OrderedDict[Cid, Facts] = OrderedDict()
 
     async def layout(self, held: Held, *, retries: bool = True) -> Facts | None:
-        """Lay out a stored document as HTML; None if its format has no layout, or it is not downloaded."""
+        """Render a stored document as HTML. Return None if it is unsupported or not downloaded."""
         kind, key = document_of(held.record), held.record.id
         if kind is None or kind.suffixes[0] not in LAID_OUT:
             return None
@@ -64,7 +67,7 @@ class Media:
         return found
 
     async def picture(self, held: Held, number: str) -> tuple[str, bytes] | None:
-        """Return the type and bytes of a picture in a document's layout."""
+        """Return the media type and bytes of picture `number` in a document's HTML rendering."""
         layout = await self.layout(held, retries=False)
         name = {str(at): one for at, one in enumerate(layout.pictures if layout else ())}.get(number, "")
         if (kind := PICTURE_TYPES.get(suffix_of(name))) is None:

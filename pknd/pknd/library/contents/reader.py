@@ -32,9 +32,9 @@ _PUT_BACK = "put the file back, or import it as it is now"
 _TELL_EVERY_S = 0.1
 """Seconds between two progress reports."""
 _ABSENT_SECONDS = 0.5
-"""Wait for a text whose writer is not connected. Another member may have it."""
+"""Seconds to wait for a text whose author is not connected. Another member may have a copy."""
 _MOST_WAITED = 1000
-"""Texts for which a reader has waited in vain. Beyond that, the oldest cost one more wait."""
+"""Number of timed-out text downloads to remember. A forgotten text is waited for once more."""
 
 
 class ContentReader:
@@ -54,14 +54,14 @@ class ContentReader:
         Raises:
             DomainError: the item's source file has changed, and no peer is connected.
         """
-        # Who only wants to see what is here does not wait until a film was read.
+        # Do not read a changed source file again: a large file would delay showing the item.
         await self._look_at_original(held, reads_again=False)
         await self._let_go_of_spoiled(held)
         # After a timeout, the download continues in the background.
         return await self._fetcher.fetch(held, timeout_s)
 
     async def bring_once(self, held: Held, timeout_s: float) -> bool:
-        """Download a text that a reader can do without. Only the first reader waits for it."""
+        """Download an optional text, and tell whether it arrived. Only the first attempt waits."""
         if held.record.id in self._waited:
             timeout_s = 0
         elif held.record.author not in self._online():

@@ -1,7 +1,7 @@
-"""Remembers which non-public items the user saved as files.
+"""Tracking of the non-public items that the user saved as files.
 
-Importing such a file later must not share it with more people, and editing by it must not undo
-other people's changes unnoticed.
+Importing such a file later must not share it with more people. Publishing it as an edit must not silently
+undo other people's changes.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ async def note_saved(
 
 
 async def note_taken(store: Store, taken: Sequence[Record]) -> None:
-    """Remember the versions of an item that the user has last saved as a file."""
+    """Remember which versions of an item the user most recently saved as a file."""
     key = _TAKEN + taken[0].item_id.hex()
     value = json.dumps([one.id.hex() for one in taken]).encode()
     # A full or damaged store must still give its contents out.
@@ -76,7 +76,10 @@ async def note_taken(store: Store, taken: Sequence[Record]) -> None:
 
 
 def changed_since_taken(db: sqlite3.Connection, item: Cid, me: AuthorId) -> list[Record]:
-    """List others' versions that neither the user's last saved file nor a version by the user follows."""
+    """List other people's versions of an item that the file last saved by the user does not include.
+
+    Versions that the user has since built on are left out.
+    """
     if (value := get_setting(db, _TAKEN + item.hex())) is None:
         return []
     found = [one.record for one in versions(db, item) if one.shown]

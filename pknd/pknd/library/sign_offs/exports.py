@@ -1,4 +1,4 @@
-"""The record as a table for people, and as a file of signatures for a check outside the circle."""
+"""Exports of an item's sign-offs: a CSV table, and a file of signatures that non-members can verify."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ _TITLE_CHARS = 60
 
 
 def table_of(record: SignOffRecord, ledger: Ledger) -> Exported:
-    """Write a row for each person and each approval. The byte order mark makes Excel read UTF-8."""
+    """Build a CSV table with a row for each person and each approval. A BOM makes Excel read it as UTF-8."""
     request, names = record.request, {one.person.author: one.name for one in record.signers}
     people = [*(one.record.author for one in ledger.approvals), *(one.first.asker for one in ledger.requests)]
     names |= {ledger.person(one).author: ledger.public_name(one) for one in people}
@@ -53,7 +53,7 @@ def table_of(record: SignOffRecord, ledger: Ledger) -> Exported:
 
     @cache
     def title(text: SignedText) -> str:
-        """Name a text as its signers saw it, since any writer can rename the page."""
+        """Return the title that the signed versions had, because any writer can rename the page later."""
         held = held_versions(ledger.db, list(map(parse_cid, text.versions))) if text.numbers else []
         return _as_text(wording_for(ledger.db, held).title)
 
@@ -110,7 +110,10 @@ def _file_name(title: str, ending: str) -> str:
 
 
 def signed_versions(ledger: Ledger, named: set[str]) -> list[Held]:
-    """Find the versions of the signed text that the user means. By default, the latest with signatures."""
+    """Find the versions that make up the signed text to export. `named` holds version ids that it must have.
+
+    If `named` is empty, choose the latest text that has signatures.
+    """
     ledger.check_may_see()
     bases = [set(one.base) for one in sorted(ledger.marks(READ) + ledger.approvals, key=age, reverse=True)]
     fitting = [one for one in bases if named <= set(map(cid_text, one))]
@@ -133,7 +136,7 @@ def signed_versions(ledger: Ledger, named: set[str]) -> list[Held]:
 
 
 def proof_of(env: Environment, ledger: Ledger, versions: list[Held]) -> Exported:
-    """Write the file of signatures on some versions, whose contents are here."""
+    """Build the verifiable file of sign-offs on `versions`. Their contents must be on this machine."""
     db, keys, base = ledger.db, env.keys, {one.record.id for one in versions}
     every = ledger.marks(READ) + ledger.approvals
     signatures = [one for one in every if set(one.base) == base]

@@ -1,4 +1,4 @@
-"""The sign-offs of one item, as the user may see them."""
+"""Queries on one item's sign-offs, limited to what the user is allowed to see."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ class Ledger:
         self._texts: dict[frozenset[Cid], SignedText] = {}
 
     def marks(self, mark: str, *, author: AuthorId | None = None, naming: Cid | None = None) -> list[SignOff]:
-        """List the sign-offs with a mark, oldest first."""
+        """List the item's sign-offs of one type (`mark`), such as READ or APPROVED, oldest first."""
         if self.state.circle is None:
             return []
         held = marked(self.db, self.state.item, mark, author=author, naming=naming)
@@ -107,7 +107,7 @@ class Ledger:
         return {one for one in self.members if request.asks(one)}
 
     def answers(self, request: Request) -> dict[AuthorId, SignOff]:
-        """Map the asked people who have signed a request to their first signature, former members too."""
+        """Map each person who was asked to read and has signed to their first signature, even ex-members."""
         found = reversed(self.marks(READ, naming=request.name))
         return {
             who: one
@@ -116,12 +116,12 @@ class Ledger:
         }
 
     def without_text(self, people: Iterable[AuthorId]) -> set[AuthorId]:
-        """Find the members who cannot read the present text."""
+        """Return the members among `people` who lack a key to decrypt the item's current text."""
         scopes = {one.scope for one in held_versions(self.db, self.present)}
         return {person for person, epochs in self._limits(people) if not scopes <= epochs}
 
     def shut_out(self, request: Request, people: Collection[AuthorId]) -> set[AuthorId]:
-        """Find the members who cannot open a request or its text."""
+        """Return the members among `people` who cannot decrypt a read request or the item's current text."""
         scopes = {self._held[one.record.id].scope for one in request.said}
         blind = {person for person, epochs in self._limits(people) if scopes.isdisjoint(epochs)}
         return blind | self.without_text(people)
@@ -132,7 +132,10 @@ class Ledger:
         return [(one, set(circle.readable_by(one))) for one in people if not circle.has_past(one)]
 
     def chosen(self, typed: str | None, among: Iterable[Request]) -> Request | None:
-        """Find the request that the user means among those that they manage. By default, their newest."""
+        """Find a read request by the id prefix `typed`, among the requests that the user manages.
+
+        Without `typed`, return the newest one, preferring open requests and then the user's own.
+        """
         found = [one for one in among if self.manages(one)]
         if not typed:
             return min(
@@ -150,7 +153,7 @@ class Ledger:
         return tuple(sorted(map(self.person, authors), key=lambda one: one.author_name.casefold()))
 
     def public_name(self, author: AuthorId) -> str:
-        """Return a name that may leave this machine, which a petname may not."""
+        """Return a person's name for use in exports and shared texts. A petname is private and never used."""
         in_circle = None if self.circle is None else self.circle.names.get(author)
         return in_circle or self.view.names.get(author, "")
 
@@ -166,7 +169,7 @@ class Ledger:
         return self._texts[key]
 
     def _is_restated(self, base: Collection[Cid]) -> bool:
-        """Tell whether only joins and moves lie between some versions and the shown ones."""
+        """Tell whether `base` has the same text as the shown versions, with only merges or moves between."""
         if origins_of(self.db, base) != origins_of(self.db, self._shown):
             return False
         # Any writer can call a version a join, so the words are compared.
@@ -209,7 +212,7 @@ class Ledger:
         return replace(found, manages=self.manages(request))
 
     def counted(self, request: Request) -> ReadRequest:
-        """Describe a request with its tally, if the user manages it."""
+        """Describe a read request. If the user manages it, add how many people were asked and have signed."""
         found = self.described(request)
         if not found.manages:
             return found
@@ -219,7 +222,7 @@ class Ledger:
         return replace(found, asked=len(asked), signed=len(asked) - len(missing), shut_out=shut_out)
 
     def _telling(self, records: Iterable[Record]) -> Signature | None:
-        """Choose the newest signature on the shown text, or else the newest."""
+        """Choose the newest signature on the shown text, or else the newest signature on any version."""
         found = sorted(map(self.signature, records), key=lambda one: (one.text.is_current, one.time))
         return found[-1] if found else None
 
@@ -284,13 +287,13 @@ class Ledger:
 def standing_of(
     db: sqlite3.Connection, files: BlockFiles, view: PeopleView, item: Cid, shown: Collection[Cid]
 ) -> Standing | None:
-    """Describe the sign-offs for the reader of some versions. None if there is nothing to say or do."""
+    """Return the sign-off status to display with the `shown` versions, or None if it is empty."""
     found = Ledger(db, files, view, item, shown).standing()
     return None if found == Standing() else found
 
 
 def to_read(db: sqlite3.Connection, files: BlockFiles, view: PeopleView) -> ToRead:
-    """List the requests for the inbox."""
+    """List the read requests for the inbox: those the user must sign, or made but a member cannot open."""
     found = []
     for item in asked_items(db):
         ledger, askers = Ledger(db, files, view, item), set[AuthorId]()

@@ -1,4 +1,4 @@
-"""Whether the user knows a text, so that a terminal signs nothing unseen."""
+"""Checks whether the user has seen an item's text, so that the command line never signs an unread text."""
 
 from __future__ import annotations
 
@@ -16,14 +16,17 @@ _MOST_OWN_VERSIONS = 200
 
 
 def known_texts(ledger: Ledger) -> list[tuple[Cid, ...]]:
-    """List the texts that the user last read on this machine, and then those that they signed."""
+    """List the texts of an item that the user last read on this machine, then the texts that the user signed.
+
+    Each text is a tuple of version ids.
+    """
     read = [tuple(map(parse_cid, one)) for one in read_texts(ledger.db, cid_text(ledger.state.item))]
     approved = [one for one in ledger.approvals if one.record.author == ledger.view.me]
     return read + [one.base for one in reversed(approved + ledger.own_reads)]
 
 
 def knows_present(ledger: Ledger, now: int) -> bool:
-    """Tell whether the user has read the present text, or wrote all that they have not read of it."""
+    """Tell whether the user has read the item's current text, or wrote every change since last reading it."""
     known = known_texts(ledger)
     if any(ledger.text(one).is_current for one in known):
         return True
@@ -46,6 +49,9 @@ def knows_present(ledger: Ledger, now: int) -> bool:
 
 
 def names_text(ref: str, item: Cid, versions: Collection[Cid]) -> bool:
-    """Tell whether a reference is the id of a text's only version. The item's id fits any text."""
+    """Tell whether `versions` is a single version and `ref` is its id or id prefix.
+
+    The item's own id does not count, because it can mean any version.
+    """
     start = "bafyrei" + split_version(ref)[0].lower().removeprefix("pkn:").removeprefix("bafyrei")
     return len(versions) == 1 and all(one != item and cid_text(one).startswith(start) for one in versions)

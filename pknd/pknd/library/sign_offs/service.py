@@ -1,4 +1,4 @@
-"""Asking members to read a text, signing and approving it, and the record of that (SPEC, Sign-offs)."""
+"""Service for asking members to read a text, signing, approving, and listing sign-offs (SPEC, Sign-offs)."""
 
 from __future__ import annotations
 
@@ -66,13 +66,13 @@ from pknd.storage.store.records.drops import dropped_versions
 _T = TypeVar("_T")
 _FETCH_SECONDS = 30.0
 _NOTE_CHARS = 1_000
-"""A note stands above the page and in the inbox."""
+"""Maximum length of the note in a read request. The note is shown above the page and in the inbox."""
 _CAUSES = (Topic.REMARKS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE)
 
 
 @value_class
 class _Mark:
-    """A sign-off that is yet to be signed."""
+    """Contents of a sign-off record before it is signed and stored."""
 
     mark: str
     base: tuple[Cid, ...]
@@ -98,7 +98,7 @@ class SignOffs:
         self._writing = asyncio.Lock()
 
     async def to_read(self) -> ToRead:
-        """List the requests for the inbox. Every view counts them, so they are read only after a change."""
+        """List the read requests for the inbox. The list is cached, because every view shows its count."""
         store = self._env.store
         if self._to_read[0] != (count := store.changes.count(*_CAUSES)):
             self._to_read = (
@@ -118,7 +118,7 @@ class SignOffs:
         return await self._read(ref, lambda ledger: table_of(ledger.record(choice.request), ledger))
 
     async def proof(self, ref: str, wanted: ProofRequest) -> Exported:
-        """Export the signatures on one text. `ITEM@3` chooses it too."""
+        """Export the signatures on one version, chosen by `wanted.version` or by a `ref` like `ITEM@3`."""
         named = set((wanted.version or "").split())
         if not named:
             named = set(map(cid_text, await self._read(ref, lambda ledger: _named_version(ledger, ref))))
@@ -129,7 +129,10 @@ class SignOffs:
         return await self._read(ref, lambda ledger: proof_of(self._env, ledger, versions))
 
     async def changes(self, ref: str, wanted: SinceRequest) -> ChangesSince:
-        """Compare the present text with the one that the user signed or confirmed, or the approved one."""
+        """Return the diff from the text that the user signed or marked "Still true" to the current text.
+
+        With `wanted.approved`, start from the text that an admin approved instead.
+        """
         store = self._env.store
         standing, state = await self._read(ref, lambda ledger: (ledger.standing(), ledger.state))
         if (signature := standing.approval if wanted.approved else standing.own) is None:
@@ -147,7 +150,7 @@ class SignOffs:
         return ChangesSince(cid_text(state.item), signature, diff, tuple(map(cid_text, state.wording.merged)))
 
     async def to_sign(self, ref: str) -> TextToSign:
-        """Find the text that a reference means, and tell whether the user knows it."""
+        """Find the text that signing `ref` covers, and tell whether the user read, wrote or named it."""
         now = self._env.now()
 
         def work(ledger: Ledger) -> TextToSign:
@@ -160,7 +163,7 @@ class SignOffs:
         return await self._read(ref, work)
 
     async def note_shown(self, ref: str, text: ShownText) -> TextToSign:
-        """Note that the user has read the present text. Changes count only from a text that they know."""
+        """Mark the current text as read. Viewing a diff counts only if the user has read its old side."""
 
         def is_read(ledger: Ledger) -> bool:
             known = [set(map(cid_text, one)) for one in known_texts(ledger)]
@@ -173,7 +176,7 @@ class SignOffs:
         return await self.to_sign(ref)
 
     async def sign(self, ref: str, request: SignRequest) -> SignOffWritten:
-        """Sign that the user has read a text, which answers the requests for it or for an earlier one."""
+        """Sign that the user has read a text. This answers requests to read it or an earlier version."""
 
         def plan(ledger: Ledger) -> _Mark | Cid:
             base = _base(ledger, ref, request.shown)
@@ -208,7 +211,7 @@ class SignOffs:
             return await self._write(ref, APPROVED, await self._read(ref, plan))
 
     async def ask(self, ref: str, request: AskRequest) -> SignOffWritten:
-        """Ask members to read the present text."""
+        """Ask members to read an item's current text."""
         due, note = self._checked_day(request.due), self._checked_note(request.note)
 
         def check(ledger: Ledger) -> tuple[tuple[Cid, ...], tuple[AuthorId, ...]]:
@@ -247,7 +250,7 @@ class SignOffs:
         return await self._with_people(written, name or parse_cid(written.id), ())
 
     async def remind(self, ref: str, wanted: RemindRequest) -> SignOffWritten:
-        """Repeat a request, which also brings it to members who have joined without the past."""
+        """Send a read request again. It then also reaches members who joined without access to history."""
 
         def plan(ledger: Ledger) -> tuple[_Mark, Request, set[AuthorId], bool]:
             request, people = _open_request(ledger, wanted.request), _members(ledger, wanted.people)
@@ -279,7 +282,7 @@ class SignOffs:
         return await self._with_people(written, request.name, people)
 
     async def end(self, ref: str, choice: RequestChoice) -> SignOffWritten:
-        """End a request. Its signatures stay on record."""
+        """End a read request. Its signatures are kept."""
         async with self._writing:
             mark = await self._read(ref, lambda ledger: _ending(_open_request(ledger, choice.request)))
             return await self._write(ref, REQUEST_ENDED, mark)
@@ -293,7 +296,7 @@ class SignOffs:
         return await self._env.store.read(read)
 
     async def _write(self, ref: str, kind: str, mark: _Mark | Cid) -> SignOffWritten:
-        """Sign a mark, or tell of the earlier record that says the same."""
+        """Sign and store a sign-off. If `mark` is the id of an identical earlier one, only report it."""
 
         def told(ledger: Ledger) -> SignOffWritten:
             item, title = cid_text(ledger.state.item), ledger.state.wording.title
@@ -318,7 +321,7 @@ class SignOffs:
     async def _with_people(
         self, written: SignOffWritten, name: Cid, people: Collection[AuthorId]
     ) -> SignOffWritten:
-        """Add the number of people that a request waits for, and tell of those who cannot open it."""
+        """Add to the reply how many people have yet to sign the request `name`, and who cannot decrypt it."""
 
         def work(ledger: Ledger) -> SignOffWritten:
             request = next((one for one in ledger.requests if one.name == name), None)
@@ -333,8 +336,8 @@ class SignOffs:
         return await self._read(written.item, work)
 
     async def _as_one(self, ref: str, base: tuple[Cid, ...]) -> tuple[Cid, ...]:
-        """Join merged versions, so that all who sign later sign one version with one text."""
-        # A join would give the text to members without the past, which needs the user's word.
+        """Publish the merge of the concurrent `base` versions, so that later signers all sign one version."""
+        # A new version would reveal the text to members without history access. That needs consent.
         is_due = len(base) > 1 and not await self._read(
             ref, lambda ledger: ledger.without_text(ledger.members)
         )
@@ -342,7 +345,10 @@ class SignOffs:
         return base if joined is None else (joined,)
 
     async def _restate(self, ref: str, only: Collection[Cid] = ()) -> Cid | None:
-        """Publish the present text as a version, if the user can and its versions are `only`."""
+        """Publish the current text as a new version, and return its id. Return None if the user cannot.
+
+        If `only` is given, publish only if the current text consists of exactly those versions.
+        """
         files, me = self._env.store.files, self._env.keys.author
         draft = await self._read(
             ref,
@@ -385,7 +391,7 @@ class SignOffs:
 
 
 def _named_version(ledger: Ledger, ref: str) -> list[Cid]:
-    """List the version that a reference names, unless it names the item."""
+    """Return the id of the version that `ref` names, in a list. Return [] if `ref` names the whole item."""
     found = find_item(ledger.db, ref).record.id
     return [found] if split_version(ref)[1] is not None or not ledger.state.is_current(found) else []
 
@@ -409,7 +415,7 @@ def _base(ledger: Ledger, ref: str, shown: Sequence[str]) -> tuple[Cid, ...]:
 
 
 def _answers(ledger: Ledger, base: Collection[Cid], request: Request) -> bool:
-    """Tell whether some versions are the text that a request asks for, or a later one."""
+    """Tell whether signing the `base` versions answers a read request: they are its text or a later one."""
     db, asked = ledger.db, request.first.base
     if origins_of(db, base) == origins_of(db, asked):
         return True
