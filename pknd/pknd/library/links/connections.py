@@ -1,4 +1,4 @@
-"""The links of an item in both directions. They are kept until any item or person changes."""
+"""An item's outgoing links and backlinks, cached until any item or person changes."""
 
 from __future__ import annotations
 
@@ -23,15 +23,15 @@ from pknd.storage.store.records.overview import linking_rows, names_version
 from pknd.storage.store.records.states import current_version
 
 _TOPICS = (Topic.ITEMS, Topic.STATES, Topic.REMOVALS, Topic.PEOPLE, Topic.OWN_STATE)
-"""All that can change where a link leads."""
+"""The kinds of store change that can alter where a link leads."""
 _MOST_BY_NAME = 5_000
 _LINK_CHARS = 500
-"""The memory that one resolved link takes."""
+"""Estimated cache size of one resolved link, in characters."""
 
 
 @value_class
 class Outgoing:
-    """Fields of `ItemDetail`."""
+    """An item's outgoing links, in the form of the `ItemDetail` fields of the same names."""
 
     links: tuple[str, ...]
     linked: tuple[Linked, ...]
@@ -41,7 +41,7 @@ class Outgoing:
 
 @value_class
 class Incoming:
-    """One page of the `count` backlinks, and the copies that people in the user's network have made."""
+    """One page of an item's backlinks, their total `count`, and its cuttings (excerpts) by known people."""
 
     backlinks: tuple[Reference, ...]
     count: int
@@ -49,19 +49,19 @@ class Incoming:
 
 
 class Connections:
-    """Reader of links for one request. Make it before the snapshot that it reads is taken."""
+    """Cached link lookups for one request. Create it before taking the database snapshot that it reads."""
 
     def __init__(self, memo: Memo, changes: Changes, view: PeopleView) -> None:
         self._memo, self._since, self._view = memo, memo.clears, view
         self._stamp = changes.count(*_TOPICS)
 
     def scan(self, text: str) -> tuple[str, ...]:
-        """List a text's links. No change of other items affects that."""
+        """List a text's links. The cached result stays valid when other items change."""
         slot: Slot[tuple[str, ...]] = self._memo.slot(("links", text), since=self._since)
         return slot.keep(links_of(text), 2 * len(text)) if slot.value is None else slot.value
 
     def targets(self, db: sqlite3.Connection, record: Record, text: str | None) -> dict[str, Cid]:
-        """Resolve a text's links, once for the warnings after a save and for the view that follows."""
+        """Map each link in a text to its item. The result is cached for the save's warnings and next view."""
         slot: Slot[dict[str, Cid]] = self._slot("targets", record.id, text is None)
         if slot.value is not None:
             return slot.value

@@ -15,7 +15,7 @@ from pknd.formats.html.anchors import anchor, anchor_in, section
 from pknd.library.links.resolved import EMBEDDED, Links
 
 MOST_EMBEDS = 40
-"""Limit for one rendered item, over all levels of nesting. Further embeds stay links."""
+"""Maximum number of embeds in one rendered item, over all nesting levels. Further embeds stay links."""
 MOST_LEVELS = 4
 _MOST_CHARS = 2_000_000
 """Limit on the total size of the notes embedded in one rendered item."""

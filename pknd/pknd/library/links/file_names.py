@@ -17,7 +17,7 @@ from urllib.parse import parse_qs, unquote, urlsplit
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 
 FOLDER_NOTES = ("index", "readme")
-"""Names of the note that a link to a folder leads to."""
+"""File names, without suffix, of the note that opens when a link points to a folder."""
 _SCHEME = re.compile(r"[a-zA-Z][a-zA-Z0-9+.-]+:")
 _DRIVE = re.compile(r"[A-Za-z]:(?:[/\\]|%5[Cc])")
 _OPENED_BY = ("obsidian:", "file:", "dendron:")

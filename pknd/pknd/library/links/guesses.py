@@ -15,7 +15,7 @@ from pknd.library.links.file_names import FOLDER_NOTES, Names, key_of
 
 _Path = tuple[str, ...]
 _MOST_SPELLINGS = 100
-"""Limit on surplus link paths for one name, since each is compared with every other."""
+"""Limit on how far the link paths with one name may outnumber its items. Paths are compared pairwise."""
 
 
 def guessed(hrefs: Sequence[str], items: Mapping[Cid, Item], *, in_order: bool) -> dict[str, Cid]:

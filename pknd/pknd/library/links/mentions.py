@@ -93,7 +93,7 @@ def with_mentions(body: Item, captured: Captured, audience: str, view: PeopleVie
 
 
 def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: AuthorId) -> Item:
-    """Remove the mentions of people who are not yet involved with an item."""
+    """Keep only the mentions of the user, the item's writers and commenters, and people mentioned earlier."""
     # For text that others wrote: matching any other `@Name` would show them whom the user trusts.
     known = {me}
     for row in db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND shown", (item,)):  # noqa: S608

@@ -1,6 +1,6 @@
-"""Links to a title that has passed from one page to another (SPEC, Records, Links by name).
+"""Links to a title that now belongs to a different page (SPEC, Records, Links by name).
 
-A link keeps its target through edits. A link that is written anew means the page that has the title now.
+An existing link keeps its target through edits. A newly typed link leads to the page that has the title now.
 """
 
 from __future__ import annotations
@@ -30,9 +30,10 @@ def renew_links(
     origin: Origin,
     before: Sequence[Cid],
 ) -> tuple[dict[str, bytes], str]:
-    """Leave out the `kept` targets of links that are written anew. Also return the text to publish.
+    """Drop the old target of each newly typed link whose title now belongs to another page.
 
-    Equal links share one target. So a new link gets a label in that text if an equal old one stays.
+    `kept` holds the targets from the versions `before`. Return the remaining targets and the text to publish.
+    Identical links share one target, so a new link gets a label in that text if an identical old link stays.
     """
     titles, targets = Titles(db, origin, friends=True), dict(kept)
     reused = [
@@ -60,7 +61,10 @@ def _lines_with(href: str, text: str) -> dict[int, str]:
 
 
 def _new_lines(href: str, lines: Mapping[int, str], old: Counter[str]) -> list[int]:
-    """Find the lines that continue no old one. An edited line keeps at least half of its other words."""
+    """Return the numbers of the `lines` that are new, rather than copies or edits of the `old` lines.
+
+    A line counts as an edit if it keeps at least half of an old line's words, apart from the link.
+    """
     changed = []
     for at, line in lines.items():
         if old[line]:
@@ -82,7 +86,7 @@ def _words(href: str, line: str) -> set[str]:
 
 
 def _respelled(text: str, href: str, numbers: Iterable[int], origin: Origin) -> str:
-    """Spell a link in some lines so that it reads the same, but has a target of its own."""
+    """Respell a link in the given lines, so that it displays the same but can have its own target."""
     lines, inside = text.split("\n"), href[2:-2]
     name, bar, label = inside.partition("|")
     name = name.rstrip("\\")

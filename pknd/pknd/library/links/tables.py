@@ -46,12 +46,12 @@ from pknd.storage.store.sources.source_files import path_of, source_at
 Targets = Mapping[str, bytes]
 """Map from each link as written to its target: an item id, or an entry of a link table."""
 Scan = Callable[[str], Sequence[str]]
-"""`links_of`, or a function that remembers its results."""
+"""Function that lists a text's links: `links_of`, or a cached version of it."""
 
 _ENVELOPE_BYTES = 1280
 """Size of a record without its body: keys, signature, audience, times, and 16 replaced versions."""
 _MOST_WITHOUT_TABLE = 50
-"""Limit on the earlier versions in which a table is looked for."""
+"""Maximum number of earlier versions to search for a link table."""
 _MOST_NAMESAKES = 5000
 """Limit on the items tried by name when a text has more links than fit in its record."""
 
@@ -171,9 +171,10 @@ def next_targets(
     *,
     is_read: bool = True,
 ) -> Targets:
-    """Decide which item each link in a text's new version leads to.
+    """Decide which item each link in a text's new version leads to. `before` are the earlier versions.
 
-    `is_read`: the text comes from the file at `path`. Otherwise only new links are looked for there.
+    With `is_read`, the text was read from the file at `path`, and all links are looked up among the files
+    around it. Otherwise only new links are.
     """
     found: dict[str, bytes] = {href: item for href in hrefs if (item := named_item(href))}
 
@@ -198,7 +199,7 @@ def next_targets(
 def _kept_targets(
     db: sqlite3.Connection, record: Record, hrefs: Sequence[str], rest: Sequence[str], *, guesses: bool
 ) -> dict[str, bytes]:
-    """Find the targets that an earlier version has for the `rest` of a text's links."""
+    """Find the targets that the earlier version `record` has for `rest`, the links still unresolved."""
     # Entries stay also where this machine does not hold their items.
     table = _table(db, record)
     kept = {href: table[key] for href in rest if (key := link_key(href)) in table}
@@ -271,7 +272,7 @@ def is_trashed(db: sqlite3.Connection, item: Cid) -> bool:
 def _live_namesakes(
     db: sqlite3.Connection, found: Mapping[str, Cid], make_titles: Callable[[], Titles]
 ) -> dict[str, Cid]:
-    """Find other targets for the links by name that lead into the trash."""
+    """Redirect wiki links that lead to a trashed item to a current item of the same name, if any."""
     if not (hrefs := [href for href in _page_links(list(found)) if is_trashed(db, found[href])]):
         return {}
     titles = make_titles()
@@ -335,7 +336,7 @@ def _by_own_files(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) 
 
 
 def _by_namesakes(db: sqlite3.Connection, record: Record, hrefs: Sequence[str]) -> dict[str, Cid]:
-    """Resolve links by the names of the items that a text's owner has for the same readers."""
+    """Resolve links by name, among the items that have the same owner and audience as `record`."""
     state = state_of(db, record.item_id)
     names = {name_key(path_in(href)[-1]) for href in hrefs}
     if any("." not in href.partition("#")[0].rpartition("/")[2] for href in hrefs):
@@ -376,7 +377,7 @@ def _deleted(db: sqlite3.Connection, targets: Iterable[bytes]) -> set[bytes]:
 
 
 def _of_other_circles(db: sqlite3.Connection, targets: Iterable[bytes], origin: Origin) -> set[bytes]:
-    """Pick the targets that belong to another circle than a circle's text does."""
+    """For a text in a circle, pick the link targets that belong to a different circle."""
     ids = [(one,) for one in targets if _is_id(one)] if name_in(origin.audience) else []
     others = "SELECT id, audience FROM found CROSS JOIN record ON id = column1 WHERE +audience <> ?"
     return {one for one, audience in select_found(db, others, ids, origin.audience) if name_in(audience)}

@@ -156,7 +156,7 @@ class Titles:
         return min(self._matches("", hashed, TOP), key=self._rank, default=None)
 
     def has_passed_on(self, href: str, item: Cid) -> bool:
-        """Tell whether an item has lost the name in a link, and another item has it now."""
+        """Tell whether the name in a link no longer belongs to `item`, and now belongs to another item."""
         name = name_key(name_in_link(href, self.origin.folder)).rpartition("/")[2]
         has_it = (
             "SELECT 1 FROM record CROSS JOIN item_name ON item_name.record = record.rowid"
@@ -199,7 +199,7 @@ class Titles:
             yield present
 
     def _present(self, one: Namesake) -> Namesake | None:
-        """Bring a match without a head up to date with its item's current id. None if the item is gone."""
+        """Update a match with no current version to its item's new id. Return None if the item is gone."""
         # An item gets a new id when its audience changes.
         head = "SELECT item, coalesce(audience, 'public') FROM record WHERE item = ? AND head"
         new = self._db.execute(head, (new_item_of(self._db, one.item),)).fetchone()

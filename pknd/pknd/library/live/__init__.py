@@ -1,1 +1,1 @@
-"""Writing a page at the same time: shared drafts, their tabs and peers, and the versions made of them."""
+"""Real-time collaborative editing: shared drafts, their browser tabs and peers, and their publication."""

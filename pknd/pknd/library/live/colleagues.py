@@ -1,4 +1,4 @@
-"""The other machines: their announcements, the queues of messages to them, and dials to those who write."""
+"""Peers in live editing: announcements of who is editing, outgoing message queues, and dialling."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 
 _BURST, _RATE = 4000, 1000
-"""Messages of one peer, at once and each second. Beyond that its connection is read more slowly."""
+"""Rate limit per peer: burst size, and messages per second. Above it, the connection is read more slowly."""
 _COSTS: dict[type, int] = {m.Held: 200, m.Begin: 200, m.Writing: 10, m.Attend: 10}
-"""These make a daemon walk a whole draft, or are passed on to a whole circle."""
+"""Rate-limit costs of expensive messages, which traverse a whole draft or are forwarded to a whole circle."""
 _VISITS = 100
-"""Visits of nodes that cost as much as one message."""
+"""Number of visited nodes in a draft's tree that count as one message in the rate limit."""
 _HEARD_BURST, _HEARD_RATE = 512, 20
-"""Announcements of one peer. More are ignored, since passing them on would slow down all connections."""
+"""Burst and rate limit on a peer's announcements. More are ignored, as forwarding slows all connections."""
 _MESSAGE_BYTES = 512
 
 
@@ -60,7 +60,7 @@ class Colleagues:
         self._dialled: set[m.Contact] = set()
 
     async def run(self) -> None:
-        """Forget announcements that are not repeated."""
+        """Expire the "I am editing" announcements that their senders have stopped repeating."""
         while True:
             due = self._presence.due
             await self._heard.wait(None if due is None else max(due - self._env.monotonic(), 0))
@@ -142,7 +142,7 @@ class Colleagues:
             del self._outboxes[connection]
 
     def dial(self, item: Cid, contact: m.Contact) -> None:
-        """Connect to a writer. The neighbour who told of them may be able to introduce them."""
+        """Connect to a writer's device. The peer that forwarded its announcement may introduce the two."""
         if contact not in self._dialled:
             self._dialled.add(contact)
             friend = self.network.connections.get(

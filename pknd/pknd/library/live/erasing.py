@@ -1,4 +1,4 @@
-"""Erases the drafts that may have erased words, and keeps what the user typed in them (SPEC, Live)."""
+"""Deletion of drafts that may contain erased text (SPEC, Live). The user's words go into a private note."""
 
 from __future__ import annotations
 

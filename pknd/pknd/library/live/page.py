@@ -1,4 +1,4 @@
-"""The facts about a page that its shared drafts depend on."""
+"""The state of a page as its shared drafts need it: versions, erasures, and the right to write."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ from pknd.storage.store.records.versions import records_of
 
 _MOST_MADE = 64
 ARRIVAL_SECONDS = 10.0
-"""Longest wait for the text that an erasure leaves."""
+"""Longest wait for the page text that remains after an erasure to arrive."""
 
 
 def is_writer(view: PeopleView, circle: str, person: AuthorId) -> bool:
@@ -44,20 +44,20 @@ def is_member(view: PeopleView, circle: str, person: AuthorId) -> bool:
 class Page:
     state: ItemState
     made: Mapping[Cid, bytes]
-    """The newest versions that were made of shared drafts, with their field `draft`."""
+    """The newest versions published from shared drafts, each mapped to its record's `draft` field."""
     erased: frozenset[Cid]
-    """The versions that were erased, and those that these replaced. Their drafts may have erased words."""
+    """The erased versions and their direct predecessors. A draft based on one may contain erased text."""
     spared: frozenset[int] = frozenset()
-    """The stored drafts that start with such a version, and yet have no erased word."""
+    """The numbers of the stored drafts that are based on an `erased` version but contain no erased text."""
     is_arriving: bool = False
-    """The text that an erasure leaves is on its way, and may spare more drafts."""
+    """Whether the text that remains after an erasure is still to arrive. It may add drafts to `spared`."""
 
     @property
     def published(self) -> Clock:
         return joined(map(clock_in, self.made.values()))
 
     def obstacle(self, view: PeopleView) -> str | None:
-        """Name the reason why the user cannot write the page together with others."""
+        """Return the reason why the user cannot edit the page live with others, or None if they can."""
         state = self.state
         if not state.heads:
             return "erased"
@@ -68,13 +68,16 @@ class Page:
         return None if state.kind == PAGE and is_writer(view, state.circle or "", view.me) else "reader"
 
     def has_erased(self, versions: Collection[Cid], number: int = 0) -> bool:
-        """Tell whether the start with these versions is void. With a stored draft's number: has to go."""
+        """Tell whether an erasure invalidates a draft based on `versions`.
+
+        Pass a stored draft's `number` to ask whether it must be deleted. A draft in `spared` need not be.
+        """
         if number in self.spared:
             return False
         return not self.state.heads or not self.erased.isdisjoint(versions)
 
     def bases(self, tree: Tree, clock: Clock) -> list[Cid]:
-        """List the versions whose changes a draft has at a clock: those made of it, and its start."""
+        """List the versions a draft includes at `clock`: those published from it, and its base versions."""
         made = (
             cid for cid, one in self.made.items() if is_from(one, tree.key) and covers(clock, clock_in(one))
         )
@@ -126,7 +129,7 @@ def _drops(db: sqlite3.Connection, item: Cid) -> list[Drop]:
 
 
 def remaining_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> str:
-    """Join a page's text with that which its last erasure left, and their titles and tags."""
+    """Concatenate a page's current text and the text left by its last erasure, with titles and tags."""
     left = held_versions(db, [one.about for one in _drops(db, item) if one.about][-1:])
     wordings = (state_of(db, item).wording, *(wording_of(one.record) for one in left if one.record.is_item))
     texts = filter(None, (read_wording(db, files, one) for one in wordings))
@@ -134,9 +137,9 @@ def remaining_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> str:
 
 
 def read_start(db: sqlite3.Connection, files: BlockFiles, page: Page, after: Start | None) -> Start | None:
-    """Make a start of the page's text that wins against `after`.
+    """Build a draft's starting point from the page's text, with a time that supersedes the start `after`.
 
-    None if the text is no Markdown, is too long or is not held, or if this machine lags behind `after`.
+    Return None if the text is not Markdown, too long or not stored, or if versions in `after` are missing.
     """
     now = read_wording(db, files, page.state.wording)
     if now is None or now.media_type != MARKDOWN or len(now.ids) > REPLACES:

@@ -1,4 +1,4 @@
-"""Versions that are made of shared drafts (SPEC, Live, Publishing)."""
+"""Publication of shared drafts as page versions (SPEC, Live, Publishing)."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def plan_version(
     request: EditRequest,
     me: AuthorId,
 ) -> tuple[EditRequest, SharedEdit] | Record:
-    """Plan the version of a draft's text at `head`, or return a version that has all of it already."""
+    """Plan a version with the draft's text at node `head`, or return an identical published version."""
     tree = draft.tree
     batches = tree.batches(tree.branch(head))
     clock = clock_of(batches)
@@ -79,10 +79,10 @@ def plan_version(
 def plan_join(
     db: sqlite3.Connection, files: BlockFiles, page: Page, own: Cid, me: AuthorId, *, is_new: bool
 ) -> Draft | None:
-    """Draft a version that replaces the head `own` and a concurrent one of the same draft.
+    """Prepare a version that merges the current version `own` with a concurrent one from the same draft.
 
-    An ordinary merge would show twice the words that both have. If the other has all batches, its author
-    joins them, unless `own` is new.
+    An ordinary merge would duplicate the words that both contain. If the other version includes all edits of
+    `own`, its author does the merge instead, unless `own` was just published (`is_new`).
     """
     state = page.state
     if own not in state.heads or own not in page.made or state.is_trashed:
@@ -111,7 +111,7 @@ def plan_join(
 
 
 def _joined_text(db: sqlite3.Connection, files: BlockFiles, page: Page, wording: Wording) -> str | None:
-    """Merge two versions of a draft. None if a text is missing, or if the ordinary merge is right."""
+    """Merge two versions from one draft. Return None if a text is missing or the ordinary merge will do."""
     (older, _), (newer, below) = wording.plan
     clocks = [clock_in(page.made[cid]) for cid in (older, newer)]
     one, other = (read_wording(db, files, Wording(((cid, ()),))) for cid in (older, newer))

@@ -1,4 +1,4 @@
-"""A page that tabs of this machine have open: its session with the other machines, and its drafts on disk."""
+"""A page open in this machine's editor tabs: its editing session with peers, and its drafts on disk."""
 
 from __future__ import annotations
 
@@ -23,10 +23,10 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.drafts import Standing, delete_drafts
 
 _PATIENCE_SECONDS = 2.5
-"""Wait for the draft of those who write already. After that the user begins, and the drafts merge later."""
+"""Time to wait for the draft of people already editing. Then the user starts one, and the two merge later."""
 _MOST_DIALLED = 3
 _MOST_TRIED = 12
-"""Devices that are dialled between two announcements. Any member can make up writers."""
+"""Maximum number of devices dialled between two announcements. Any member can announce fake writers."""
 _REDIAL_SECONDS = 5.0
 _MOST_PEERS = 64
 _MOST_EARLIER = 4
@@ -49,7 +49,7 @@ class Room:
         self.tabs: dict[bytes, Wakeup] = {}
         self.ended: str | None = None
         self.is_behind = False
-        """The page has changes from outside that the draft lacks."""
+        """Whether the page has changes, made outside the draft, that the draft lacks."""
         self.drafts = list(drafts)
         self.current = self._resumed(resumes=resumes)
         # A clock that is behind must not make a newcomer the host.
@@ -70,7 +70,7 @@ class Room:
         return [one for one in found if one.writer != self.colleagues.me and one.circle == self.circle]
 
     def _resumed(self, *, resumes: bool) -> StoredDraft | None:
-        """Choose the stored draft to go on with. The others join it only after a yes."""
+        """Choose the stored draft to continue, if any. The rest are merged in only if the user agrees."""
         last = next((one for one in reversed(self.drafts) if one.standing is not Standing.EARLIER), None)
         if last is not None and not resumes:
             has_company = any(one.writer.author != self.colleagues.me.author for one in self._others())
@@ -86,7 +86,7 @@ class Room:
         return last
 
     async def run(self) -> None:
-        """Follow the page, the rights and the other writers, until the room ends."""
+        """React to changes of the page, of permissions and of the other writers, until the room ends."""
         env, seen, repeat = self._env, -1, 0.0
         while self.ended is None:
             if (count := env.store.changes.count(*_PAGE_TOPICS)) != seen:
@@ -114,7 +114,10 @@ class Room:
             await self._changed.wait(max(due - env.monotonic(), 0))
 
     async def _read_page(self, *, waits: bool = True) -> bool:
-        """Take the page's state, unless it erases the draft and a text on its way may yet spare that."""
+        """Reload the page's state, and return whether it was applied.
+
+        With `waits`, skip a state that would erase the draft while text that may save it is still to arrive.
+        """
         store, me, draft = self._env.store, self._env.keys.author, self.current
         page = await store.read(lambda db: read_page(db, store.files, self.item, me))
         if waits and page.is_arriving and draft and page.has_erased(draft.tree.start.versions, draft.number):
@@ -139,7 +142,7 @@ class Room:
                 self.colleagues.dial(self.item, one)
 
     async def _renew(self) -> None:
-        """Start from the page's text if there is no draft, or if an outdated one has nothing unpublished."""
+        """Start a draft from the page's text if there is none, or if it is outdated and fully published."""
         tree, store = self.session.tree, self._env.store
         if not self._needs_start():
             return
@@ -164,7 +167,7 @@ class Room:
         return is_writer(self.people.view, self.circle, connection.peer.author)
 
     def receive(self, connection: Connection, message: m.Message) -> int:
-        """Take a message. Return the number of nodes and clock entries that it made this machine visit."""
+        """Handle a peer's message. Return its cost: the number of tree nodes and clock entries visited."""
         tree = self.session.tree
         before = tree.walked if tree else 0
         self._receive(connection, message)
@@ -191,7 +194,7 @@ class Room:
         self.advance()
 
     def advance(self) -> None:
-        """Let the session act on all that has happened, and wake the tabs."""
+        """Advance the editing session: drop lost peers, send pending messages, and wake the browser tabs."""
         if self.ended is not None:
             return
         session = self.session
@@ -228,11 +231,11 @@ class Room:
             self.current.standing = Standing.SHARED
 
     def known(self) -> Clock:
-        """Return the clock of the batches that a version or the current line has."""
+        """Return the vector clock of the edits that are published or in the current draft's main branch."""
         return joined((self.page.published, self.session.tree.clock if self.session.tree else {}))
 
     def earlier(self) -> list[StoredDraft]:
-        """List the other drafts that have batches beyond `known`."""
+        """List the earlier drafts with edits that are neither published nor in the current draft."""
         others = [one for one in self.drafts if one is not self.current]
         known = self.known() if others else {}
         found = [one for one in others if not covers(known, one.tree.clock) and not self._is_erased(one)]
@@ -243,7 +246,7 @@ class Room:
         return self.page.has_erased(draft.tree.start.versions, draft.number)
 
     async def save(self, *, touch: bool = False) -> None:
-        """Write all drafts to the disk, and delete the earlier ones that a saved line has taken in."""
+        """Save the drafts. Delete earlier drafts whose edits are published or in the current one."""
         # A write goes on when its caller is cancelled, and must be noted then too.
         await asyncio.shield(self._save(touch=touch))
 

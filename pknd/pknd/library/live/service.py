@@ -1,4 +1,4 @@
-"""Service for writing a page at the same time (SPEC, Live). It sends nothing while no editor is open."""
+"""Service for real-time collaborative editing (SPEC, Live). It sends nothing while no editor is open."""
 
 from __future__ import annotations
 
@@ -36,9 +36,9 @@ from pknd.storage.store.changes import Topic
 from pknd.storage.store.drafts import DraftRow, Standing, delete_drafts, draft_rows, note_published
 
 _GRACE_MS = 10 * 60_000
-"""A draft without unpublished batches stays so long after its last tab, whose form may still be sent."""
+"""Time to keep a fully published draft after its last tab closes. That tab may still submit its form."""
 _WATCH_MS = 24 * 3_600_000
-"""Time for which a version of this machine is joined with concurrent ones of its draft."""
+"""Time after publishing during which a version is merged with concurrent versions from the same draft."""
 _GATHER_SECONDS = 0.5
 
 
@@ -65,14 +65,14 @@ class Live:
         self._door = asyncio.Lock()
         """Held while a room opens or closes, and while drafts without a room are deleted."""
         self._published: dict[Cid, tuple[Cid, int]] = {}
-        """The last version that this machine made of each item's draft, and when."""
+        """For each item, the last version that this machine published from a shared draft, and its time."""
         self._awaited: dict[Cid, int] = {}
-        """The items whose text is on its way after an erasure, and since when."""
+        """The items whose remaining text has not arrived after an erasure, and when each wait began."""
         self._has_work = Wakeup()
         self._changed = env.store.changes.wakeup(Topic.STATES, Topic.REMOVALS, Topic.REMARKS)
 
     async def is_shared(self, ref: str) -> bool:
-        """Tell whether the editor of an item has a shared draft."""
+        """Tell whether the user can edit an item in a shared draft."""
         return await self._env.store.read(lambda db: self._shared_page(db, ref)) is not None
 
     def _shared_page(self, db: sqlite3.Connection, ref: str) -> Page | None:
@@ -91,7 +91,7 @@ class Live:
 
     @asynccontextmanager
     async def attend(self, ref: str, name: str, *, resumes: bool = False) -> AsyncIterator[Tab]:
-        """Take part in an item's shared draft. `resumes` is for a tab that has lost its connection."""
+        """Join an item's shared draft as the browser tab `name`. Set `resumes` if the tab is reconnecting."""
         tab_id = from_hex(name, TAB_BYTES)
         async with self._door:
             room = await self._room(ref, resumes=resumes)
@@ -136,7 +136,7 @@ class Live:
             await room.save(touch=True)
 
     async def publish(self, ref: str, key: str, head: str, request: EditRequest) -> Published:
-        """Publish the text that a draft has at `head`. Readers merge it with versions from outside."""
+        """Publish the text of draft `key` at node `head`. Readers merge it with versions made elsewhere."""
         store, me = self._env.store, self._env.keys.author
         wanted, at = from_hex(key, NAME_BYTES), from_hex(head, NAME_BYTES)
 
@@ -161,7 +161,10 @@ class Live:
         return published
 
     async def forget(self, ref: str, key: str, tab: str, count: int) -> None:
-        """Delete a closed draft whose text a form has taken over, with `count` batches and those of `tab`."""
+        """Delete the closed draft `key`, after a submitted form has taken over its text.
+
+        The form knew the first `count` batches of edits, and those of `tab`. A draft with other edits stays.
+        """
         store, wanted, own = self._env.store, from_hex(key, NAME_BYTES), from_hex(tab, TAB_BYTES)
 
         def find(db: sqlite3.Connection) -> list[int]:
@@ -194,7 +197,7 @@ class Live:
                 self._published[item] = made.record.id, self._env.now()
 
     async def run(self) -> None:
-        """Join concurrent versions of a draft, and delete drafts that are published or erased."""
+        """Keep merging concurrent versions from one draft, and deleting published or erased drafts."""
         while True:
             now = self._env.now()
             self._published = {item: one for item, one in self._published.items() if one[1] + _WATCH_MS > now}
@@ -212,7 +215,10 @@ class Live:
         return rows, {item: read_page(db, files, item, me) for item in {row.item for row in rows}}
 
     async def _sweep(self) -> list[float] | None:
-        """Delete drafts. Return the seconds until others are due, or None if there are no drafts."""
+        """Delete erased drafts, and published drafts whose grace period is over.
+
+        Return the delays in seconds until other drafts are due, or None if there are no drafts.
+        """
         store, now = self._env.store, self._env.now()
         rows, pages = await store.read(self._read_drafts)
         waits = []

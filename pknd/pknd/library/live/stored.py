@@ -23,16 +23,16 @@ class StoredDraft:
     time: int
     standing: Standing = Standing.ALONE
     was_open: bool = False
-    """A tab has shown it in use, so it needs no yes to join another draft."""
+    """Whether the draft was in use in a tab. If so, it is merged into another draft without asking."""
     has_own: bool = False
-    """The user has typed in it. All drafts that are read from the disk count as such."""
+    """Whether the user has typed in the draft. Assumed for every draft loaded from disk."""
     number: int = 0
     saved: tuple[int, Standing | None] = (0, None)
-    """The number of nodes and the standing that are on disk."""
+    """The number of tree nodes and the `standing`, as last written to disk."""
     published: Clock = field(default_factory=dict)
 
     async def save(self, env: Environment, *, touch: bool = False) -> None:
-        """Bring the disk up to date. Calls must not overlap."""
+        """Write the draft's unsaved changes to disk. Calls must not overlap."""
         tree, count = self.tree, self.saved[0]
         if (state := (len(tree.order), self.standing)) == self.saved and not touch:
             return

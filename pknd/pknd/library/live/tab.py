@@ -1,4 +1,4 @@
-"""One editor in a browser: the events that it gets, and its offers and cursor."""
+"""One editor tab in a browser: the events sent to it, and the edits and cursor positions it submits."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class Tab:
         self._earlier: list[tuple[Tree, int]] = []
 
     async def events(self) -> AsyncIterator[Event]:
-        """Yield what has changed since the last event, once it is on disk."""
+        """Yield an event for each change in the shared draft, once the change is saved to disk."""
         room = self.room
         while room.ended is None and room.tabs.get(self.id) is self.wakeup:
             if events := list(self._changes()):
@@ -55,13 +55,16 @@ class Tab:
             yield {"type": "ended", "reason": room.ended}
 
     def offer(self, head: str, batches: Sequence[object]) -> None:
-        """Offer batches to follow `head`. They come back as an event, or the head moves on without them."""
+        """Submit batches of edits to follow node `head`. An event returns them, unless other edits won."""
         if not isinstance(batches, list | tuple) or not 0 < len(batches) <= b.MOST_RUN:
             raise DomainError(ErrorCode.BAD_REQUEST, f"1 to {b.MOST_RUN} batches are expected")
         self._offer(head, [self._batch(one) for one in batches])
 
     def join(self, key: str, head: str, steps: str) -> None:
-        """Offer the steps that bring in an earlier draft. They bear the ids of its tabs' last batches."""
+        """Submit the editor `steps` that merge the earlier draft `key` into the current draft.
+
+        They are sent under the id of each tab's last batch in the earlier draft.
+        """
         known = self.room.known()
         for draft in self.room.earlier():
             if draft.tree.head.hex() == key:

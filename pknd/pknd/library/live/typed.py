@@ -1,6 +1,6 @@
-"""Reads the typed words out of a draft's steps, for a draft that no editor may open again.
+"""Recovery of typed text from the editing steps of a draft that no editor may open again.
 
-It follows only the positions of ProseMirror's steps, so the words come without formatting.
+Only the positions in ProseMirror's steps are tracked, so the text has no formatting.
 """
 
 from __future__ import annotations
@@ -17,25 +17,28 @@ from pkn_protocol.live.tree import Tree
 from pknd.library.editing.erasing_words import GAP
 
 _LEAVES = frozenset(("horizontal_rule", "hard_break", "image", "wiki_link", "math", "raw_inline"))
-"""The editor's nodes that take one position. Others take one at each end."""
+"""ProseMirror node types that occupy one position. Other nodes occupy one position at each end."""
 _MOST_POSITIONS = 2_000_000
 _WORD = re.compile(r"\w{4,}")
 _BAD_STEP = (ValueError, TypeError, LookupError, AttributeError, RecursionError)
 
 _Cell = tuple[str, bool]
-"""The text at one position, and whether it is wanted."""
+"""The text at one document position, and whether it comes from an edit that is to be recovered."""
 _UNTOUCHED: _Cell = "", False
 
 
 def typed_text(tree: Tree, tip: bytes, is_wanted: Callable[[Batch], bool], remaining: str) -> list[str]:
-    """List the passages that some batches have left in a branch, in the order of the page."""
+    """List the passages typed in the batches that `is_wanted` selects, in page order.
+
+    `tip` is the last node of the branch to replay. `remaining` is the page's text after the erasure.
+    """
     batches, start = tree.batches(tree.branch(tip)), tree.start
     others = _replayed(batches, lambda one: not is_wanted(one), str)
     foreign = set(_WORD.findall("\n".join((start.title, *start.tags, start.text, *others))))
     erased = foreign - set(_WORD.findall(remaining))
 
     def without_erased(text: str) -> str:
-        """A step that moves or pastes a passage has its words, whoever wrote them."""
+        """Blank out erased words in text that is mostly by others, as a moved or pasted passage may be."""
         words = _WORD.findall(text)
         if 2 * sum(one in foreign for one in words) < len(words):
             return text

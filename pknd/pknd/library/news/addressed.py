@@ -1,4 +1,4 @@
-"""Arrivals that speak to the user: mentions, answers and suggestions (SPEC, Search, News)."""
+"""Detection of records addressed to the user: mentions, answers and suggestions (SPEC, Search, News)."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def mentions(held: Held, me: AuthorId) -> bool:
 
 
 def is_new_mention(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
-    """Tell whether a record mentions the user, who has not been told by another version of it."""
+    """Tell whether a record mentions the user, and no other version of it has notified them already."""
     if not mentions(held, me):
         return False
     if not isinstance(body := held.record.body, Item):
@@ -51,7 +51,7 @@ def is_answer(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
 
 
 def accepted_versions(db: sqlite3.Connection, reply: Held, me: AuthorId) -> list[int]:
-    """List the rows of the versions with which a reply's author has accepted a change by the user."""
+    """List the rowids of the versions in which a reply's author accepted the user's suggested change."""
     body = reply.record.body
     if not isinstance(body, Comment) or body.mark != ACCEPTED or not is_answer(db, reply, me):
         return []
@@ -61,13 +61,13 @@ def accepted_versions(db: sqlite3.Connection, reply: Held, me: AuthorId) -> list
 
 
 def is_accepted_change(db: sqlite3.Connection, version: Held, me: AuthorId) -> bool:
-    """Tell whether a reply says that a version is the user's accepted change."""
+    """Tell whether a version applies a change that the user suggested, according to an "accepted" reply."""
     comments = _comments_with(db, version.record.item_id, "dmark")
     return any(version.rowid in accepted_versions(db, one, me) for one in comments)
 
 
 def _comments_with(db: sqlite3.Connection, item: Cid, field: str) -> list[Held]:
-    """List the shown comments that may have a field, given in CBOR. Partial indexes find these."""
+    """List an item's visible comments that may contain `field`, a CBOR-encoded key. Uses partial indexes."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind = 'comment' AND +shown"  # noqa: S608
         f" AND instr(block, CAST('{field}' AS BLOB))"

@@ -1,4 +1,4 @@
-"""Arrivals that are news for what they did to an item: the trash, erasures and kept words."""
+"""News events about an item: it was trashed, restored or erased, or the user's text was saved as a copy."""
 
 from __future__ import annotations
 
@@ -41,7 +41,10 @@ class Event(NamedTuple):
 
 
 def event_of(db: sqlite3.Connection, came: Came, me: AuthorId) -> Event | None:
-    """Find what an arrival did to its item. The store queues only the drops that erased others' work."""
+    """Return the event that a new record means for its item, if any, such as "trashed" or "erased".
+
+    The store queues an erasure record (a drop) only if it erased other people's work.
+    """
     if came.kind == DROP:
         return Event(ERASED, came.author)
     if came.kind != PLACE and came.kind not in ITEM_KINDS:
@@ -64,14 +67,17 @@ def event_of(db: sqlite3.Connection, came: Came, me: AuthorId) -> Event | None:
 
 
 def as_it_is_now(db: sqlite3.Connection, event: str, state: ItemState) -> tuple[str, Cid]:
-    """Name an event and its item by all the records of its act, which arrive in any order."""
+    """Update an event's name and item id from the item's current state.
+
+    One action can write several records, which arrive in any order. An "erasure" may turn out to be a move.
+    """
     if event in (ERASED, TRASHED) and (new := new_item_of(db, state.item)) is not None:
         return MOVED, new
     return PARTLY_ERASED if event == ERASED and state.wording.title != ERASED_TITLE else event, state.item
 
 
 def _is_late(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
-    """Tell whether a version follows one that the user erased, and not the clean one."""
+    """Tell whether a version builds on one that the user erased, instead of on its cleaned replacement."""
     query = "SELECT block FROM record WHERE item = ? AND kind = ? AND +author = ? AND understood"
     drops = [read_drop(decoded(block)) for (block,) in db.execute(query, (version.item_id, DROP, me))]
     if not drops:
@@ -88,7 +94,10 @@ def _is_late(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
 
 
 def _revival(db: sqlite3.Connection, record: Record, state: ItemState, me: AuthorId) -> Event | None:
-    """Tell the trasher and the editors once, by the last to arrive of trash, trashed heads and first edit."""
+    """Return the event for a trashed item that an edit brought back, if the user trashed or edited it.
+
+    It is reported once, for the last to arrive of the trash record, the trashed versions and the first edit.
+    """
     trash = state.trash
     if record.is_item and _follows_later_edit(db, record, trash.heads):
         return None
@@ -109,7 +118,10 @@ def _revival(db: sqlite3.Connection, record: Record, state: ItemState, me: Autho
 
 
 def _follows_later_edit(db: sqlite3.Connection, version: Record, trashed: Sequence[Cid]) -> bool:
-    """Recognise most edits of a page that once came back from the trash, without its history."""
+    """Tell whether a version's parent is newer than the `trashed` versions.
+
+    This recognises most edits of a page that came back from the trash, without loading its history.
+    """
     heads = held_versions(db, trashed)
     last = max((number_of(db, one.record) for one in heads), default=0)
     parents = held_versions(db, version.replaces[:1])

@@ -1,4 +1,4 @@
-"""An item's way through the folders, from the records that moved it (SPEC, Search, Watching)."""
+"""History of an item's moves between folders, rebuilt from its records (SPEC, Search, Watching)."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ from pknd.storage.store.records.version_list import distinct_versions
 
 
 class FolderMove(NamedTuple):
-    """A record moved the item from `old` to `new`. `below` is as in a `place` record."""
+    """One move of an item from folder `old` to folder `new`, made by `record`.
+
+    `below` is set if a whole folder moved: it counts the last parts of the path that lie below that folder.
+    """
 
     record: Record
     old: str
@@ -24,7 +27,7 @@ class FolderMove(NamedTuple):
     below: int | None
 
     def carried(self, folder: str) -> str | None:
-        """Return the new path of a folder that this move took along as a whole."""
+        """Return the new path of `folder` if this move relocated the whole folder, or else None."""
         if self.below is None:
             return None
         old, new, names = names_in(self.old), names_in(self.new), names_in(folder)
@@ -37,7 +40,7 @@ class FolderMove(NamedTuple):
 
 
 def moves_since(db: sqlite3.Connection, state: ItemState, record: Record) -> list[FolderMove]:
-    """List the move that a record made, and the item's later ones. It is empty if the record made none."""
+    """List the move that `record` made and the item's later moves. Return [] if it made no move."""
     if not _may_move(db, record):
         return []
     settings: dict[int, tuple[Record, str, int | None]] = {}

@@ -1,7 +1,7 @@
 """Queue of stored items not yet checked for news and for matches with saved questions.
 
-It is done in the order of arrival and apart from the storing, which it does not hold up. What was not looked
-at when the daemon ended is looked at when it starts.
+Items are checked in order of arrival, in the background, so storing is never delayed. Items left unchecked
+when the daemon stops are checked at its next start.
 """
 
 from __future__ import annotations
@@ -51,20 +51,23 @@ from pknd.storage.store.records.remarks import REMARKS as IS_REMARK
 from pknd.storage.store.sources.feeds import is_feed_news
 
 MOST_WATCHING = 64
-"""Streams of matches at once; each costs a look at whatever comes, and a queue."""
+"""Maximum number of open match streams. Each needs a queue, and a check of every new record."""
 MATCHES_WAITING = 256
-"""Matches that wait for whoever reads them; what comes while there is no room is counted, not kept."""
+"""Size of each stream's queue of unread matches. Further matches are counted but dropped."""
 _AT_ONCE = 500
 _OTHER_ACTS = "('drop', 'hidden', 'relayed')"
 _IS_SIGNATURE = "instr(block, CAST('dmarkdread' AS BLOB))"
-"""SQL for "I have read this". A whole team signs, and the asker decides whether an edit concerns them."""
+"""SQL test for an "I have read this" comment, which does not subscribe its writer to the item's edits.
+
+A whole team signs. The person who asked for signatures decides whether an edit concerns the signers.
+"""
 _LOOKED_AT_KEPT = 1_000
-"""Arrivals without news are forgotten by so many: a write for each would cost more than to look again."""
+"""Batch size for dequeuing records that gave no news. A write for each would cost more than a recheck."""
 
 
 @dataclass(slots=True, eq=False)
 class Watcher:
-    """Reader of matches as they arrive; `missed` counts those that found the queue full."""
+    """Subscriber to a question's new matches. `missed` counts the matches dropped on a full queue."""
 
     question: Question
     queue: asyncio.Queue[WatchMatch] = field(default_factory=lambda: asyncio.Queue(MATCHES_WAITING))
@@ -78,12 +81,12 @@ class Watcher:
 
 
 _Asked: TypeAlias = dict[int | Watcher, Question]
-"""Standing questions: saved ones by their numbers, and those of whoever reads matches now."""
+"""Active questions, keyed by number for a saved question, or by `Watcher` for an open match stream."""
 
 
 @value_class
 class _Looked:
-    """Result of a check: the last arrival, the news, and the matches for each reader."""
+    """Result of checking a batch of new records: the last one's number, the news, and watchers' matches."""
 
     upto: int
     count: int
@@ -93,7 +96,10 @@ class _Looked:
 
 
 class Gatherer:
-    """`may_know` says whether a question is for the user."""
+    """Background task that checks newly stored records for news, and for matches with saved questions.
+
+    `may_know` tells whether the user is among the people who know most about a published question.
+    """
 
     def __init__(
         self,
@@ -118,7 +124,7 @@ class Gatherer:
         self._watchers: set[Watcher] = set()
 
     async def run(self) -> None:
-        """Check arrivals as long as the daemon runs."""
+        """Check newly stored records for news, until the daemon stops."""
         self._came.set()
         while True:
             await self._came.wait()
@@ -128,7 +134,7 @@ class Gatherer:
                 self._done.set()
 
     async def caught_up(self, *, seconds: float) -> None:
-        """Wait until all earlier arrivals are checked, for a limited time."""
+        """Wait up to `seconds` until all records stored so far are checked for news."""
         # Readers see a commit before the writer's thread has told of it.
         self._came.set()
         self._done.clear()
@@ -139,10 +145,10 @@ class Gatherer:
             return
 
     async def add_watcher(self, watcher: Watcher) -> None:
-        """Tell a reader of matches from now on, including all that is stored after this returns.
+        """Subscribe a watcher to matches. Every record stored after this returns is checked for it.
 
         Raises:
-            DomainError: too many are told already.
+            DomainError: there are too many watchers already.
         """
         # A look that is under way knows nothing of them.
         async with self._looking:
@@ -158,7 +164,7 @@ class Gatherer:
         self._watchers.discard(watcher)
 
     async def _look(self) -> bool:
-        """Check the next arrivals; whether there may be more."""
+        """Check the next batch of new records. Return whether more may be waiting."""
         async with self._looking:
             return await self._look_on()
 
@@ -227,8 +233,7 @@ class Gatherer:
         return _Looked(upto, len(arrivals), tuple(news), tuple(told), watched)
 
     def _questions(self, db: sqlite3.Connection, watchers: tuple[Watcher, ...]) -> Questions[int | Watcher]:
-        """Collect the questions that are asked now; read again only if they or the stored languages have
-        changed."""
+        """Collect the saved and watched questions. Reparse only if they or the stored languages changed."""
         asked: _Asked = {w.number: _question(w) for w in saved_watches(db)}
         asked.update({watcher: watcher.question for watcher in watchers})
         langs = frozenset(query_languages(db, self._config.config.lang) if asked else ())
@@ -322,7 +327,7 @@ def _question(saved: SavedWatch) -> Question:
 
 
 def _is_in_circle(db: sqlite3.Connection, came: Came, view: PeopleView) -> bool:
-    """Tell whether an arrival is for a named circle that the user is in."""
+    """Tell whether a new record's audience is a named circle that the user is in."""
     if not view.circles:
         return False
     row = db.execute("SELECT audience FROM record WHERE rowid = ?", (came.rowid,)).fetchone()
@@ -340,7 +345,7 @@ def _is_cutting_of_mine(db: sqlite3.Connection, came: Came, me: AuthorId) -> boo
 
 
 def _took_part(db: sqlite3.Connection, item: Cid, me: AuthorId, *, wrote: bool = False) -> bool:
-    """Tell whether the user wrote a version of an item, or (unless `wrote`) something about it."""
+    """Tell whether the user wrote a version of an item. Unless `wrote` is set, remarks and the like count."""
     query = f"SELECT 1 FROM {distinct_records('?1')} AND author = ?2"  # noqa: S608
     if not wrote:
         query += (

@@ -22,11 +22,11 @@ from pknd.storage.store.social.invitations import joined_after
 from pknd.storage.store.social.teams import arrival_of
 
 MOST_TOLD = 10
-"""Anybody who connects can say so, under any number of keys."""
+"""Limit on the reported people who newly trust the user. Any peer can claim that, with any number of keys."""
 
 
 def new_trusters(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[Truster, ...]:
-    """Those whose first grant came later than `after` (ms), the latest first."""
+    """List the people who began to trust the user after the time `after` (ms), the latest first."""
     rows = db.execute(
         "SELECT author, min(made) AS first FROM epoch WHERE author <> ? AND circle = ?"
         " AND author NOT IN (SELECT author FROM person WHERE trust <> 'none')"
@@ -57,7 +57,7 @@ def new_friends(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tupl
 
 
 def member_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[MemberChange, ...]:
-    """List the changes that became known later than `after` (ms), and invitation links used since."""
+    """List the circle membership changes learned, and the invitation links used, after `after` (ms)."""
     invited = [
         Change(one.circle, view.me, True, one.joined)
         for one in joined_after(db, after)
@@ -71,7 +71,7 @@ def member_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> t
 
 
 def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[RefusedRemoval, ...]:
-    """List the stale removals that this machine refused later than `after` (ms)."""
+    """List the member removals refused after `after` (ms) because the remover had lost admin rights."""
     new = [one for one in refusals(db) if one.time > after and one.remover not in view.blocked]
     known = noted_circles(db, view.me) if new else {}
     return tuple(
@@ -98,7 +98,10 @@ def role_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tup
 
 
 def _last_role_change(log: ChangeLog, me: AuthorId) -> teams.Change | None:
-    """Find the last live seat that promotes, demotes or names a role. The first seat is news of joining."""
+    """Find the latest valid `add` change that promotes or demotes the user, or names a role.
+
+    The user's first `add` is skipped, because it is reported as joining the circle.
+    """
     return next(
         (
             seat
@@ -111,7 +114,7 @@ def _last_role_change(log: ChangeLog, me: AuthorId) -> teams.Change | None:
 
 
 def _counts_now(team: Team, refusal: Refusal) -> bool:
-    """Tell whether a witness has brought the refused removals since."""
+    """Tell whether the refused removals have taken effect since, because another member delivered them."""
     return all(
         one not in team.people and refusal.remover in removers_of(team.log, one) for one in refusal.people
     )

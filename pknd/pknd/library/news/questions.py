@@ -29,7 +29,11 @@ K = TypeVar("K", bound=Hashable)
 
 @value_class
 class Question:
-    """`words` without filters, `wanted` the filters; `after`: the last arrival that it does not look at."""
+    """Search that is matched against each newly stored item.
+
+    `words` is the query without its filters, and `wanted` holds the filters. Only records with an arrival
+    number above `after` can match.
+    """
 
     words: str
     wanted: Filter
@@ -39,10 +43,10 @@ class Question:
 def read_question(
     db: sqlite3.Connection, view: PeopleView, request: WatchRequest, *, langs: Collection[str], now: int
 ) -> tuple[str, Filter]:
-    """Read the words and the filters of a request; `now` in ms.
+    """Parse a watch request into its search words and its filters. `now` is in ms.
 
     Raises:
-        DomainError: it cannot be read, or asks for everything.
+        DomainError: the query is invalid, or would match everything.
     """
     asked = QueryRequest(request.query, request.tags, request.author, request.kind, request.since)
     try:
@@ -59,7 +63,7 @@ def read_question(
 
 
 class Questions(Generic[K]):
-    """Questions ready to be compared with items; `langs` are the languages of the stored items."""
+    """Parsed questions, ready to be matched against items. `langs` are the languages of the stored items."""
 
     def __init__(self, questions: Mapping[K, Question], langs: Collection[str]) -> None:
         self._questions = dict(questions)
@@ -81,8 +85,10 @@ class Questions(Generic[K]):
         doubted: bool,
         text_of: TextOf,
     ) -> dict[K, bool]:
-        """Find the questions that an arrival matches, and whether all their phrases were in its text; `now`
-        gives the instant for each."""
+        """Find the questions that a new item matches. Map each to whether its phrases were confirmed.
+
+        `seq` is the item's arrival number. `now` returns the time to use for a question's filters.
+        """
         record = held.record
         item = record.body
         if not isinstance(item, Item):

@@ -1,4 +1,4 @@
-"""Remarks as the news tell them."""
+"""Presentation of comments, ratings and shares in the news."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from pknd.storage.store.records.version_list import VersionIds
 
 @value_class
 class ToldRemark:
-    """The keys of `NewsLine` that are about a remark."""
+    """The fields of `NewsLine` that describe a remark."""
 
     kind: str = ""
     comment: Comment | None = None
@@ -33,7 +33,7 @@ NO_REMARK = ToldRemark()
 
 
 def told_remark(db: sqlite3.Connection, held: Held, about: Sequence[Held], view: PeopleView) -> ToldRemark:
-    """Word a comment, rating or share; `about` are the distinct versions of its item."""
+    """Describe a comment, rating or share for the news. `about` lists its item's versions, newest first."""
     match held.record.body:
         case model.Comment(answered, mark=mark):
             [comment] = comments_of(db, [held], view, versions=VersionIds(db, held.record.item_id))
@@ -59,6 +59,6 @@ def told_remark(db: sqlite3.Connection, held: Held, about: Sequence[Held], view:
 
 
 def _in_words(held: Held, text: str, view: PeopleView) -> Comment:
-    """A rating or share for programs that know comments alone."""
+    """Present a rating or share as a comment, for clients that understand only comments."""
     record = held.record
     return Comment(cid_text(record.id), *named(view, record.author), record.time, text)

@@ -72,9 +72,9 @@ from pknd.storage.store.records.version_list import count_versions, distinct_ver
 from pknd.storage.store.sources.feeds import feed_of
 
 _PATIENCE_SECONDS = 2.0
-"""So long news wait for what came just now to be looked at."""
+"""Longest time that a request for news waits for newly stored records to be checked."""
 _GATHER_SECONDS = 0.5
-"""What comes together is told together: a first meeting brings its records in batches."""
+"""Delay for reporting a burst of records as one update. A first sync with a peer arrives in batches."""
 
 
 class NewsFeed:
@@ -96,14 +96,14 @@ class NewsFeed:
         self._unread = UnreadList()
 
     async def news(self, *, limit: int, bundled: bool, circle: str | None = None, seen: bool = False) -> News:
-        """List the news; they stay news until they are marked as seen. `seen` lists those instead."""
+        """List the unread news, without marking them as seen. With `seen`, list the news already seen."""
         if seen:
             return await self._history(limit, bundled, circle)
         await self._gatherer.caught_up(seconds=_PATIENCE_SECONDS)
         return replace(await self._told(limit, bundled, circle, after=0), to_read=await self.to_read(circle))
 
     async def to_read(self, circle: str | None = None) -> tuple[ReadRequest, ...]:
-        """List the requests to read, which stay in the inbox until the user signs."""
+        """List the requests that the user read and sign an item. They stay in the inbox until signed."""
         found = () if self._to_read is None else (await self._to_read()).requests
         name = None if circle is None else name_in(self._audience(circle) or "") or ""
         return tuple(one for one in found if name in (None, one.circle))
@@ -123,7 +123,7 @@ class NewsFeed:
         return await self._env.store.read(work)
 
     async def unread(self, *, bundled: bool = True) -> int:
-        """Count these entries. If they are `bundled`, many of a kind by one person count once."""
+        """Count the unread inbox entries. With `bundled`, many of one kind by one person count once."""
 
         def work(db: sqlite3.Connection) -> int:
             sizes = self._unread.read(db, self._env.now()).sizes
@@ -147,7 +147,7 @@ class NewsFeed:
     async def follow(
         self, *, limit: int, bundled: bool, circle: str | None = None
     ) -> AsyncGenerator[News, None]:
-        """Give the news, even if there are none, and then each new one."""
+        """Yield the current news, even if empty, and then an update whenever there is more."""
         # It is also news that somebody joined by an invitation, or joined or left a circle.
         something = self._env.store.changes.wakeup(Topic.NEWS, Topic.PEOPLE, Topic.REMARKS, Topic.STATES)
         news = await self.news(limit=limit, bundled=bundled, circle=circle)
@@ -191,10 +191,10 @@ class NewsFeed:
         return await self._env.store.read(work)
 
     async def save(self, name: str, request: WatchRequest) -> Watch:
-        """Save a question, and match it with all that arrives from now on.
+        """Save a question, and match it against every item that arrives from now on.
 
         Raises:
-            DomainError: it cannot be read, the name is taken or none, or there are too many.
+            DomainError: the query is invalid, the name is taken or invalid, or too many questions are saved.
         """
         view, now, clean = self._people.view, self._env.now(), _checked_name(name)
 
@@ -248,11 +248,12 @@ class NewsFeed:
         return await self._env.store.write(work)
 
     async def watch(self, request: WatchRequest) -> AsyncGenerator[WatchMatch | int | None, None]:
-        """Watch a question. Gives None once it is watched, then each match, or how many matches were missed
-        because nobody read them in time.
+        """Stream the new matches for a question.
+
+        Yield None once the watch is active, then each match. An int counts matches dropped for slow reading.
 
         Raises:
-            DomainError: the question cannot be read, or too many are watching.
+            DomainError: the query is invalid, or too many streams are open.
         """
         view, now = self._people.view, self._env.now()
 
@@ -329,21 +330,21 @@ class NewsFeed:
 
 
 def _grouped(found: list[Unseen], bundled: bool) -> list[tuple[Unseen, int]]:
-    """Arrange all news in lines, each as its newest piece and their number."""
+    """Group news into display lines. Return each line's newest entry and its number of entries."""
     by_seq, above = {one.piece.seq: one for one in found}, BUNDLE_ABOVE if bundled else None
     told = lines_of([one.piece for one in found], limit=len(found), bundle_above=above)
     return [(by_seq[line.newest.seq], line.count) for line in told.lines]
 
 
 def _released_reason(piece: NewsPiece) -> NewsReason:
-    """Return the nearest reason that released programs accept."""
+    """Map the reason for a news entry to the closest one that clients of earlier releases accept."""
     if piece.reason in (Reason.MENTION, Reason.ANSWER, Reason.FEED):
         return NewsReason.COMMENT if piece.remark else NewsReason.PUBLISHED
     return NewsReason(piece.reason.value)
 
 
 def _latest(news: News, before: int) -> int:
-    """Return the time of the latest news of people."""
+    """Return the time of the latest news about people, or `before` if there is none."""
     times = [*(one.time for one in news.trusting), *(one.time for one in news.joined)]
     times += [*(one.time for one in news.members), *(one.time for one in news.refused)]
     times += [one.time for one in news.roles]
@@ -400,7 +401,7 @@ def _line(
 
 
 def _since(db: sqlite3.Connection, held: Held, number: int | None) -> int | None:
-    """Return the version to compare with. Files and very long texts show no difference."""
+    """Return the version number to diff against. Files and very long texts get no diff, so return None."""
     if not number or not isinstance(item := held.record.body, Item):
         return None
     if item.payload is not None and (not is_text(item.payload) or item.payload.size > SHOWN_TEXT_BYTES):
@@ -410,7 +411,7 @@ def _since(db: sqlite3.Connection, held: Held, number: int | None) -> int | None
 
 
 def _wordings(db: sqlite3.Connection, files: BlockFiles, state: ItemState) -> int:
-    """Count the versions among which a reader must choose. A text that is on its way is none of them."""
+    """Count the conflicting versions that a reader must choose between, except those not yet received."""
     wording = state.wording
     text = read_wording(db, files, wording) if len(wording.merged) > 1 else None
     return (len(wording.merged) if text is not None and text.conflicts else 1) + len(wording.beside)

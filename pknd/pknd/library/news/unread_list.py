@@ -1,4 +1,4 @@
-"""The unread news in memory. Every view counts them, so only those of changed items are read again."""
+"""Cache of the unread news. Every view shows their count, so only the news of changed items are reloaded."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ _ARRANGEMENTS = 16
 
 
 class Unread:
-    """The unread news after one `change`. They are valid from the time `since` until before `until` (ms).
+    """Snapshot of the unread news at change number `change`, valid from `since` until before `until` (ms).
 
-    `sizes` counts the inbox's entries by their groups.
+    `sizes` holds the number of inbox entries in each group.
     """
 
     def __init__(
@@ -44,7 +44,7 @@ class Unread:
 
     @cached_property
     def watches(self) -> list[str]:
-        """The saved question of each match."""
+        """The name of the saved question for each unread match. A name repeats once per match."""
         return [name for one in self.by_seq.values() for name in one.piece.watches]
 
     def _told(
@@ -56,7 +56,7 @@ class Unread:
         after: int = 0,
         personal: bool = False,
     ) -> tuple[Told, int]:
-        """Arrange some of the news in lines. Also return the number of these news."""
+        """Group the news that pass the filters into display lines. Also return how many news passed."""
         pieces = [
             one.piece
             for seq, one in self.by_seq.items()
@@ -69,7 +69,7 @@ class Unread:
 
 
 class UnreadList:
-    """Any reading thread may call this."""
+    """Cache of the latest `Unread` snapshot. Safe to use from any database reader thread."""
 
     def __init__(self) -> None:
         self._last = Unread({}, Counter(), -1, 0, 0)

@@ -1,4 +1,4 @@
-"""Arrivals that concern a watched page or folder (SPEC, Search, Watching)."""
+"""Detection of new records that affect a watched page or folder (SPEC, Search, Watching)."""
 
 from __future__ import annotations
 
@@ -35,10 +35,10 @@ from pknd.storage.store.records.version_list import number_of
 
 @value_class
 class Concern:
-    """An arrival's meaning for the watches.
+    """Effect of a new record on the user's watched pages and folders.
 
-    `is_watched`: its item is watched. `move` is the event of a move that is news. `since` is the number of
-    the version that it changes, or 0 for a first one.
+    `is_watched` says whether its item is watched. `move` names the event if the record is a move to report.
+    `since` is the number of the version that the record changes, or 0 if it is the first version.
     """
 
     is_watched: bool = False
@@ -50,7 +50,7 @@ NO_CONCERN = Concern()
 
 
 class WatchedChanges:
-    """The watches during one look at arrivals. Those that follow their folders are stored by `save`."""
+    """The user's watches during one check of new records. `save` stores those whose folder moved."""
 
     def __init__(self, db: sqlite3.Connection, me: AuthorId) -> None:
         self._me = me
@@ -81,7 +81,7 @@ class WatchedChanges:
         return Concern(is_concerned, since=_since(db, held) if is_concerned and is_version else None)
 
     def save(self, db: sqlite3.Connection) -> None:
-        """Watch the folders' new paths. An old one stays watched while it has items."""
+        """Store watches for the new paths of moved folders. An old path stays watched while it has items."""
         for (old, _), row in self._followed.items():
             if is_watched(db, old) and not is_watched(db, row.target):
                 put_watched(db, row)
@@ -90,7 +90,7 @@ class WatchedChanges:
                 remove_watched(db, old.key)
 
     def _counts(self, target: Target, held: Held) -> bool:
-        """Tell whether a watch is older than a record. A further machine receives the whole past as new."""
+        """Tell whether a watch on `target` predates a record. A new device gets old records as new."""
         row = self._rows.get(target)
         return row is not None and (held.received if row.is_local else held.record.time) >= row.made
 
@@ -100,7 +100,7 @@ class WatchedChanges:
     def _event(
         self, moves: list[FolderMove], page: bool, before: list[Target], inside: list[Target]
     ) -> str | None:
-        """Name the first of an item's last moves. It is no news that a watched folder took it along."""
+        """Return the news event for the first of `moves`. Moving along with a watched folder is not news."""
         first = moves[0]
         if first.old == moves[-1].new:
             return None
@@ -124,13 +124,13 @@ class WatchedChanges:
 
 
 def page_targets(db: sqlite3.Connection, state: ItemState) -> Iterator[Target]:
-    """Name an item by its id, and by those that it had with other readers."""
+    """Yield the watch targets for an item: its id, and its former ids from before audience changes."""
     yield Target(state.item)
     yield from (Target(old) for old in state.was if state.item in later_items(db, old))
 
 
 def folder_targets(state: ItemState, path: str, me: AuthorId) -> list[Target]:
-    """List a folder and those above it, in each tree that shows the item."""
+    """List the watch targets for `path` and its ancestors, in the trees of the item's circle and owner."""
     trees = [state.circle] if state.circle else []
     if state.begun_by is not None and not (state.circle and state.begun_by == me):
         trees.append(did_key(state.begun_by))

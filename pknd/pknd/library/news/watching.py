@@ -51,7 +51,7 @@ class Watching:
         self._people = people
 
     async def run(self) -> None:
-        """End the watches in the circles that the user has left, and follow folders to other circles."""
+        """End watches in circles that the user leaves, and update those whose folder changes circle."""
         store = self._env.store
         changed = store.changes.wakeup(Topic.PEOPLE, Topic.STATES, Topic.REMOVALS)
 
@@ -108,7 +108,7 @@ class Watching:
         return await self._env.store.write(work)
 
     async def of_page(self, item: str) -> tuple[bool, Watched | None]:
-        """Tell whether the user watches an item itself, and name a watched folder that has it."""
+        """Return whether the user watches an item directly, and a watched folder that contains it, if any."""
         view, now = self._people.view, self._env.now()
 
         def work(db: sqlite3.Connection) -> tuple[bool, Watched | None]:
@@ -119,7 +119,7 @@ class Watching:
         return await self._env.store.read(work)
 
     async def of_folder(self, request: WatchedRequest) -> tuple[bool, Watched | None]:
-        """Tell whether the user watches a folder itself, and name a watched one above it."""
+        """Return whether the user watches a folder directly, and the nearest watched folder above it."""
         view, now = self._people.view, self._env.now()
 
         def work(db: sqlite3.Connection) -> tuple[bool, Watched | None]:
@@ -130,7 +130,7 @@ class Watching:
         return await self._env.store.read(work)
 
     def _outdated(self, db: sqlite3.Connection) -> list[tuple[WatchedRow, Target | None]]:
-        """List the watches that end, each with the folder that takes its place."""
+        """List the watches to remove, each with the folder to watch instead, or None."""
         view, found = self._people.view, list[tuple[WatchedRow, Target | None]]()
         rows = watched_rows(db)
         # A new or restored machine does not know all circles yet, so only a noted departure counts.
@@ -147,9 +147,10 @@ class Watching:
 
 
 def _in_other_circle(db: sqlite3.Connection, view: PeopleView, row: WatchedRow) -> Target | None:
-    """Find an emptied folder by its name, above the items that have got other readers since the watch began.
+    """Find where an emptied, watched folder went: a folder of the same name in another circle.
 
-    The old items are deleted with their paths, so no record says where these came from.
+    Only items whose audience changed since the watch began are searched. The name is the only clue, because
+    the old items are deleted together with their paths.
     """
     old = row.target
     if old.path == TOP or has_items(db, old):
@@ -196,7 +197,10 @@ def _rows_for(db: sqlite3.Connection, target: Target) -> list[WatchedRow]:
 
 
 def _make_room(db: sqlite3.Connection, view: PeopleView, now: int) -> None:
-    """Forget the watches of all that is gone. They stayed, since a page may only be on its way."""
+    """Make room at the watch limit, by removing watches of missing pages and folders. Raises DomainError.
+
+    Such watches are kept until then, because a missing page may still arrive.
+    """
     if len(rows := watched_rows(db)) < MOST_WATCHED:
         return
     gone = [one for one in rows if _shown(db, view, one, now) is None]

@@ -1,4 +1,4 @@
-"""The comments on an item in pages, each with the other comments that its reader needs."""
+"""Pagination of an item's comments. Each page also gets the comments needed to complete its threads."""
 
 from __future__ import annotations
 
@@ -22,12 +22,12 @@ from pknd.storage.store.records.overview import CommentList
 from pknd.storage.store.records.remarks import name_of
 
 _MOST_ADDED = 2 * PAGE_LENGTH
-"""Comments of other pages that complete the threads of one page, in each direction."""
+"""Limit on the comments added from other pages to complete threads. Parents and replies count separately."""
 
 
 @value_class
 class CommentPage:
-    """`comments` are oldest first. `accepted` are the accepted suggestions of all pages."""
+    """One page of `comments`, oldest first, with the total `count` and all pages' `accepted` suggestions."""
 
     comments: tuple[Held, ...]
     count: int
@@ -35,7 +35,7 @@ class CommentPage:
 
 
 def comment_page(db: sqlite3.Connection, held: Held, view: PeopleView, page: int, *, now: int) -> CommentPage:
-    """Read one page of comments, counted from the newest. Page 0 has all."""
+    """Read one page of comments. Page 1 has the newest comments, and page 0 has all of them."""
     item = held.record.item_id
     listed = CommentList(db, item, now=now)
     if not (count := listed.count()):
@@ -68,7 +68,7 @@ def page_with(db: sqlite3.Connection, item: Cid, comment: Cid, *, now: int) -> i
 
 
 def _subjects(comments: Iterable[Held]) -> set[Cid]:
-    """Collect the versions and comments that some comments are about."""
+    """Collect the ids of the versions and comments that the given comments respond to."""
     return {one.record.body.about for one in comments if isinstance(one.record.body, Comment)}
 
 
@@ -98,7 +98,7 @@ def _replies(listed: CommentList, comments: list[Held]) -> list[Held]:
 def _open_threads(
     db: sqlite3.Connection, listed: CommentList, view: PeopleView, known: set[int]
 ) -> list[Held]:
-    """Select older threads that stand beside the text until somebody resolves them."""
+    """Select older unresolved comments that quote a passage. These are shown next to the text."""
     older = (one for one in listed.with_quotes(_MOST_ADDED + PAGE_LENGTH) if one.rowid not in known)
     still_open = (one for one in older if not is_resolved(thread_marks(db, one.record, view)))
     return list(islice(still_open, PAGE_LENGTH))

@@ -21,16 +21,16 @@ from pknd.formats.html.renderer import Renderer
 
 _MEMO_CHARS = 4_000_000
 _MOST_TYPED_CHARS = 20_000
-"""Of a selection and of its context. The quote keeps much less."""
+"""Length limit on the selected text and on its context in a request. The stored quote is much shorter."""
 _NAMED_CHARS = 60
 _IDLE_SECONDS = 60.0
-"""The process that renders is needed once for each version, and the browser has its own."""
+"""Idle time before the renderer process stops. It renders each version once, and the browser has its own."""
 
 
 class Quotes:
-    """Service that compares quotes with the words that an item's readers see.
+    """Service that matches the quotes in comments against an item's rendered text.
 
-    `describe` gives the text of some versions, without the user's hidden comments.
+    `describe` loads the text of the given versions, without the user's hidden `<!-- -->` comments.
     """
 
     def __init__(self, describe: Callable[[Sequence[str]], Awaitable[ItemDetail]]) -> None:
@@ -39,10 +39,10 @@ class Quotes:
         self.memo = Memo(_MEMO_CHARS)
 
     async def take(self, versions: Sequence[str], request: CommentRequest) -> model.Quote:
-        """Find the words of a request in the text of some versions.
+        """Locate the passage that a comment request quotes in the text of `versions`, and build its quote.
 
         Raises:
-            DomainError: the text does not have them, or has them several times.
+            DomainError: the passage is not in the text, or occurs several times and none is chosen.
         """
         since, typed = self.memo.clears, (request.quote or "")[:_MOST_TYPED_CHARS]
         if not typed.strip():
@@ -70,7 +70,10 @@ class Quotes:
         return await asyncio.to_thread(work)
 
     async def placed(self, item: ItemDetail, since: int) -> ItemDetail:
-        """Say for each quote whether the item's text still has its passage. `since` is as in `Memo`."""
+        """Mark each comment's quote as present, changed or gone in the item's text.
+
+        `since` is the value of `memo.clears` from before the item was read.
+        """
         if not any(one.quote for one in item.comments) or (text := await self._passages(item, since)) is None:
             return item
 
@@ -115,7 +118,7 @@ class Quotes:
 
 
 def with_words(quote: Quote, words: str | None, item: ItemDetail) -> Quote:
-    """Set a quote's state by the words that were found for it."""
+    """Mark a quote as present, changed or gone, given the matching `words` in the item's current text."""
     if not words:
         return quote if item.text_state is TextState.CUT or item.document_cut else replace(quote, state=GONE)
     if squeezed(words) == squeezed(quote.exact):

@@ -1,4 +1,4 @@
-"""Threads that are resolved or open (SPEC, Records, Quotes)."""
+"""Resolving and reopening of comment threads (SPEC, Records, Quotes)."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _MOST_DEPTH = 1000
 
 
 def thread_marks(db: sqlite3.Connection, first: Record, view: PeopleView) -> list[Record]:
-    """List the marks that count for the thread that a comment begins."""
+    """List the valid "resolved" and "reopened" replies in the thread that starts with the comment `first`."""
     name = name_of(first)
     return [
         one
@@ -37,7 +37,7 @@ def thread_marks(db: sqlite3.Connection, first: Record, view: PeopleView) -> lis
 
 
 def first_of_thread(db: sqlite3.Connection, comment: Cid) -> Record:
-    """Find the comment that begins another's thread. Raises DomainError if that cannot be resolved."""
+    """Find the first comment of a comment's thread. Raises DomainError for a suggestion or a non-comment."""
     first = None
     for _ in range(_MOST_DEPTH):
         held = get(db, comment) or edited_comment(db, comment, comment)
@@ -54,5 +54,8 @@ def first_of_thread(db: sqlite3.Connection, comment: Cid) -> Record:
 
 
 def followed(marks: list[Record]) -> tuple[Cid, ...]:
-    """Name the marks that a new one follows, so that it counts whatever the clocks say."""
+    """Return the ids of a thread's latest resolve or reopen marks.
+
+    A new mark lists them as its predecessors, so it wins even if clocks are wrong.
+    """
     return tuple(sorted(one.id for one in last_marks(marks)[: limits.REPLACES]))

@@ -1,4 +1,4 @@
-"""The check that a remark goes only to the readers that its writer saw (SPEC, Pages)."""
+"""Check that an item's audience has not changed while the user wrote a remark on it (SPEC, Pages)."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.states import state_of
 
 _WRITING_MS = 12 * 3600 * 1000
-"""Longest time for which an editor is taken to stay open."""
+"""Longest time that an editor is assumed to stay open."""
 
 
 class ReadersChangedError(DomainError):
@@ -47,9 +47,9 @@ def check_readers(
     typed: str = "",
     now: int = 0,
 ) -> None:
-    """Raise ReadersChangedError if an item has got other readers since its versions `shown` were read.
+    """Raise ReadersChangedError if an item's audience has changed since the user read the versions `shown`.
 
-    Earlier clients name no versions. The reference that their user `typed` then decides.
+    Older clients send no versions. The check then uses `typed`, the item reference that the user entered.
     """
     state = state_of(db, present_id(db, item))
     seen = [cid for one in shown if (cid := named_item(f"pkn:{one}"))]
@@ -74,7 +74,10 @@ def _has_any(db: sqlite3.Connection, item: Cid, versions: Sequence[Cid]) -> bool
 
 
 def _names(db: sqlite3.Connection, typed: str, item: Cid) -> bool:
-    """Tell whether a reference is an id within this item. A title or an old id also fits the old item."""
+    """Tell whether `typed` is the id of this item or one of its records.
+
+    A title or a former id does not count: it could also mean the item from before the audience change.
+    """
     start = "bafyrei" + split_version(typed)[0].lower().removeprefix("pkn:").removeprefix("bafyrei")
     rows = db.execute("SELECT ?1 UNION ALL SELECT id FROM record WHERE item = ?1", (item,)).fetchall()
     return any(cid_text(cid).startswith(start) for (cid,) in rows)

@@ -80,7 +80,7 @@ class Remarks:
         self._clock_warning = clock_warning
 
     async def comment(self, ref: str, request: CommentRequest) -> Remark:
-        """Post a comment on an item, or a reply to another comment. Some marks resolve or reopen a thread."""
+        """Post a comment on an item, or a reply. `request.mark` can resolve or reopen a thread."""
         text = request.text if request.mark is None else _with_mark(request.text, request.mark)
         text = checked_text(without_petnames(self._people.view, text), "comment")
 
@@ -405,7 +405,7 @@ def _with_mark(text: str, mark: str) -> str:
 
 
 def _versions_read(db: sqlite3.Connection, held: Held, named: Sequence[str]) -> list[str]:
-    """Name the versions whose text a quote is from. The present ones stand in for any that are gone."""
+    """Return the ids of the versions that a quote was taken from: `named` if all are stored, else `held`."""
     found = held_versions(db, [cid for one in named if (cid := named_item(f"pkn:{one}"))])
     own = [one for one in found if one.record.is_item and one.record.item_id == held.record.item_id]
     return [cid_text(one.record.id) for one in (own if own and len(own) == len(named) else [held])]

@@ -36,7 +36,7 @@ _MARKED = (
     f"{MARKED} AND shown AND NOT instr(block, CAST('dmarkhresolved' AS BLOB))"
     " AND NOT instr(block, CAST('dmarkhreopened' AS BLOB))"
 )
-"""SQL for comments that may be verdicts. A page can have hundreds of the marks of threads."""
+"""SQL for comments that may be verdicts. It skips resolve and reopen marks, as a page can have hundreds."""
 
 
 def verdicts_on(
@@ -84,7 +84,10 @@ def verdicts_on(
 
 
 def origins_of(db: sqlite3.Connection, versions: Collection[Cid]) -> set[Cid]:
-    """Find the versions in which people wrote a text. A join or an old-style move changes no word."""
+    """Trace `versions` back to the versions in which a person last changed the text.
+
+    Automatic merges are skipped, as are the versions that older releases wrote for a folder move.
+    """
     found, passed, waiting = set[Cid](), set[Cid](), list(versions)
     while waiting:
         if (cid := waiting.pop()) in passed:

@@ -88,7 +88,7 @@ def with_marks(
 ) -> ItemDetail:
     """Add an item's `@Name` mentions and its verdicts, such as "out of date", to the item's description.
 
-    A user who decides on suggestions also gets those that wait from before a change of readers.
+    If the user can accept suggestions, also add those still pending from before the item's audience changed.
     """
     state = state_of(db, shown[0].record.item_id)
     if state.was and governs(state, view):
