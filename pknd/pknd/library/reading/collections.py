@@ -44,7 +44,7 @@ from pknd.storage.store.records.trees import Child, Entry, TreeReader, in_order
 
 _TREE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
 _KNOWN_MS = 60_000
-"""Items also expire without a change of the store, so a folder is read again after this time."""
+"""Lifetime of cached folder listings. Items can expire without any change of the store."""
 _MOST_KNOWN = 256
 
 
@@ -54,7 +54,7 @@ class Level:
 
     path: str
     label: str
-    """Its title, or else its name."""
+    """The folder's title, or its name if it has no title."""
     children: list[Child]
     has_more: bool
 
@@ -76,7 +76,7 @@ class Branch:
 
 @value_class
 class TeamTree:
-    """A circle and its sections by their names. The user is a reader in those that are `read_only`."""
+    """Names of a circle and its sections. `read_only` names the circles in which the user is a reader."""
 
     name: str
     sections: tuple[str, ...]
@@ -118,7 +118,7 @@ class Collections:
         return sorted(found, key=lambda one: name_order(one.name))
 
     async def levels(self, requests: Sequence[TreeRequest]) -> list[Level | None]:
-        """List the contents of single folders. None stands for one whose collection is gone."""
+        """List each requested folder, one level deep. An entry is None if its collection is gone."""
 
         known = self._known_levels()
 
@@ -135,7 +135,8 @@ class Collections:
     async def tree(self, request: TreeRequest) -> Tree:
         """List the items and subfolders of a folder, down to the requested depth.
 
-        Here the user's own tree has what they began in circles too. The browser shows that with each circle.
+        The user's own tree includes the items they created in circles. The browser lists those under each
+        circle.
         """
         top = checked_folder(request.folder)
         above = len(names_in(top))
@@ -196,7 +197,7 @@ class Collections:
         return await self._env.store.read(work)
 
     async def changes(self, request: TreeRequest, *, since: int | None, skip: int, limit: int) -> Changes:
-        """List the changes of a circle with its sections, or of a person's collection."""
+        """List the recent changes in a circle and its sections, or in a person's collection."""
         view, now = self._publisher.people, self._env.now()
 
         def work(db: sqlite3.Connection) -> Changes:
@@ -211,7 +212,7 @@ class Collections:
         return await self._env.store.read(work)
 
     async def folder_labels(self, places: Collection[tuple[str, str]]) -> dict[tuple[str, str], str]:
-        """Name folders, each given by audience and path, by the titles of their last two levels."""
+        """Label each (audience, path) with the titles of its last two folders, as in "Parent / Folder"."""
         circles = self.circle_names()
 
         def work(db: sqlite3.Connection) -> dict[tuple[str, str], str]:
@@ -236,7 +237,7 @@ class Collections:
         )
 
     async def move(self, request: MoveRequest) -> AsyncGenerator[Progress | MoveSummary, None]:
-        """Move, order or title an item or a folder. Of a folder, the items move that the user may edit."""
+        """Move, reorder or retitle an item or a folder. In a folder, only items the user may edit move."""
         store, view, now = self._env.store, self._publisher.people, self._env.now()
         plan = await store.read(lambda db: plan_move(db, view, request, now))
         notes = [*plan.notes, *await set_folders(store, self._publisher, plan.folders)]
@@ -266,7 +267,7 @@ class Collections:
         )
 
     def _known_levels(self) -> _Levels:
-        """Return the folders that were read since the last change. Every view of the browser has some."""
+        """Return the cache of folder listings, cleared on any change. Every browser view needs some."""
         stamp = self.stamp(), self._env.now() // _KNOWN_MS
         if stamp != self._known[0] or len(self._known[1]) > _MOST_KNOWN:
             self._known = stamp, {}

@@ -44,7 +44,7 @@ def detail_of(
     page: int,
     now: int,
 ) -> ItemDetail:
-    """Describe an item, without fetching anything. `page` is as in `ShowOptions`, `now` in ms since 1970."""
+    """Describe an item from local data. `page` selects a page of comments and backlinks. `now` is Unix ms."""
     record, item = held.record, held.record.body
     if not isinstance(item, model.Item):
         raise TypeError(f"a {record.kind} is not an item")

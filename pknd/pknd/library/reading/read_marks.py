@@ -1,4 +1,4 @@
-"""The texts of each item that the user last read on this machine, for "what changed"."""
+"""Record of the versions of each item that the user last read on this machine, to show "what changed"."""
 
 from __future__ import annotations
 
@@ -12,16 +12,17 @@ from pknd.storage.store.store import Store
 
 
 class ReadMarks:
-    """A text is named by its versions, as in `ItemDetail.shown`. A deleted version takes its marks along.
+    """Store of the last two texts that the user read of each item. Deleting a version deletes its marks.
 
-    Two texts are noted, since a reader opens a page before they ask what changed.
+    A text is identified by its version ids, as in `ItemDetail.shown`. Two texts are kept, since the user
+    opens the current page before asking what changed.
     """
 
     def __init__(self, store: Store) -> None:
         self._store = store
 
     async def note(self, item: str, shown: Sequence[str]) -> bool:
-        """Note that the user reads a text. Return whether they read another one the last time."""
+        """Record that the user reads the versions `shown`. Return whether they last read other ones."""
         texts = await self._store.read(lambda db: read_texts(db, item))
         if texts[:1] == [list(shown)]:
             return False
@@ -33,13 +34,13 @@ class ReadMarks:
         return bool(texts)
 
     async def before(self, item: str, shown: Sequence[str]) -> tuple[str, ...]:
-        """Return the text that the user read before the current one, if any."""
+        """Return the version ids of the text that the user read before `shown`, if any."""
         texts = await self._store.read(lambda db: read_texts(db, item))
         return next((tuple(one) for one in texts if one != list(shown)), ())
 
 
 def read_texts(db: sqlite3.Connection, item: str) -> list[list[str]]:
-    """List the noted texts of an item, the last one first."""
+    """List the texts of an item that the user last read, the latest first, each as a list of version ids."""
     texts: dict[int, list[str]] = {}
     for age, version in db.execute(
         "SELECT age, id FROM read_mark CROSS JOIN record ON record.rowid = read_mark.record"

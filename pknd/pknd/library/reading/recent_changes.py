@@ -26,7 +26,7 @@ from pknd.storage.store.records.trees import outside_of
 
 ADDED, EDITED, MOVED, TRASHED, RESTORED = "added", "edited", "moved", "trashed", "restored"
 _MOST_RECORDS = 20
-"""Only so many of an item's latest records are read for the names of its editors."""
+"""Maximum number of an item's latest records that are read to find its editors."""
 _NOT_BLOCKED = "author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 
 
@@ -57,9 +57,10 @@ def changes_in(
     skip: int,
     limit: int,
 ) -> Changes:
-    """List the last change of each item in some circles or of one owner, the newest first.
+    """List the last change of each item in `collection` (circle ids, or one owner), the newest first.
 
-    With `since`, list all that others' records did which arrived after that time, however old they are.
+    With `since`, list instead other people's changes received after that time, however long ago they were
+    made.
     """
     values: list[object]
     if isinstance(collection, bytes):
@@ -118,7 +119,7 @@ def _records(
 def _told(
     db: sqlite3.Connection, view: PeopleView, state: ItemState, new: Sequence[Record], old: Sequence[Record]
 ) -> Change | None:
-    """Name what some records did. `old` has the one before them."""
+    """Summarise an item's `new` records as one change, or None. `old` has the record before them, if any."""
     folder = state.path or TOP
     was_in = next(filter(None, map(_folder, old)), folder)
     moves = [one for one in new if was_in != folder and _folder(one) == folder]
@@ -157,7 +158,7 @@ def _folder(record: Record) -> str | None:
 
 
 def _is_edit(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell a version with other words from one by which an older pkn only moved the item."""
+    """Tell whether a record is a real edit, not a version with which an older pkn only moved the item."""
     if not isinstance(new := record.body, Item):
         return False
     before = get(db, record.replaces[0]) if record.replaces else None

@@ -1,4 +1,4 @@
-"""Pages kept at hand: the user's favourites and recently viewed ones, and a team's pinned ones."""
+"""Quick-access lists: the user's favourite and recently viewed pages, and a team's pinned pages."""
 
 from __future__ import annotations
 
@@ -34,14 +34,14 @@ from pknd.storage.store.records.states import OF_ITEM, state_of
 from pknd.storage.store.settings import get_setting, put_setting
 
 PINS, TEMPLATES = "/.pinned", "/.templates"
-"""An item is marked while the folder with its id below one of these has a title (SPEC, Pages, The tree)."""
+"""An item is a pin or template while the folder `<path>/<item id>` has a title (SPEC, Pages, The tree)."""
 MOST_FAVOURITES, MOST_VIEWED = 100, 50
 _MOST_MARKED = {PINS: 24, TEMPLATES: 100}
 _SETTING = "shelf"
 _SAVE_SECONDS = 30.0
-"""Views are saved together. Each commit syncs the disk and wakes all open tabs."""
+"""Delay for saving page views in one batch. Each commit syncs the disk and wakes all open browser tabs."""
 _VISIT_MS = 30 * 60_000
-"""A longer pause ends a visit."""
+"""A longer pause between two views of a circle's home page starts a new visit."""
 
 
 class Shelved(NamedTuple):
@@ -64,16 +64,16 @@ class Marks(NamedTuple):
 
 @dataclass(slots=True)
 class _Kept:
-    """Only ids and times, so that erased words leave nothing here."""
+    """Saved state of the shelf. It has only ids and times, so that no erased text remains in it."""
 
     favourites: list[Cid] = field(default_factory=list)
     viewed: list[Cid] = field(default_factory=list)
     visits: dict[str, list[int]] = field(default_factory=dict)
-    """For each circle, the end of the visit before and the latest moment of the last one."""
+    """For each circle: when the previous visit ended, and the time of the last view in the latest visit."""
 
 
 class Shelf:
-    """Favourites, views and visits stay on this machine. Pins are records of the circle."""
+    """Service for favourites, page views and visits, which stay local, and pins, which are circle records."""
 
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
@@ -98,7 +98,7 @@ class Shelf:
         return await self.shown((await self._loaded()).favourites)
 
     async def viewed(self, limit: int = MOST_VIEWED) -> list[Shelved]:
-        """List the pages that the user opened, the last first."""
+        """List the pages that the user opened, the most recent first."""
         return (await self.shown((await self._loaded()).viewed))[:limit]
 
     async def note_view(self, item: str) -> None:
@@ -107,7 +107,7 @@ class Shelf:
         self._changed.set()
 
     async def visit(self, circle: str, *, is_seen: bool) -> int | None:
-        """Note a look at a circle's home. Return the end of the visit before this one, if there was one."""
+        """Return when the previous visit to a circle's home page ended, if any. `is_seen` records a view."""
         kept, now = await self._loaded(), self._env.now()
         audience = find_circle(self._publisher.people, circle).id
         before, latest = kept.visits.get(audience, (0, 0))
@@ -166,7 +166,10 @@ class Shelf:
         return sorted(found, key=lambda one: one.title.casefold())
 
     async def pin(self, ref: str, *, wanted: bool, among: str = PINS) -> list[str]:
-        """Pin a page for all in its circle, or end that. Return a sentence if it did not work."""
+        """Pin or unpin a page for its whole circle. Return an error message in the list if that failed.
+
+        With `among=TEMPLATES`, mark or unmark the page as a template instead.
+        """
         view, mark = self._publisher.people, "pin" if among == PINS else "template"
 
         def work(db: sqlite3.Connection) -> tuple[str, str]:
@@ -202,7 +205,7 @@ class Shelf:
         return await self._env.store.read(lambda db: self._read(db, ids)) if ids else []
 
     def _read(self, db: sqlite3.Connection, items: Iterable[Cid]) -> list[Shelved]:
-        """Read the items that are still there, outside of the trash and of circles that the user has left."""
+        """Load `items`, except any that are deleted, in the trash, or in a circle that the user has left."""
         view, found = self._publisher.people, {}
         clause, values = filter_clauses(Filter(now=self._env.now()))
         columns = "record.item, title, kind, circle, audience, folder, record.rowid"

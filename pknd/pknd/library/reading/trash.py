@@ -31,7 +31,7 @@ def list_trash(
     limit: int,
     before: tuple[int, int] | None,
 ) -> ItemList:
-    """List the trash of some circles, the last trashed first. `before` is the cursor of the page before."""
+    """List the trashed items of `circles`, the latest first. `before` is the previous page's cursor."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM item_state CROSS JOIN record ON record.rowid = item_state.record"  # noqa: S608
         f" WHERE trashed IS NOT NULL AND circle IN ({','.join('?' * len(circles))})"

@@ -1,6 +1,6 @@
-"""Comments and answers that a query finds: they show below their items, and bring them up (SPEC, Search).
+"""Search in comments and answers. A match is shown below its item, and can make it a hit (SPEC, Search).
 
-Only the own disk is searched for them, and only for its user. A peer's query finds no word of a comment: the
+Comments are searched only locally, and only for the user. A peer's query never matches a comment, since the
 peer may not be allowed to read it.
 """
 
@@ -37,12 +37,12 @@ from pknd.storage.store.records.version_list import VersionIds
 from pknd.storage.store.rows import select_in
 
 _MOST_LOOKED_UP = 1000
-"""Matching comments that are looked up one by one. Strangers can write more: then it is quicker to go through
-all comments by people within the horizon."""
+"""Maximum number of matching comments to look up one by one. Strangers can write more than that. It is then
+quicker to scan all comments by people within the horizon."""
 _MOST_TERMS = 64
-"""No comment has all words of a longer query, and each word costs another look into the index."""
+"""Comments are not searched for a query with more terms. No comment has them all, and each costs a lookup."""
 _MOST_ITEMS = 100
-"""Items that comments bring up, the best ones."""
+"""Maximum number of items that comments add or rank higher. The best are taken."""
 _SHOWN = (
     "SELECT rowid, author, item, time, expires, audience FROM record WHERE kind = 'comment' AND shown AND"
 )
@@ -51,9 +51,11 @@ _Row: TypeAlias = tuple[int, bytes, bytes, int, int | None, str | None]
 
 @value_class
 class ScoredComment:
-    """The row of a comment, and what its words count for its item. `share`: what the author's words count;
-    `whole`: it has all words of the query; `introducer`: the trusted person through whom its author is near,
-    None for the user."""
+    """Matching comment, with the text score that it gives its item.
+
+    `share` is the weight of its author, already included in `score`. `whole`: it has all words of the query.
+    `introducer` is the trusted person who connects the user to the author, or None if none is needed.
+    """
 
     rowid: int
     score: float
@@ -63,7 +65,7 @@ class ScoredComment:
 
 
 CommentsFound: TypeAlias = Mapping[Cid, Sequence[ScoredComment]]
-"""By item, the best first."""
+"""Matching comments by item id, the best first."""
 
 
 def with_commented(
@@ -78,10 +80,9 @@ def with_commented(
     text_of: TextOf,
     rank_weights: Weights = DEFAULT_WEIGHTS,
 ) -> tuple[list[LocalHit], CommentsFound]:
-    """Add the items that are found by comments on them, or better by these than by their own words.
+    """Add the items that match only through a comment, and raise a hit's score if its comment scores higher.
 
-    The comments that have a word of the query are given too. Whether the words of a phrase follow one another
-    is not looked at.
+    Also return all comments that have a word of the query. These are not yet checked for phrases.
     """
     scores = matching_comments(index, query, statistics) if len(query.terms) <= _MOST_TERMS else None
     if not scores:
@@ -122,7 +123,7 @@ def _found_comments(
     view: PeopleView,
     rank_weights: Weights,
 ) -> CommentsFound:
-    """The comments by the user, by people within the horizon and in circles, by item."""
+    """Group the scored comments by item. Keep only those by the user, within the horizon or in circles."""
     found: dict[Cid, list[ScoredComment]] = defaultdict(list)
     for rowid, by, item, time, expires, audience in _rows(db, scores, view):
         author = AuthorId(by)
@@ -139,7 +140,7 @@ def _found_comments(
 
 
 def _bringing_up(found: CommentsFound, hits: Sequence[LocalHit]) -> list[tuple[Cid, ScoredComment]]:
-    """The items that are brought up, each by its best comment with all words of the query, best first."""
+    """List the items found through comments, best first, each with its best comment that has all words."""
     known = {hit.held.record.item_id for hit in hits}
     new = Counter(
         behind
@@ -164,7 +165,7 @@ def _rows(db: sqlite3.Connection, scores: Mapping[int, CommentScore], view: Peop
 
 
 def _shown_head(db: sqlite3.Connection, item: Cid, wanted: Filter) -> Held | None:
-    """The newest version of an item that may be shown and that a filter admits."""
+    """Return the newest version of an item that may be shown and passes the filter `wanted`."""
     clause, values = filter_clauses(wanted)
     row = db.execute(
         f"SELECT rowid FROM record WHERE item = ? AND {clause} ORDER BY time DESC, id DESC LIMIT 1",  # noqa: S608
@@ -174,7 +175,7 @@ def _shown_head(db: sqlite3.Connection, item: Cid, wanted: Filter) -> Held | Non
 
 
 def _comment(db: sqlite3.Connection, one: ScoredComment, query: Query) -> Held | None:
-    """A comment that has the phrases of a query, and none that is excluded."""
+    """Load a comment. Return None if it lacks a phrase of the query or has an excluded phrase."""
     held = get_row(db, one.rowid)
     if held is None or not isinstance(held.record.body, Comment):
         return None
@@ -186,7 +187,7 @@ def _comment(db: sqlite3.Connection, one: ScoredComment, query: Query) -> Held |
 def _is_excluded(
     db: sqlite3.Connection, index: IndexReader, held: Held, query: Query, text_of: TextOf
 ) -> bool:
-    """Whether an item itself has something that must not occur."""
+    """Tell whether the item itself has a word or phrase that the query excludes."""
     item = held.record.body
     if not isinstance(item, Item):
         return True
@@ -205,7 +206,7 @@ def shown_comments(
     statistics: Statistics,
     view: PeopleView,
 ) -> tuple[FoundComment, ...]:
-    """The comments on an item that are shown with it, each with the passage that matches."""
+    """Return the best matching comments to show below a hit, each with its matching passage."""
     matching = (comment for one in found if (comment := _comment(db, one, query)) is not None)
     best = list(islice(matching, MOST_FOUND_COMMENTS))
     if not best:

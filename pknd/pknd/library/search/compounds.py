@@ -1,4 +1,4 @@
-"""Words that one person writes as one and another as two (SPEC, Search, Compounds)."""
+"""Matching of compounds written as one word or two, like "log in" and "login" (SPEC, Search, Compounds)."""
 
 from __future__ import annotations
 
@@ -32,15 +32,15 @@ _MOST_PAIRS = 32
 _LEAST_PART = 3
 _MOST_CHARS = 32
 _MOST_EXAMINED = 1000
-"""Of the texts with both parts, the newest are examined for the parts in a row."""
+"""Maximum number of texts with both parts of a compound, newest first, to check for adjacent parts."""
 _MOST_FOUND = 40
 _WITH_PARTICLE = re.compile("([a-z]{3,12})(in|on|up|out|off|down|over)s?")
 _MOST_READ, _MOST_READ_CHARS = 60, 300_000
-"""Of the texts with a verb, the newest are read for its particle, which as a stop word is in no index."""
+"""Limits on the newest texts read to find a verb's particle ("log in"). The index omits it as a stop word."""
 
 
 def joined(db: sqlite3.Connection, index: IndexReader, query: Query, langs: Collection[str]) -> Query:
-    """Let two neighbouring words also match the one word that somebody made of them."""
+    """Extend a query so that two adjacent words also match their one-word spelling, if the index has it."""
     free = {term.word for term in query.unquoted}
     pairs = {
         (one, other): word_stems(one + other, langs)
@@ -60,9 +60,9 @@ def joined(db: sqlite3.Connection, index: IndexReader, query: Query, langs: Coll
 
 @value_class
 class Parted:
-    """A `word` of a query, and the documents that write it as two words with these `stems`.
+    """Query `word` that the documents `docs` write as two words, which have these `stems`.
 
-    A verb with a particle has one stem, and is told by how it is `written`.
+    A verb with a particle ("log in") has only one stem, and is matched by the regular expression `written`.
     """
 
     word: str
@@ -79,7 +79,7 @@ def parted(
     unknown: Collection[str],
     text_of: TextOf,
 ) -> list[Parted]:
-    """Find the words that some texts write as two. Of a long question only the `unknown` ones are tried."""
+    """Find query words that some texts write as two. In a long query, try only the `unknown` words."""
     words = [term.word for term in query.unquoted if len(query.terms) <= MOST_WORDS or term.word in unknown]
     starts = [
         (word, at, word_stems(word[:at], langs))
@@ -101,7 +101,7 @@ def parted(
 
 
 def _with_particle(db: sqlite3.Connection, index: IndexReader, word: str, text_of: TextOf) -> Parted | None:
-    """Find "log in" and "logged in" for `login`."""
+    """Find the documents that write `word` as verb and particle: "log in" or "logged in" for `login`."""
     parts = _WITH_PARTICLE.fullmatch(word)
     if parts is None or not (stems := whole_stems(parts[1], "en")[:1]):
         return None
@@ -126,7 +126,7 @@ def with_parted(
     statistics: Statistics,
     ranked: Callable[..., list[LocalHit]],
 ) -> list[LocalHit]:
-    """Add the documents that part words. `ranked` is the `local_query` that found the hits."""
+    """Add documents that write a query word as two words. `ranked` is the `local_query` that found `hits`."""
     if not words:
         return hits
     added = ranked(scored=_scored_as_joined(db, words, query, statistics))
@@ -136,7 +136,7 @@ def with_parted(
 def _scored_as_joined(
     db: sqlite3.Connection, words: Sequence[Parted], query: Query, statistics: Statistics
 ) -> Iterator[tuple[int, float]]:
-    """Score the documents that part words as if they did not, unless they have an excluded word."""
+    """Score documents that split a query word as if they wrote it as one. Skip any with an excluded word."""
     excluded = frozenset(stem for term in query.excluded for stem in term.stems)
     for doc in {doc for one in words for doc in one.docs}:
         held = get_row(db, doc)
@@ -162,7 +162,7 @@ def _scored_as_joined(
 
 
 def with_parts(query: Query, words: Sequence[Parted], statistics: Statistics) -> tuple[Query, Statistics]:
-    """Add the parts as terms, so that a passage shows and marks them."""
+    """Add the parts of split compounds to the query, so that passages show and highlight them."""
     parts = tuple(Term(one.word, frozenset([stem])) for one in words for stem in one.stems)
     frequencies = tuple(len(one.docs) for one in words for _ in one.stems)
     return (

@@ -1,4 +1,4 @@
-"""Word lists of languages, which tell a mistyped word from a right one that nobody here has written."""
+"""Spelling dictionaries, to tell a typo from a correct word that no stored text contains."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from pkn_protocol.text.snowball import stemmer
 
 LANGUAGES = frozenset({"de", "en", "es", "eu", "fr", "it", "lv", "nl", "pt", "ru"})
 _FEW_FORMS = frozenset({"es", "ru"})
-"""These lists lack most inflected forms."""
+"""Languages whose dictionaries lack most inflected forms."""
 
 
 def right_words(words: Collection[str], lang: str) -> set[str]:
-    """Pick the normal words that one of `LANGUAGES` has."""
+    """Return the normalised `words` that are in the dictionary of `lang`, one of `LANGUAGES`."""
     # The library would keep each list as tens of MiB of objects. Searching its file takes milliseconds.
     listed = gzip.decompress((files("spellchecker") / "resources" / f"{lang}.json.gz").read_bytes())
     listed = listed.replace("ß".encode(), b"ss")  # As normal words have it.

@@ -1,4 +1,4 @@
-"""Experts on a subject, and items like another: answered from the summaries on this disk."""
+"""Search for experts on a subject and for similar items, using only the locally stored summaries."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from pknd.library.search.meaning.ranking import Question
 
 MATCHES = 200
-"""The best items on a subject, from which its experts are known."""
+"""Number of top matches on a subject whose authors are ranked as experts."""
 SHOWN_ITEMS = 3
 _OWN_VERSIONS = 4
 
@@ -61,10 +61,10 @@ class Discovering:
         self._strangers = Strangers()
 
     async def who(self, request: WhoRequest) -> Experts:
-        """Find the people who published on something.
+        """Find the people who published on the subject of a query.
 
         Raises:
-            DomainError: the query cannot be read.
+            DomainError: the query cannot be parsed.
         """
         question, problem = await self._meaning.question(request.query)
         view, holders = self._people.view, self._holders()
@@ -85,7 +85,7 @@ class Discovering:
         return await self._env.store.read(work)
 
     async def related(self, ref: str, *, limit: int) -> Related:
-        """Find the items that are like another, by its most telling words and its meaning.
+        """Find items similar to the item `ref`, by its most distinctive words and its meaning.
 
         Raises:
             DomainError: no such item.
@@ -99,7 +99,7 @@ class Discovering:
         return await self._env.store.read(work)
 
     def related_to(self, db: sqlite3.Connection, held: Held, limit: int) -> list[Held]:
-        """Find the items that are like another, most similar first, without attachments."""
+        """Find items similar to `held`, the most similar first. Attachments are left out."""
         # Two people's current versions of one page are both documents.
         # Ratings make no item more like another.
         weights = replace(self._config.config.rank_weights, ratings=0.0)
@@ -113,7 +113,7 @@ class Discovering:
         return [one for one, place in places if not (place and place.is_attached)][:limit]
 
     def may_know(self, db: sqlite3.Connection, question: Held) -> bool:
-        """Tell whether the user is one of those who know most about a question, by its own words."""
+        """Tell whether the user is among the top experts for a question, judged by the question's words."""
         view = self._people.view
         ranked, _ = self._experts(db, _query_like(db, question), view)
         return may_know(ranked, view.me, question.record.author)
@@ -127,7 +127,7 @@ class Discovering:
         *,
         private: bool = True,
     ) -> tuple[list[RankedExpert], dict[Cid, Held]]:
-        """Collect the people with what they published; questions do not count."""
+        """Rank the writers of matching items, and also return those items by id. Questions do not count."""
         hits = self._matches(db, understood, question, view, MATCHES)
         known = [
             hit
@@ -204,7 +204,7 @@ class Discovering:
 
 
 def _writers(db: sqlite3.Connection, held: Held, view: PeopleView) -> set[AuthorId]:
-    """Name the people who began an item and who last changed its text. A move does not count."""
+    """Return an item's owner and the person who last changed its text. A move is not such a change."""
     record = held.record
     if not record.replaces:
         return {record.author}

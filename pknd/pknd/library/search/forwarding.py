@@ -22,11 +22,12 @@ from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 
 MOST_PASSED_ON = 2000
-"""Records of others that are kept in memory for an asker to fetch: some 2 MiB."""
+"""Maximum number of forwarded records kept in memory for the asking peer to fetch: about 2 MiB."""
 _PATIENCE_S = 0.8 * FORWARDED_MS / 1000
-"""The asker waits for all that comes from behind; what is late is lost, and so would be what waits for it."""
+"""Time to wait for further peers once one has answered. Their answers go to the asker in one message, so
+waiting past the asker's deadline would lose them all."""
 _TIME_SHARE = 0.6
-"""Of the asker's time, what those behind a forwarder may take."""
+"""Share of the asker's timeout that is given to the peers to which the query is forwarded."""
 
 
 class Forwarder:
@@ -48,11 +49,11 @@ class Forwarder:
         self._passed_on: OrderedDict[Cid, tuple[bytes, bytes]] = OrderedDict()
 
     def passed_on(self, cid: Cid) -> tuple[bytes, bytes] | None:
-        """Return the blocks of a record that was a recent answer, and of its author's `device` record."""
+        """Return a recently forwarded record and its author's `device` record, both encoded, or None."""
         return self._passed_on.get(cid)
 
     async def forward(self, connection: PeerConnection, ask: m.Ask) -> tuple[list[m.AnswerHit], int]:
-        """Return the answers of further peers, and how many were asked."""
+        """Forward a query to other peers. Return their hits, and the number of peers asked."""
         others = self._others(connection, ask)
         if not others or not self._seen.is_new(ask.query_id):
             return [], 0
@@ -83,7 +84,7 @@ class Forwarder:
         return ordered[: ask.limit], len(others)
 
     async def _heard(self, others: Sequence[PeerConnection], message: m.Ask) -> list[PeerHit]:
-        """Collect answers. After the first one, slow peers are waited for only a short while."""
+        """Ask `others` and collect their hits. After the first answer, wait only briefly for slow peers."""
         began = self._env.monotonic()
         waiting = {asyncio.create_task(self._ask(other, message)) for other in others}
         heard: list[PeerHit] = []

@@ -1,7 +1,7 @@
-"""The best matches scored again by their whole texts, where these are here (SPEC, Search, The text score).
+"""Rescoring of the best matches by their full texts, if stored locally (SPEC, Search, The text score).
 
-A sketch says of a word that it occurs three or four times, or five and more; the text says how often. Among
-the first results that decides.
+A sketch gives only a rough count of a word, such as "three or four" or "five or more". The text gives the
+exact count, which decides the order of the top results.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ from pknd.storage.store.index.term_vectors import vector_of
 from pknd.storage.store.records.lookup import Held
 
 MOST_READ = 20
-"""Of the matches so many are read: on two collections forty and a hundred gave the same first ten."""
+"""Number of top matches to rescore. On two test collections, 40 and 100 gave the same top ten."""
 MOST_TEXT_BYTES = 64 * 1024
-"""Reading so much takes a few milliseconds."""
+"""Size of the largest text that is rescored. Reading it takes a few milliseconds."""
 MOST_BYTES = 512 * 1024
-"""Of all texts together: some tens of milliseconds."""
+"""Maximum total size of the rescored texts. Reading them takes some tens of milliseconds."""
 
 
 def scored_by_texts(
@@ -39,9 +39,9 @@ def scored_by_texts(
     text_of: TextOf,
     doubted: Collection[AuthorId] = (),
 ) -> list[LocalHit]:
-    """The same hits, the first ones with the scores of their texts; `hits` are best first.
+    """Return `hits` with the first ones rescored by their full texts. `hits` must be sorted best first.
 
-    Authors whose sketches are not believed (`doubted`) are scored by titles and tags as before.
+    Items by `doubted` authors, whose sketches are not trusted, keep their score from title and tags.
     """
     left = MOST_BYTES
     found = []
@@ -63,7 +63,7 @@ def scored_by_texts(
 
 
 def vector_here(db: sqlite3.Connection, held: Held, item: Item, text_of: TextOf) -> TermVector | None:
-    """Take a text's term vector from the index, or make it if the text has only just come."""
+    """Return a text's term vector from the index, or compute it if the text is stored but not yet indexed."""
     if item.payload is None or not is_text(item.payload):
         return None
     vector = vector_of(db, held)

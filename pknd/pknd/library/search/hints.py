@@ -1,4 +1,4 @@
-"""Hints for questions that find nothing, or less than was meant, because of their own words."""
+"""Hints for the user when the wording of a query is the reason that it finds little or nothing."""
 
 from __future__ import annotations
 
@@ -18,8 +18,7 @@ _AT_THE_BEGINNING = re.compile(rf"(?<![\w*-])\*{_LETTERS}{{2,}}(?![\w*-])")
 
 
 def hint_for(query: Query, *, found: bool) -> str:
-    """Say why a question finds nothing whatever is stored, or why its `*` does not work; empty if neither is
-    so."""
+    """Explain why a query cannot match anything, or why its `*` does not work. Otherwise return ""."""
     if _WITHIN.search(query.text) or (not found and _AT_THE_BEGINNING.search(query.text)):
         return "* works only at the end of a word, as in postg*"
     if found:
@@ -37,7 +36,10 @@ def hint_for(query: Query, *, found: bool) -> str:
 
 
 def is_poor(query: Query, hits: Sequence[Hit]) -> bool:
-    """Tell whether nothing is found, or no passage has more than half of a question's words."""
+    """Tell whether a query has no hits, or is a question and no passage has more than half of its words.
+
+    A query with a phrase never counts as poor.
+    """
     if query.phrases or not (hits and is_question(query.text)):
         return not (hits or query.phrases)
     marked = ({(hit.passage or "")[one.start : one.end].casefold() for one in hit.marks} for hit in hits)
@@ -45,7 +47,7 @@ def is_poor(query: Query, hits: Sequence[Hit]) -> bool:
 
 
 def typed_filters(request: QueryRequest, typed: TypedFilters) -> dict[str, str]:
-    """Collect the filters of a question as typed, several tags with a space between them."""
+    """Return a query's filters by name, as typed. Several tags are joined with spaces."""
     filters = {
         "tag": " ".join("-".join(tag.split()) for tag in (*typed.tags, *request.tags)),
         "author": request.author or typed.author,

@@ -1,4 +1,4 @@
-"""The passage of a stored item, found with the help of its term vector."""
+"""Selection of the passage (snippet) to show for a stored item, with the help of its term vector."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pknd.storage.store.records.lookup import (
 def passage_of(
     db: sqlite3.Connection, held: Held, query: Query, statistics: Statistics, text_of: TextOf
 ) -> Passage | None:
-    """The passage of an item's text, or of its excerpt where the text is not here."""
+    """Return the best matching passage of an item's text, or of its excerpt if the text is missing."""
     item = held.record.body
     if not isinstance(item, Item):
         return None
@@ -35,7 +35,7 @@ def passage_of(
 def _matching_tokens(
     db: sqlite3.Connection, held: Held, item: Item, text: str, query: Query
 ) -> set[str] | None:
-    """Find the tokens of a text that have a stem of the query; None if its vector cannot tell."""
+    """Find the tokens of a text that have a stem of the query. Return None without a usable term vector."""
     vector = None if has_page(held.record) else vector_of(db, held)
     if vector is None:
         return None

@@ -1,4 +1,4 @@
-"""Answering a query from the own disk: for the user, and for peers who ask."""
+"""Search of the local index, for the user's queries and for those of peers."""
 
 from __future__ import annotations
 
@@ -40,22 +40,23 @@ from pknd.storage.store.records.lookup import (
 )
 
 Admit = Callable[[Held], bool]
-"""Which items the asker may see, where that is not the user."""
+"""Predicate that tells whether an asking peer may see an item."""
 _EXAMINED_AT_ONCE = 64
-"""Scored documents whose rows are looked at together: filters leave some out."""
+"""Number of scored documents whose rows are loaded in one batch. Filters drop some of them."""
 NONE_WITHHELD: Mapping[int, Cid] = MappingProxyType({})
 _ROUNDING = 1e-9
 _MOST_BEHIND = 1000
-"""Matches whose text is withheld, among which better ones are looked for."""
+"""Maximum number of matches with a withheld text (the author's device lacks it) to pass for better ones."""
 _MOST_TEXTS = 1000
-"""Texts that are read to confirm phrases; what comes after them stays unconfirmed."""
+"""Maximum number of texts read to check phrases. Later matches stay unconfirmed."""
 
 
 @value_class
 class LocalHit:
-    """`confirmed`: phrases were found in the text, title or excerpt, not only their words in the summary.
+    """Match from the local index.
 
-    `rank` is by text alone where nobody's trust was given.
+    `confirmed`: the query's phrases were found in the text, title or excerpt, not just their separate words
+    in the summary. `rank` is only the text score if the search had no trust distances.
     """
 
     held: Held
@@ -71,9 +72,9 @@ def statistics_of(
     index: IndexReader | None = None,
     left_out: LeftOut | None = None,
 ) -> Statistics:
-    """What the user's own results are ranked by: everything that can be read here, but for what is left out.
+    """Return the document statistics that rank the user's results: of all readable items except `left_out`.
 
-    It says what sealed items are about, so it never leaves this machine: see `told_statistics`.
+    They reveal what sealed items are about, so they never leave this machine. Peers get `told_statistics`.
     """
     return _statistics(db, query, index, left_out, public_only=False)
 
@@ -84,8 +85,7 @@ def told_statistics(
     index: IndexReader | None = None,
     left_out: LeftOut | None = None,
 ) -> Statistics:
-    """What those who are asked are told, so that they can send the best first: of public items alone, and
-    rounded."""
+    """Return rounded statistics of public items only. They go to peers, which rank their answers by them."""
     return _statistics(db, query, index, left_out, public_only=True).as_told()
 
 
@@ -124,10 +124,10 @@ def search(
     admit: Admit | None = None,
     withheld: Mapping[int, Cid] = NONE_WITHHELD,
 ) -> list[LocalHit]:
-    """The best documents by text score, phrases and exclusions applied: what a peer is answered with.
+    """Return the best matches by text score, to answer a peer's query. Phrases and exclusions are applied.
 
-    `admit`: which items the asker may see; None is all. `withheld`: documents whose text is withheld, by row;
-    they are put where half their score would.
+    `admit` tells which items the peer may see. None admits all. `withheld` has the ids, by row, of documents
+    whose text their author's device could not supply. These are ranked at half their score.
     """
     hits: list[LocalHit] = []
     behind = 0
@@ -159,12 +159,12 @@ def local_query(
     withheld: Mapping[int, Cid] = NONE_WITHHELD,
     scored: Iterable[tuple[int, float]] | None = None,
 ) -> list[LocalHit]:
-    """The best documents by final rank, best first, at `wanted.now`: what the user is shown.
+    """Return the best matches for the user, sorted by final rank at the time `wanted.now`, without passages.
 
-    They have no passages yet. `distances` and `weights` are the reader's (`pkn_protocol.trust.graph`),
-    `rank_weights` what each factor counts. `withheld`: documents whose text is withheld, by row.
-    Exact: documents are looked at by falling text score until no later one could reach the rank of the last
-    hit. `scored`: documents with their text scores, in place of those that the index finds.
+    `distances` and `weights` are the user's trust in each author (`pkn_protocol.trust.graph`). `rank_weights`
+    weighs the factors of the rank. `withheld` is as in `search`. `scored`, if given, has (document, text
+    score) pairs to rank instead of the index's matches.
+    The result is exact: documents are examined by falling text score until none can outrank the last hit.
     """
     weights = {} if weights is None else weights
     ratings = (
@@ -202,9 +202,9 @@ def local_query(
 
 
 class _Best:
-    """The best hits by rank so far, and which documents may still come among them.
+    """Heap of the best `limit` hits so far, with checks of whether another document could still enter it.
 
-    `standing` tells what author and age make of a record's text score.
+    `standing` returns the factor for author and age by which a record's text score is multiplied.
     """
 
     def __init__(
@@ -218,17 +218,17 @@ class _Best:
         self._held: list[tuple[float, int, LocalHit]] = []
 
     def reaches(self, score: float) -> bool:
-        """Whether any document of this text score may come among them."""
+        """Tell whether any document with this text score could still enter the best hits."""
         return len(self._held) < self._limit or score * self._rated >= self._held[0][0]
 
     def may_take(self, doc: int, score: float) -> bool:
-        """Whether this document may: beyond what others could add only those that somebody has rated."""
+        """Tell whether `doc` could enter the best hits, allowing for a rating boost if it may be rated."""
         if len(self._held) < self._limit or score * self._unrated >= self._held[0][0]:
             return True
         return self.reaches(score) and self.ratings.may_have(doc)
 
     def may_take_row(self, row: Row, score: float) -> bool:
-        """The same by its author and age too. Among old notes that spares decoding hundreds of records."""
+        """Check like `may_take`, but also by author and age. This avoids decoding hundreds of old notes."""
         if len(self._held) < self._limit or not self._unrated:
             return True
         return self.may_take(row[0], score) and self.may_take(
@@ -258,7 +258,7 @@ def rank_of(
     *,
     asked_in_vain: bool,
 ) -> Rank:
-    """The rank of a hit by its text score, and by what its reader thinks of its author and of it."""
+    """Compute a hit's rank from its text score, the user's trust in its author, its age and its ratings."""
     record = hit.held.record
     return rank(
         hit.text_score,
@@ -276,8 +276,10 @@ def rank_of(
 
 
 def is_claim(db: sqlite3.Connection, held: Held, distances: Mapping[AuthorId, int]) -> bool:
-    """Whether a stranger's summary says that a text is long which is not here, and the reader trusts somebody
-    (who trusts nobody has only strangers' word)."""
+    """Tell whether a record is a stranger's summary that claims a long text, which is not stored locally.
+
+    Always False for a user who trusts nobody, since that user has only strangers' summaries to go by.
+    """
     record = held.record
     return (
         record.author not in distances
@@ -288,7 +290,8 @@ def is_claim(db: sqlite3.Connection, held: Held, distances: Mapping[AuthorId, in
 
 
 def is_withheld(db: sqlite3.Connection, held: Held, withheld: Mapping[int, Cid]) -> bool:
-    """Whether an item's text is withheld, and not here. The id decides: its row may have been another's."""
+    """Tell whether an item is in `withheld` and still lacks its text. Ids are compared, as rows are
+    reused."""
     return withheld.get(held.rowid) == held.record.id and not is_complete(db, held.rowid)
 
 
@@ -302,7 +305,7 @@ def _matches(
     admit: Admit | None = None,
     best: _Best | None = None,
 ) -> Iterator[LocalHit]:
-    """Documents by falling text score, without passages; `best`: only those that may come among these."""
+    """Yield hits by falling text score, without passages. Skip any that cannot enter `best`, if given."""
     ordered = iter(matches)
     needs_text = bool(query.phrases or query.excluded_phrases)
     texts_read = 0
@@ -335,7 +338,7 @@ def _matches(
 
 
 def phrase_verdict(item: Item, text: str | None, query: Query) -> bool | None:
-    """Whether an item has all phrases and none that is excluded; None where only its text could say."""
+    """Tell whether an item has all phrases and no excluded one. Return None if more text is needed."""
     fields = [item.title, item.excerpt, *([] if text is None else [text])]
     if any(has_any_phrase(field, query.excluded_phrases) for field in fields):
         return False
@@ -348,7 +351,7 @@ def phrase_verdict(item: Item, text: str | None, query: Query) -> bool | None:
 
 
 def admitted(db: sqlite3.Connection, docs: Collection[int], wanted: Filter) -> dict[int, Row]:
-    """Of documents, those that may be shown and that a filter admits, with their undecoded rows."""
+    """Return the undecoded rows of the `docs` that may be shown and pass the filter `wanted`."""
     clause, values = filter_clauses(wanted)
     rows = db.execute(
         # With an index SQLite would go through all records of a kind or author instead of the few rows.

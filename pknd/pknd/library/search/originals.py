@@ -1,4 +1,4 @@
-"""A page that was made from a file stands for that file among the hits."""
+"""Removal of a file from search results when the page converted from it is a hit too."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ _MADE_FROM = re.compile(r"(?m)^[*_]Made from \[(.{1,600}?)\]\(")
 
 
 def without_originals(db: sqlite3.Connection, hits: Sequence[LocalHit], text_of: TextOf) -> list[LocalHit]:
-    """Leave out each file whose page is a hit too. The page names it in its last line."""
+    """Drop each file whose converted page is also a hit. That page names the file in its last line."""
     files = {
         hit.held.record.item_id: name
         for hit in hits

@@ -1,4 +1,4 @@
-"""Scores of peers' answers, computed here from signed records."""
+"""Local scoring of the signed records with which peers answer a query."""
 
 from __future__ import annotations
 
@@ -30,10 +30,10 @@ from pknd.storage.store.sources.web_pages import counted_web_page
 
 @value_class
 class _Match:
-    """Answer that may be shown, with its text score and the other factors of its rank.
+    """Peer's hit that may be shown, with its text score and the other factors of its rank.
 
-    `claim`: a stranger's summary of a long text that nobody here has seen. `withheld`: the author does not
-    have the text. `confirmed`: the text, as far as it is here, has all phrases.
+    `claim`: it is a stranger's summary of a long text that is not stored locally. `withheld`: the author does
+    not have the text. `confirmed`: the locally available text has all phrases of the query.
     """
 
     held: Held
@@ -58,7 +58,7 @@ class PeerAnswers:
         self._withheld = withheld
 
     async def scored(self, state: Findings, found: Sequence[PeerHit]) -> dict[Cid, float]:
-        """Score the records that a peer sent, and enter those that may be shown."""
+        """Score a peer's hits, add those that may be shown to `state`, and return their scores."""
         new = {one.record.id: one.record for one in found if one.record.id not in state.held}
         view, now, weights = self._people.view, self._env.now(), self._config.config.rank_weights
         # In a thread: each sketch is decoded, and texts are read from the disk.
@@ -128,7 +128,7 @@ class PeerAnswers:
 
 
 def _stems_here(db: sqlite3.Connection, one: Held, state: Findings) -> Sketch | None:
-    """Return all stems of an item's text if it is here. They count instead of the summary."""
+    """Return all stems of an item's text, if it is stored locally. They are scored instead of the summary."""
     item = one.record.body
     if not one.rowid or not isinstance(item, Item) or item.payload is None or item.payload.size > TEXT_BYTES:
         return None
@@ -137,7 +137,7 @@ def _stems_here(db: sqlite3.Connection, one: Held, state: Findings) -> Sketch | 
 
 
 def _verdict(db: sqlite3.Connection, one: Held, state: Findings) -> bool | None:
-    """Tell whether the item has the phrases, as far as its text is here; see `phrase_verdict`."""
+    """Check the query's phrases against the locally available text of an item. See `phrase_verdict`."""
     query, item = state.query, one.record.body
     if not (query.phrases or query.excluded_phrases):
         return True
@@ -147,5 +147,5 @@ def _verdict(db: sqlite3.Connection, one: Held, state: Findings) -> bool | None:
 
 
 def _passing(record: Record, now: int) -> Held:
-    """Wrap a record of an answer that is not stored."""
+    """Wrap a record that a peer sent, and that is not stored, as a `Held` with row 0."""
     return Held(0, record, now, head=True, shown=True, scope=PUBLIC_SCOPE)

@@ -31,10 +31,10 @@ _SEEN_PERSON = b"pkn query seen 1"
 
 @value_class
 class PeerHit:
-    """Verified record from a peer's answer, with the passage that the peer showed.
+    """Verified record from a peer's answer, with the passage that the peer chose.
 
-    `confirmed`: the peer says that the text has the phrases. `device_block` joins the record's device and
-    author; it is empty if the record is held here.
+    `confirmed`: the peer says that the text has the query's phrases. `device_block` is the encoded `device`
+    record that ties the signing device to the author. It is empty if the record is already stored locally.
     """
 
     record: Record
@@ -99,10 +99,10 @@ def query_of(ask: m.Ask) -> tuple[Query, Statistics]:
 async def ask_peer(
     env: Environment, connection: PeerConnection, message: m.Ask, *, timeout_s: float
 ) -> AsyncGenerator[tuple[list[PeerHit], bool], None]:
-    """Give a peer's answer in up to two parts, each with whether another may follow.
+    """Ask a peer, and yield its hits in up to two parts, each with a flag for whether another may follow.
 
-    The first part is from its own disk, the second from its peers. Records that are missing here are fetched
-    from it and verified.
+    The first part is from the peer's own disk, the second from its peers. Records that are not stored locally
+    are fetched from the peer and verified.
 
     Raises:
         ConnectionClosed, TimeoutError: the peer did not answer.
@@ -166,7 +166,7 @@ async def _fetch_hits(
 
 
 def _verified(blocks: Sequence[bytes], wanted: set[Cid]) -> dict[Cid, tuple[Record, bytes]]:
-    """Return the wanted records that are valid, each with the block that joins its device and author."""
+    """Return the valid, public `wanted` records, each with its signer's encoded `device` record."""
     records: list[Record] = []
     for block in blocks:
         try:

@@ -1,4 +1,4 @@
-"""Passages without the marks of Markdown and HTML."""
+"""Passages (snippets) for search results, without Markdown and HTML markup."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pknd.formats.capture.syntax.excerpts import MARKDOWN, shown_excerpt
 from pknd.formats.capture.syntax.marks import plain_markdown, without_conflict_marks
 
 _AFTER_CHARS = 480
-"""Characters behind a passage that are read as well: without marks there is room for more words."""
+"""Extra characters read after a passage, since removing markup makes room for more words."""
 
 _NEXT_HEADING = re.compile(r"[.!?]\s*\n(?=#{1,6} )")
 _CUT_TAG = re.compile(r"\A[^<>]*>|<[^<>]*\Z")
@@ -24,9 +24,9 @@ _TAG = re.compile(r"<[^<>]*>")
 def plain_passage(
     text: str, item: Item, query: Query, weights: Sequence[float], matching: Collection[str] | None = None
 ) -> Passage | None:
-    """Find the passage that answers a query best, in an item's text or excerpt, without marks.
+    """Find the passage of an item's text or excerpt that best matches a query, and remove its markup.
 
-    See `best_passage`.
+    See `best_passage` for `weights` and `matching`.
     """
     lang = item.lang or ""
     if text == item.excerpt and item.payload is not None and item.payload.type == MARKDOWN:
@@ -48,9 +48,9 @@ def plain_passage(
 
 
 def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Passage | None:
-    """Make the passage from the last of `starts` on, with any words of the query marked.
+    """Make a passage that begins at the last offset in `starts`, with the query's words highlighted.
 
-    It ends with its section, and then begins at an earlier one of `starts` if there is room.
+    The passage stops at the next heading. If that leaves room, it begins at an earlier offset in `starts`.
     """
     start, form = starts[-1], plain_form(item)
     end = start + PASSAGE_CHARS + _AFTER_CHARS
@@ -71,7 +71,7 @@ def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Pa
 
 
 def plain_form(item: Item) -> Callable[[str], str]:
-    """Return the function that removes the marks of an item's format."""
+    """Return the function that removes the markup of an item's format, such as Markdown or HTML."""
     media_type = "" if item.payload is None else item.payload.type.partition(";")[0].strip()
     return _FORMS.get(media_type, without_conflict_marks)
 

@@ -32,10 +32,10 @@ from pknd.storage.store.records.retract import retraction_against, retraction_of
 def wanted_by(
     db: sqlite3.Connection, view: PeopleView, request: QueryRequest, typed: TypedFilters, now: int
 ) -> Filter:
-    """Read the filters of a request and of its words; `now` in ms.
+    """Combine a request's filter options with the filters `typed` in its query. `now` is in ms.
 
     Raises:
-        DomainError: somebody or something that is not known, or two that exclude each other.
+        DomainError: a filter has an unknown or invalid value, or two filters contradict each other.
     """
     for typed_text in (request.author, typed.author, *request.tags, *typed.tags):
         if typed_text is not None and not _can_be_stored(typed_text):
@@ -90,9 +90,9 @@ def admits(wanted: Filter, record: Record) -> bool:
 
 
 def taken_back(db: sqlite3.Connection, records: Iterable[Record]) -> set[Cid]:
-    """Return the records, of some that are not held, that this store knows to be retracted or replaced.
+    """Return the ids of the unstored `records` that are locally known to be retracted or replaced.
 
-    A peer that answers with them is behind, or dishonest.
+    A peer that answers with such a record is out of date or dishonest.
     """
     return {
         record.id
@@ -118,9 +118,9 @@ def _moment(text: str | None, now: int) -> int | None:
 
 
 def _is_replaced(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a newer version exists: by the same author, or of a page by anyone near.
+    """Tell whether a newer version exists by the same author or, for a page, by a person known to the user.
 
-    A version names only the nearest versions before it, so the times are compared as well.
+    A version lists only its direct predecessors, so timestamps are compared as well.
     """
     row = db.execute(
         "SELECT 1 FROM replaced JOIN record ON record.rowid = replaced.record"

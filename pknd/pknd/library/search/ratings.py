@@ -1,4 +1,4 @@
-"""What people within the horizon think of items: the ratings that count for the rank (SPEC, Search)."""
+"""Lookup of the ratings that affect an item's rank: those by people within the horizon (SPEC, Search)."""
 
 from __future__ import annotations
 
@@ -18,15 +18,19 @@ _Given: TypeAlias = tuple[bytes, int]
 """Author and value of a rating."""
 _Row: TypeAlias = tuple[bytes, bytes, int, int, int | None]
 _MOST_ABOUT = 50
-"""Ratings that are read of one item. Strangers can bring more about: of these a query reads as many in all
-as there are people near, at about the cost of looking up what those rated; and then does that, once."""
+"""Number of ratings of one item that are always read directly. Strangers can add more. For such items, a
+query reads in total as many ratings as the user has known people. That costs about as much as loading all
+ratings by those people, which the query then does, once."""
 _MOST_LISTED = 2000
-"""Ratings that a query goes through for the documents that have some."""
+"""Maximum number of ratings that a query scans to learn which documents are rated."""
 
 
 class Ratings:
-    """For one query, in one snapshot. `distances` and `weights` are the reader's
-    (`pkn_protocol.trust.graph`); `now` in ms."""
+    """Reader of ratings for one query, within one database snapshot.
+
+    `distances` and `weights` are the user's trust in each person (`pkn_protocol.trust.graph`). `now` is in
+    ms.
+    """
 
     def __init__(
         self,
@@ -53,8 +57,10 @@ class Ratings:
         self._have: Collection[int] | None = None
 
     def of(self, record: Record) -> list[tuple[float, int]]:
-        """Weight and value of each rating of an item by a person within the horizon or in the item's circle,
-        but for the author's own."""
+        """Return (weight, value) of each rating of an item by a person within the horizon or in its circle.
+
+        The author's own rating is left out.
+        """
         if not self.are_any:
             return []
         members = self._colleagues.get(record.audience or "", ())
@@ -65,12 +71,14 @@ class Ratings:
         ]
 
     def look_at(self, docs: Collection[int]) -> None:
-        """`may_have` is asked about these next: their items are read together."""
+        """Set the documents that `may_have` will be called for next, to look them up in one batch."""
         self._looked_at, self._have = docs, None
 
     def may_have(self, doc: int) -> bool:
-        """Whether somebody within the horizon may have rated a document; of all, where there are more ratings
-        than a query goes through."""
+        """Tell whether a person within the horizon may have rated `doc`.
+
+        Always True if there are too many ratings to scan.
+        """
         if self._have is None:
             self._have = self._found_among(self._looked_at)
         return doc in self._have
@@ -87,7 +95,7 @@ class Ratings:
         return {cast(int, doc) for doc, item in rows if item in self._rated}
 
     def _list(self) -> bool:
-        """Find out what was rated; whether it was not too much."""
+        """Collect the ids of the rated items. Return False if there are more than `_MOST_LISTED` ratings."""
         said = 0
         for author in self._raters:
             rows = self._db.execute(

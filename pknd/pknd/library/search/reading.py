@@ -1,4 +1,4 @@
-"""Reading texts and comments into the index, in the background: new ones, and those of an older home."""
+"""Background indexing of texts and comments: new ones, and those that an older release left unindexed."""
 
 from __future__ import annotations
 
@@ -35,22 +35,22 @@ from pknd.storage.store.records.states import current_version
 from pknd.storage.store.records.versions import PUBLIC_SCOPE
 
 AT_ONCE = 200
-"""Comments that are read together; most have a few dozen words."""
+"""Number of comments indexed in one batch. Most have a few dozen words."""
 _AT_ONCE_CHARS = 256 * 1024
 
 
 @value_class
 class ReadComment:
-    """A comment's id, and its terms by the row of its record."""
+    """Analysed comment: its id, and its index terms, which refer to it by its record's row number."""
 
     id: Cid
     terms: IndexedTerms
 
 
 def unread_comments(db: sqlite3.Connection) -> list[ReadComment]:
-    """Read the next comments, newest first; it takes the time of an analysis.
+    """Load and analyse the next unindexed comments, newest first. The text analysis takes time.
 
-    Triggers note them in the table `unread_comment` (SPEC, On disk, Postings).
+    Triggers list these comments in the table `unread_comment` (SPEC, On disk, Postings).
     """
     rows = db.execute("SELECT record FROM unread_comment ORDER BY record DESC LIMIT ?", (AT_ONCE,)).fetchall()
     found: list[ReadComment] = []
@@ -72,7 +72,7 @@ def unread_comments(db: sqlite3.Connection) -> list[ReadComment]:
 
 
 def put_comments(db: sqlite3.Connection, comments: Sequence[ReadComment]) -> None:
-    """Write what was read, in the caller's transaction, but for comments that have gone meanwhile."""
+    """Add analysed comments to the index, in the caller's transaction. Skip any deleted meanwhile."""
     due = [one for one in comments if _is_due(db, one)]
     add_comments(db, [one.terms for one in due])
     db.executemany("DELETE FROM unread_comment WHERE record = ?", [(one.terms.doc,) for one in due])
@@ -88,9 +88,9 @@ def _is_due(db: sqlite3.Connection, one: ReadComment) -> bool:
 
 
 class TextReader:
-    """Reader of unread texts, a few at a time. Questions are answered meanwhile by the words in the index.
+    """Background indexer of texts, a few at a time. Queries meanwhile use the words already in the index.
 
-    `found_out` is awaited when a text has refuted its sketch, so that none of its author's counts any more.
+    `found_out` is awaited when a text proves its sketch false. All sketches of that author are then ignored.
     """
 
     def __init__(
@@ -102,7 +102,7 @@ class TextReader:
         self._slow: set[int] = set()
 
     async def run(self) -> None:
-        """Read as long as the daemon runs."""
+        """Index waiting texts and comments for as long as the daemon runs."""
         store, loop = self._env.store, asyncio.get_running_loop()
         came = store.changes.wakeup(Topic.UNINDEXED)
         threads = background_threads(1, "pkn-index")
@@ -151,7 +151,7 @@ class TextReader:
     def _write(
         self, comments: Sequence[ReadComment], changes: Sequence[Change], db: sqlite3.Connection
     ) -> list[Record]:
-        """Return the records whose authors are doubted from now on."""
+        """Index a batch. Return the records with false sketches whose authors are doubted from now on."""
         put_comments(db, comments)
         if changes:
             apply(db, changes)

@@ -40,9 +40,10 @@ class Responder:
         self.forwarder = Forwarder(env, people, network)
 
     async def answer(self, connection: PeerConnection, ask: m.Ask) -> AsyncIterator[m.Answers]:
-        """Answer from the records here that the peer may see, then from further peers.
+        """Yield the local hits that the peer may see, then the hits from forwarding its query to other peers.
 
-        Queries of strangers are not forwarded. Otherwise each of them would go to everybody around.
+        A stranger's query is not forwarded. Otherwise any stranger could send queries to all of the user's
+        peers.
         """
         hits = await self._env.store.read(lambda db: self._own(db, connection, ask))
         forwards = ask.hops > 0 and ask.nodes > 0 and connection.peer.author in self._people.view.distances

@@ -1,4 +1,4 @@
-"""What a query has found so far, and how it is shown: each text once, older versions never beside newer."""
+"""Collection and display of a query's hits. Duplicates are grouped, and outdated versions are hidden."""
 
 from __future__ import annotations
 
@@ -42,16 +42,16 @@ if TYPE_CHECKING:
     from pknd.library.search.meaning.ranking import Question
 
 Sources = Mapping[Cid, Collection[DeviceId]]
-"""Who answered with what."""
+"""For each record id, the devices that answered with that record."""
 
 
 @dataclass(slots=True)
 class Findings:
-    """One query under way: what was found, by id, and where passages came from.
+    """State of one running query: the records found so far, with their ranks and passages, by id.
 
-    `statistics` rank what is found. `sent` is the part of the query that others are asked, with what they are
-    told of its words; None: there is none. `understood` has what was made of the typed words.
-    `comments`: those that match, by item. `arriving`: the index lacked items that were on their way.
+    `statistics` are the document statistics for ranking. `sent` has the query and statistics for peers, or is
+    None if nothing can be sent. `understood` is the parsed query with its corrections. `comments` has the
+    matching comments by item. `arriving`: some items were still being received or indexed.
     """
 
     query: Query
@@ -67,12 +67,12 @@ class Findings:
     variants: Variants = field(default_factory=Variants)
     text_of: TextOf = lambda _db, _held: None
     confirmed: set[Cid] = field(default_factory=set)
-    """Those of which all phrases were seen, here or by somebody who holds them."""
+    """Ids of the records in which all phrases were found, locally or by a peer that has the record."""
     question: Question | None = None
-    """The meaning of the query, where a model works."""
+    """The query's embedding, if search by meaning is working."""
     meaning_problem: str = ""
     _groups: tuple[PeopleView, list[VariantGroup]] | None = None
-    """As they were found last, until something else is."""
+    """Cached result of `groups`, cleared when a hit is added or its rank changes."""
 
     def enter(self, held: Held, ranked: Rank, passage: Passage | None, *, confirmed: bool) -> None:
         if self.ranks.get(held.record.id) != ranked:
@@ -88,24 +88,26 @@ class Findings:
             self.passages[held.record.id] = passage
 
     def unconfirmed_authors(self, most: int) -> set[AuthorId]:
-        """Who wrote those of so many of the best of which not all phrases were seen. Called for each answer,
-        on the event loop."""
+        """Return the authors of the hits, among the best `most`, whose phrases are not yet confirmed.
+
+        It runs on the event loop for each answer of a peer.
+        """
         if not (self.query.phrases or self.query.excluded_phrases):
             return set()
         best = nsmallest(most, self.ranks, key=lambda cid: (-self.ranks[cid].score, cid))
         return {self.held[cid].record.author for cid in best if cid not in self.confirmed}
 
     async def grouped(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
-        """What is shown, best first: each text once, or each match where that was asked for.
+        """Return the hits to show, best first. Near-duplicates are grouped, unless `request.each` is set.
 
-        Many long texts take long to compare, so it is done once, and beside the threads that read.
+        Comparing many long texts is slow, so the result is cached, and computed outside the database threads.
         """
         if self._groups is None or self._groups[0] is not view:
             return await asyncio.to_thread(self.groups, view, request)
         return self._groups[1]
 
     def groups(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
-        """The same, found anew in the calling thread; of one query `request` is always the same."""
+        """Recompute the result of `grouped` in the calling thread. `request` is constant within a query."""
         self._groups = view, self._compared(view, request)
         return self._groups[1]
 
@@ -128,7 +130,7 @@ class Findings:
         return self.variants.grouped(shown, request.limit)
 
     def still_meant(self) -> tuple[Suggestion, ...]:
-        """The suggestions for words that no answer of a peer has either."""
+        """Return the spelling suggestions for those unknown words that no peer's answer contains either."""
         if not self.understood.meant:
             return ()
         typed = {term.word: term.stems - term.local for term in self.query.terms}
@@ -142,7 +144,7 @@ class Findings:
 
 @value_class
 class Shown:
-    """The hits of a result, and what may have been `meant` by unknown words."""
+    """Hits to display, and spelling suggestions (`meant`) for unknown words of the query."""
 
     hits: tuple[Hit, ...]
     meant: tuple[Suggestion, ...]
@@ -150,7 +152,7 @@ class Shown:
 
 @value_class
 class Presenter:
-    """Maker of one result of a query, in a thread that reads."""
+    """Builder of the displayed hits for one result of a query. It runs in a database reader thread."""
 
     request: QueryRequest
     findings: Findings
@@ -159,7 +161,7 @@ class Presenter:
     sources: Sources
 
     def shown(self, db: sqlite3.Connection, groups: Sequence[VariantGroup], *, final: bool) -> Shown:
-        """Make summaries and passages. Only the final result has suggestions."""
+        """Build the hits with their summaries and passages. Only a final result suggests spellings."""
         hits = tuple(self._hit(db, group) for group in groups)
         return Shown(hits, self.findings.still_meant() if final else ())
 

@@ -1,4 +1,4 @@
-"""Queries that are asked again in another way, once the peers have answered."""
+"""Retry of a query, without spelling corrections or without quotes, after the peers have answered."""
 
 from __future__ import annotations
 
@@ -16,11 +16,12 @@ from pknd.base.services import QueryUpdate
 Updates: TypeAlias = AsyncGenerator[QueryUpdate, None]
 _Ask: TypeAlias = Callable[[QueryRequest], Updates]
 _LEAST_OTHER_WORDS = 2
-"""With fewer words beside it, a phrase is the very thing that is sought. Stop words count."""
+"""Minimum number of words outside the quotes, stop words included, for a query to count as a question. With
+fewer, the user wants exactly the phrase."""
 
 
 async def final_result(updates: Updates) -> QueryResult:
-    """Wait for the result after everybody who was asked has answered."""
+    """Wait for the last update of a query, and return its result."""
     async with aclosing(updates):
         return [update async for update in updates][-1].result
 
@@ -50,7 +51,7 @@ async def _tried_again(request: QueryRequest, first: QueryResult, ask: _Ask) -> 
 
 
 async def _without_phrases(request: QueryRequest, first: QueryResult, ask: _Ask) -> QueryResult:
-    """Show what a pasted question finds without its quotes. For a bare phrase that is only offered."""
+    """Retry a query without its quotes. Return the new hits for a question, only a hint for a bare phrase."""
     words = split_filters(request.query)[0]
     if not (phrases := parse_query(words, ()).phrases):
         return first

@@ -1,4 +1,4 @@
-"""Queries: first the own disk, then the peers."""
+"""Service that runs the user's queries, first on the local index and then on peers."""
 
 from __future__ import annotations
 
@@ -53,21 +53,20 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.index.index import IndexReader, query_languages
 
 _MORE_THAN_SHOWN = 4
-"""Matches are looked at for each that is shown: several may be one text."""
+"""Number of matches examined for each hit shown, since several may be copies of one text."""
 _MOST_SPARE, _MOST_SPARE_BY_MEANING = MOST_READ, 60
-"""… but at first only as many more as may fall behind when they are scored again …"""
+"""Maximum number of extra matches in the first pass: as many as rescoring may push down."""
 _MOST_MATCHES = 4000
-"""… and where most of them are, so many at most."""
+"""Maximum number of matches examined when most of them are copies."""
 _FEW_MATCHES = 100
-"""So many are compared in the thread that read them. More would keep other readers waiting."""
+"""Maximum number of matches compared for duplicates in the database thread. More would delay other reads."""
 _ANSWERS_WAITING = 64
 _Inbox: TypeAlias = asyncio.Queue[tuple[DeviceId, list[PeerHit] | None, bool]]
-"""Who answered, with what (None: not at all), and whether more may follow."""
+"""Queue of (device, its hits or None if it failed to answer, whether more may follow)."""
 
 
 class Queries:
-    """Queries of the user: answered from the own disk first, then by the peers. `holders` says who is
-    online."""
+    """Runner of the user's queries: local search first, then peers. `holders` returns the online devices."""
 
     def __init__(
         self,
@@ -96,8 +95,7 @@ class Queries:
         self._slow: set[DeviceId] = set()
 
     async def query(self, request: QueryRequest) -> AsyncGenerator[QueryUpdate, None]:
-        """Give a first result from the disk, then one whenever answers change the top; the last one is
-        final."""
+        """Yield the local result, then an update whenever peers change the top hits. The last is final."""
         async with aclosing(with_second_try(request, self._ask_once)) as updates:
             async for update in updates:
                 yield update
@@ -171,8 +169,10 @@ class Queries:
         return peer is not None and peer.in_step.is_set()
 
     async def _local(self, request: QueryRequest, *, alone: bool) -> tuple[Findings, Shown | None]:
-        """Search the own disk. A short result is made in the same call, since each change of thread takes
-        time. It is the final one if this device is `alone` to answer."""
+        """Search the local index. With few matches, also build the displayed hits, to save a thread switch.
+
+        `alone` means that no peer will be asked, so these hits are final.
+        """
         question, problem = (None, "") if request.words_only else await self._meaning.question(request.query)
         view, withheld, holders = self._people.view, self._fetcher.withheld.records, self._holders()
         # Before the search, which misses the items that arrive while it runs.
@@ -215,7 +215,7 @@ class Queries:
         withheld: Mapping[int, Cid],
         limit: int,
     ) -> None:
-        """Enter the best matches by the index, by their texts, by comments on them, and by meaning."""
+        """Add the best local matches to `found`: by the index, by full texts, by comments, and by meaning."""
         query, statistics, text_of = found.query, found.statistics, found.text_of
         weights = self._config.config.rank_weights
         ranked_for = partial(
@@ -270,10 +270,10 @@ class Queries:
         view: PeopleView,
         withheld: Mapping[int, Cid],
     ) -> Findings:
-        """Read the query, and collect the statistics for it.
+        """Parse the query and collect its document statistics.
 
         Raises:
-            DomainError: the query cannot be read.
+            DomainError: the query cannot be parsed.
         """
         typed = TypedFilters()
         try:
@@ -330,7 +330,7 @@ class Queries:
         request: QueryRequest,
         query_id: bytes,
     ) -> AsyncGenerator[tuple[list[PeerHit] | None, bool], None]:
-        """Give each part of a peer's answer, and whether more may follow. None means that it failed."""
+        """Yield each batch of a peer's hits, and whether more may follow. None means that the peer failed."""
         connection = self._network.connections.get(device)
         if connection is not None and state.sent is not None:
             everybody = (self._env.keys.device, *self._network.connections)
@@ -388,7 +388,7 @@ class Queries:
         final: bool = False,
         complete: bool = False,
     ) -> QueryResult:
-        """Describe the state of a query; `shown` is given where it has been made already."""
+        """Build the result of a query so far. Pass `shown` if the displayed hits are already built."""
         if shown is None:
             view = self._people.view
             groups = await found.grouped(view, request)

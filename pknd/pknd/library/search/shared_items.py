@@ -1,4 +1,4 @@
-"""Items by strangers that people near the user shared."""
+"""Fetching of strangers' items that people known to the user have shared."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from pknd.storage.store.records.lookup import BY_KNOWN, ITEM_KIND_LIST, decoded
 
 _TIMEOUT_S = 30.0
 _MOST = 50
-"""Items asked for at once, the newest shares first: each answer brings them whole."""
+"""Maximum number of items in one request, newest shares first. Each reply has their whole records."""
 _HELD = (
     "SELECT 1 FROM record AS held WHERE held.item = record.item"  # noqa: S608
     f" AND held.kind IN ({ITEM_KIND_LIST})"
@@ -30,10 +30,10 @@ _HELD = (
 
 
 class SharedItems:
-    """Fetches shared items that the peers do not send by themselves, as their authors are strangers.
+    """Fetcher of shared items that normal sync does not deliver, because their authors are strangers.
 
-    For the same reason the person who shared an item is asked for it again at each meeting. The answer is the
-    retraction where the item was retracted since.
+    Sync does not deliver their retractions either. So the person who shared an item is asked for it again on
+    each connection, and replies with the retraction if there is one.
     """
 
     def __init__(self, env: Environment, people: CurrentView) -> None:
@@ -41,12 +41,12 @@ class SharedItems:
         self._people = people
 
     async def arrived(self, records: Sequence[Record], connection: PeerConnection) -> None:
-        """Fetch items that were shared just now and are missing."""
+        """Fetch the shared items that are missing, if the newly received `records` include a share."""
         if any(record.kind == "share" for record in records):
             await self._fetch(connection, await self._env.store.read(_missing))
 
     async def met(self, connection: PeerConnection) -> None:
-        """Fetch what a person shared, or learn that it was retracted."""
+        """Fetch the strangers' items that a newly connected person has shared, or their retractions."""
         author = connection.peer.author
         if author in self._people.view.neighbours:
             await self._fetch(connection, await self._env.store.read(lambda db: _shared_by(db, author)))
@@ -72,7 +72,7 @@ class SharedItems:
             await self._env.store.write(work)
 
     def _checked(self, blocks: Sequence[bytes], wanted: frozenset[Cid]) -> list[Arrival]:
-        """The items that were asked for, the devices that signed them, and retractions; devices first."""
+        """Verify `blocks`. Return the device records, then the `wanted` items and any retractions."""
         blocked = self._people.view.blocked
         found = []
         for block in blocks:
@@ -92,7 +92,7 @@ def _missing(db: sqlite3.Connection) -> list[Share]:
 
 
 def _shared_by(db: sqlite3.Connection, author: bytes) -> list[Share]:
-    """What a person shared of strangers' items, the newest first."""
+    """List a person's shares of strangers' items, the newest first."""
     return _shares(
         db,
         f"author = ? AND NOT EXISTS ({_HELD} AND held.author IN (SELECT author FROM near))",  # noqa: S608

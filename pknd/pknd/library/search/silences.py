@@ -11,7 +11,7 @@ from pknd.base.tasks import Tasks
 
 
 class Silences:
-    """Tells slow peers from silent ones. Only an answer after the end of a query shows the difference."""
+    """Counter of unanswered queries per peer. It awaits late answers, to tell slow peers from silent ones."""
 
     def __init__(self) -> None:
         self.counts = Counter[DeviceId]()
@@ -22,9 +22,9 @@ class Silences:
         del self.counts[device]
 
     def missed(self, device: DeviceId, request: asyncio.Task[None], seconds: float) -> bool:
-        """Count an unanswered query. Return whether its request stays open for another `seconds`.
+        """Count an unanswered query. Return whether its `request` task is left running for another `seconds`.
 
-        A peer has at most one such request, so that those of a silent peer do not pile up.
+        At most one is left running per peer, so that requests to a silent peer do not pile up.
         """
         self.counts[device] += 1
         if seconds <= 0 or device in self._awaited:

@@ -1,7 +1,7 @@
-"""Whose summaries the figures of scores are taken from: those of people within the horizon (SPEC, Search).
+"""Restriction of the document statistics for scoring to items by people within the horizon (SPEC, Search).
 
-A stranger could make every word look frequent otherwise, and so change how others' items are ranked; and so
-could somebody nearer with summaries of texts that nobody ever sees.
+Otherwise a stranger could make every word look frequent, and so change the ranking of other people's items. A
+person within the horizon could do the same with summaries of texts that they never supply.
 """
 
 from __future__ import annotations
@@ -24,13 +24,16 @@ from pknd.storage.store.rows import select_in
 _Row: TypeAlias = tuple[int, int, int]
 _MOST_REMEMBERED = 4096
 LEAST_NEAR = 50
-"""With fewer items of people within the horizon all that is held serves: words of so few say little."""
+"""Minimum number of items by people within the horizon. Fewer give poor statistics, so all items are used."""
 
 
 @value_class
 class LeftOut:
-    """Documents that figures leave out, as a table by number, and the figures of the others: of `everything`
-    that can be read here, and of what is `public`. None: the others are too few, and nothing is left out."""
+    """Documents excluded from the statistics, and the totals of the remaining ones.
+
+    `docs` is a mask by document number. `everything` covers all readable documents, `public` the public ones.
+    Each is None if too few documents remain, and then nothing is excluded.
+    """
 
     docs: NDArray[np.bool_]
     everything: Totals | None
@@ -41,8 +44,7 @@ class LeftOut:
         return self.public if public_only else self.everything
 
     def frequency(self, stems: frozenset[int], index: IndexReader, *, public_only: bool) -> int:
-        """How many of the other documents have one of some stems. To know it all their postings are read, so
-        it is remembered as long as this is."""
+        """Count the remaining documents that have any of `stems`. Cached, since it reads all postings."""
         known = self._frequencies.get((stems, public_only))
         if known is not None:
             return known
@@ -54,12 +56,12 @@ class LeftOut:
         return len(docs) - self.count(docs)
 
     def count(self, docs: NDArray[np.uint32]) -> int:
-        """How many of some documents are left out."""
+        """Count how many of `docs` are excluded."""
         return int(self.docs[docs[docs < len(self.docs)]].sum())
 
 
 class Strangers:
-    """Remembers what was found until people or documents change; readers may share it."""
+    """Thread-safe cache of the documents excluded from statistics, kept until people or documents change."""
 
     def __init__(self) -> None:
         self._known: tuple[Collection[AuthorId], Collection[int], int, LeftOut | None] | None = None
@@ -67,8 +69,10 @@ class Strangers:
     def left_out(
         self, db: sqlite3.Connection, near: Collection[AuthorId], withheld: Collection[int] = frozenset()
     ) -> LeftOut | None:
-        """The documents of strangers, and those whose text nobody around has (`withheld`); None where there
-        are none, or too few others."""
+        """Return the documents to exclude: those by authors not in `near`, and the `withheld` ones.
+
+        `withheld` has the rows whose text no peer supplies. Return None if there are none, or too few others.
+        """
         # Not by how many documents there are: an edit need not change that.
         now, known = changes(db), self._known
         if known is not None and known[0] is near and known[1] is withheld and known[2] == now:
@@ -111,7 +115,7 @@ def _if_enough(others: Totals) -> Totals | None:
 
 
 def _others(whole: Totals, lengths: Sequence[int]) -> Totals:
-    """The figures of a collection without documents of these lengths."""
+    """Return the totals `whole` after removing documents of these `lengths`."""
     documents = whole.documents - len(lengths)
     length = round(whole.mean_length * whole.documents) - sum(lengths)
     return Totals(documents, length / documents if documents else 1.0)

@@ -17,24 +17,24 @@ from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.sources.web_pages import web_page_text
 
 TEXT_BYTES = 512 * 1024
-"""Beginning of a text in which phrases and passages are looked for."""
+"""Number of bytes at the start of a text that are searched for phrases and passages."""
 
 
 REMEMBERED_CHARS = 1024 * 1024
-"""Texts that a query keeps in memory, together."""
+"""Maximum total length of the texts that one query caches in memory."""
 TextOf = Callable[[sqlite3.Connection, Held], str | None]
 """Function that returns the visible text of an item, at most its first `TEXT_BYTES`; None if it is not
 here."""
 
 
 class PartialText(str):
-    """Start of a document, or a bookmark without its web page. A phrase that it lacks may be in the rest."""
+    """Incomplete text: a document's start, or a bookmark without its web page. The rest may have a phrase."""
 
     __slots__ = ()
 
 
 class Texts:
-    """Reader of texts. `for_peers` leaves out the web pages of bookmarks, which passages would copy."""
+    """Reader of item texts. `for_peers` omits bookmarks' saved web pages, so that no passage copies them."""
 
     def __init__(self, files: BlockFiles, *, for_peers: bool = False) -> None:
         self._for_peers = for_peers
@@ -61,7 +61,7 @@ class Texts:
 
 
 def once_read(text_of: TextOf) -> TextOf:
-    """Remember texts during one query, which needs them for score, phrases and passage."""
+    """Wrap `text_of` in a cache for one query, which reads a text for its score, phrases and passage."""
     known: dict[Cid, str] = {}
     left = REMEMBERED_CHARS
 

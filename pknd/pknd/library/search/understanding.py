@@ -1,4 +1,4 @@
-"""From typed words to what is looked for: beginnings, compounds and corrected typing errors."""
+"""Parsing and expansion of a typed query: word prefixes, compounds and spelling corrections."""
 
 from __future__ import annotations
 
@@ -26,22 +26,24 @@ from pknd.storage.store.index.vocabulary import stems_beginning_with
 from pknd.storage.store.records.lookup import Filter, Held, held_of_row
 
 MOST_WORDS = 3
-"""Words of a query for which others are looked for: each costs a thousand looks into the index."""
+"""Maximum number of unknown words to find corrections for. Each costs a thousand index lookups."""
 _MOST_STEMS = 6
-"""Of the stems that may have been meant, the likeliest are looked at."""
+"""Number of candidate stems examined for one correction, the likeliest first."""
 _MOST_DOCUMENTS = 6
-"""Of each stem's documents the newest are read until the word is seen."""
+"""Maximum number of a stem's documents, newest first, that are read to find how the word is spelt."""
 _MOST_FILTERED = 200
 _MOST_CONTEXT = 8
 _TEXT_CHARS = 20_000
 _LEAST_CHARS_ALONE = 5
-"""Any shorter string is one letter away from some word. It is corrected only where the other words agree."""
+"""Shorter words are corrected only if the correction occurs with another query word. Any such string is one
+letter away from some word."""
 _LEAST_CHARS_UNLISTED = 7
-"""In a language without a word list. Shorter right words are too often one letter away from another."""
+"""Minimum length of a word to correct in a language without a dictionary. Shorter correct words are too often
+one letter away from another word."""
 
 
 def unknown_words(query: Query, index: IndexReader) -> list[str]:
-    """The words of a query that no document or comment here has, and that are no stop words."""
+    """Return the query's words that are in no indexed document or comment, except stop words."""
     unknown = [
         term.word
         for term in query.terms
@@ -53,7 +55,10 @@ def unknown_words(query: Query, index: IndexReader) -> list[str]:
 
 
 class Meant(NamedTuple):
-    """`lang` is that of the text with the word. It `fits` if it occurs with a word of the query."""
+    """Spelling suggestion, with the language `lang` of the text in which the suggested word was found.
+
+    `fits`: some document has both the suggested word and another word of the query.
+    """
 
     suggestion: Suggestion
     lang: str
@@ -69,9 +74,9 @@ def suggestions(
     wanted: Filter,
     text_of: TextOf,
 ) -> list[Meant]:
-    """For unknown words of a query, another one letter away.
+    """Suggest an indexed word, one letter away, for each of the first unknown `words` of a query.
 
-    It is given as a `wanted` document writes it, since one stem's hash may be another's too.
+    The spelling is taken from a document that passes the filter `wanted`, since two stems may share a hash.
     """
     if not words:
         return []
@@ -102,7 +107,10 @@ def _suggestion(
 
     @cache
     def has_right_word(stem: int, lang: str) -> bool:
-        """Stemmers cut non-words too: `censorate` must not lead to `tensor` by way of `tensorate`."""
+        """Tell whether a candidate word with this stem is in the dictionary of `lang`.
+
+        Stemmers also cut non-words: `censorate` must not lead to `tensor` by way of `tensorate`.
+        """
         return lang in dictionary.LANGUAGES and bool(dictionary.right_words(meant[stem], lang))
 
     for stem in ordered[:_MOST_STEMS]:
@@ -130,7 +138,7 @@ def _texts(db: sqlite3.Connection, held: Held, text_of: TextOf) -> Iterator[str]
 
 @value_class
 class Understood:
-    """`meant`: for the words that nothing here has. Those that are `corrected` are looked for by `query`."""
+    """Parsed query. `meant` has suggestions for unknown words. `query` also matches the `corrected` ones."""
 
     query: Query
     parted: Sequence[Parted] = ()
@@ -148,10 +156,12 @@ def understand(
     text_of: TextOf,
     as_typed: bool = False,
 ) -> Understood:
-    """Read a query without filters. What is added to it is local: peers are asked as it was typed.
+    """Parse a query that has no filters, and add prefix matches, compounds and spelling corrections.
+
+    The additions apply only locally. Peers get the query as it was typed.
 
     Raises:
-        BadQuery: it cannot be read.
+        BadQuery: the query cannot be parsed.
     """
     query = parse_query(words, langs, lambda word: stems_beginning_with(db, word, langs))
     query = joined(db, index, query, langs)
@@ -167,7 +177,10 @@ def understand(
 
 
 def _mistyped(query: Query, meant: Sequence[Meant]) -> tuple[Suggestion, ...]:
-    """Pick the suggestions for what is no word: not in English, the query's language or that of the text."""
+    """Pick the suggestions to apply: those whose typed word is in no dictionary.
+
+    The dictionaries are those of English, the query's language and the languages of the suggested words.
+    """
     if not meant:
         return ()
     free = {term.word for term in query.unquoted}

@@ -1,7 +1,6 @@
-"""Documents whose text came or went since they were indexed (SPEC, On disk, Postings).
+"""Reindexing of documents whose text arrived or was removed after indexing (SPEC, On disk, Postings).
 
-Triggers note them in the table `unread_document` (migration 6). Only the difference is written
-to the index.
+Triggers list them in the table `unread_document` (migration 6). Only the difference is written to the index.
 """
 
 from __future__ import annotations
@@ -33,17 +32,17 @@ from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.records.lookup import get_row
 
 AT_ONCE = 500
-"""Documents that are read together …"""
+"""Maximum number of documents in one batch."""
 AT_ONCE_BYTES = 1024 * 1024
-"""… and about so much text: a batch that drops postings rewrites many chunks of the index."""
+"""Rough limit on the text in one batch. A batch that drops postings rewrites many chunks of the index."""
 
 
 @value_class
 class Unread:
-    """Document as it is now.
+    """Current state of a document that waits to be reindexed.
 
-    `is_whole`: the index has all words of its text. `is_here`: the text is on the disk. `text`: its source.
-    `plain`: its postings are those of the first releases. `extracted`: what was found in its `file`.
+    `is_whole`: the index has all words of its text. `is_here`: the text is on the disk. `text`: the raw text.
+    `plain`: its postings are in the first releases' format. `extracted`: the text extracted from its `file`.
     `outdated`: its postings lack the forms of its words.
     """
 
@@ -67,7 +66,7 @@ class Unread:
 
 @value_class
 class Change:
-    """Change of a document's postings: all of them `anew`, or the terms `added` and `dropped`.
+    """Update of a document's postings: a full rewrite (`anew`), or only the terms `added` and `dropped`.
 
     `refuted`: the text shows that the record's sketch is false.
     """
@@ -81,9 +80,9 @@ class Change:
 
 
 def unread(db: sqlite3.Connection, files: BlockFiles, slow: set[int]) -> list[Unread]:
-    """Read the next documents, newest first.
+    """Load the next documents that wait to be reindexed, newest first.
 
-    Those with a `file` come last and one by one. `slow` has those that were passed over until now.
+    Documents that need text extraction come last, one at a time. `slow` remembers them between calls.
     """
     while found := _read(db, files, slow, among=False):
         slow.update(one.doc for one in found if one.file is not None)
@@ -97,7 +96,7 @@ def unread(db: sqlite3.Connection, files: BlockFiles, slow: set[int]) -> list[Un
 
 
 def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: bool) -> list[Unread]:
-    """Read the newest documents that are `among` some, or are not."""
+    """Load the newest waiting documents: only those in `docs` if `among` is true, else only the others."""
     rows = db.execute(
         "SELECT doc, plain, outdated, public, doc IN (SELECT doc FROM whole_document),"
         " EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete)"
@@ -156,7 +155,7 @@ def _believed_sketch(one: Unread) -> bytes:
 
 
 def _analyse(one: Unread) -> tuple[IndexedText | None, list[int] | None]:
-    """Return the stems for the index, and those that the sketch must be made of."""
+    """Return a text's stems for the index, and the stems to verify its sketch with (None: no check)."""
     item = one.record.body
     source = (one.extracted.text if one.extracted else None) or one.text
     if source is None or not isinstance(item, Item) or item.payload is None:
@@ -227,14 +226,14 @@ def apply(db: sqlite3.Connection, changes: Sequence[Change]) -> None:
 
 
 def _believed(one: Unread) -> Record:
-    """The words in a file that was read count, whatever its sketch says."""
+    """Return the record to index. Drop its sketch if text was extracted from its file: that text counts."""
     return one.record if one.extracted is None else without_sketch(one.record)
 
 
 def _still_due(db: sqlite3.Connection, changes: Sequence[Change]) -> list[Change]:
-    """Select the changes whose documents are still those that were read.
+    """Keep only the changes whose documents have not changed since they were loaded.
 
-    SQLite reuses row numbers, and a text may have gone.
+    SQLite reuses row numbers, and a text may have been removed.
     """
     now = set(
         db.execute(
@@ -252,7 +251,7 @@ def _docs(changes: Sequence[Change]) -> str:
 
 
 def has_unread(db: sqlite3.Connection) -> bool:
-    """Tell whether the index has texts or comments left to read."""
+    """Tell whether any texts or comments still wait to be indexed."""
     [unread] = db.execute(
         "SELECT EXISTS (SELECT 1 FROM unread_document) OR EXISTS (SELECT 1 FROM unread_comment)"
     ).fetchone()

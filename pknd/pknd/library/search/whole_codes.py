@@ -1,6 +1,6 @@
-"""A lead for the texts that have a whole mail address or code, over those that have only its parts.
+"""Score boost for texts with a query's whole email address or code, over texts with only its parts.
 
-The analysis divides such a code into words on every machine. So the lead is given here, by the text.
+Text analysis splits such a code into words on every machine. So the boost is found by reading the texts.
 """
 
 from __future__ import annotations
@@ -18,12 +18,12 @@ from pknd.library.search.texts import TextOf
 
 _CODE = re.compile(r"(?<!\w)\w++(?>[-.@/:+]{1,3}\w++)++|(?<!\w)[^\W_]++(?>_[^\W_]++)++")
 _NO_WORD = re.compile(r"[\d.@/:_]")
-"""A hyphen alone joins ordinary words, which people also write apart."""
+"""Characters that mark a code. A hyphen does not: it joins ordinary words, which people also write apart."""
 _MOST_CODES = 3
 _MOST_TERMS = 16
-"""In a longer question a code is a detail."""
+"""A query with more terms gets no boost, since a code is only a detail in it."""
 _LEAD = 2.0
-"""Times the best text score, for a question that is only the code. Age and distance cannot undo it."""
+"""Boost as a multiple of the best text score, if the query is only the code. It beats age and distance."""
 
 
 def with_whole_codes(
@@ -33,7 +33,10 @@ def with_whole_codes(
     text_of: TextOf,
     ranked: Callable[[Query], list[LocalHit]],
 ) -> list[LocalHit]:
-    """Raise the hits that have a code of the query, and add those that `ranked` finds for it as a phrase."""
+    """Boost the hits that contain a whole code from the query, such as an email address.
+
+    More such hits are added by searching for the code as a phrase with `ranked`.
+    """
     found = {hit.held.rowid: hit for hit in hits}
     codes = [one for one in dict.fromkeys(_CODE.findall(wanted_text(query.text))) if _NO_WORD.search(one)]
     best = max((hit.text_score for hit in hits), default=0.0)

@@ -1,1 +1,1 @@
-"""Search by meaning, for the user alone. Only `service` is loaded while it is off."""
+"""Search by meaning (embeddings), for the user's own queries. While it is off, only `service` is imported."""

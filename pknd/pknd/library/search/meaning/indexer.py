@@ -1,4 +1,4 @@
-"""Embedding of the documents that wait: the summaries of all, then their passages."""
+"""Embedding of queued documents: first the summaries of all of them, then their passages."""
 
 from __future__ import annotations
 
@@ -27,22 +27,22 @@ from pknd.storage.store.records.lookup import Held, get_row
 from pknd.storage.store.store import Store
 
 PASSAGE_CHARS = 1000
-"""Some 160 words."""
+"""Target length of a passage: about 160 words."""
 _LEAST_SECTION_CHARS = 250
 """A shorter section shares a passage with the next one."""
 _LEAST_CHARS, _MOST_CHARS = 60, 400
-"""Of a sentence. Shorter ones are joined, and longer ones cut."""
+"""Length limits of a sentence. Shorter sentences are joined, and longer ones are split."""
 _END = re.compile(r"[.!?…]\s+|[。！？]|\n\s*\n|\n(?= *(?:[-*+|#]|\d+\. ))")
 _HEADING = re.compile(r"^#{1,6} ", re.MULTILINE)
 _DOCUMENTS, _CHARS = 36, 50_000
-"""Most work for one transaction, a few seconds."""
+"""Maximum documents and characters embedded for one transaction: a few seconds of work."""
 _SUMMARIES, _PASSAGES = 9, 3
-"""In one request. Fewer are slower, and more keep a question waiting."""
+"""Summaries or passages per request to the model. Fewer are slower, and more keep a query waiting."""
 
 
 @value_class
 class Sentence:
-    """A sentence without marks, and its `start` in the marked text."""
+    """Sentence without markup. `start` is its offset in the original text, which has the markup."""
 
     start: int
     text: str
@@ -50,7 +50,7 @@ class Sentence:
 
 
 def sentences_in(text: str, plain: Callable[[str], str]) -> Iterator[Sentence]:
-    """Yield a text's sentences. `plain` removes the marks of its format."""
+    """Yield a text's sentences. `plain` removes the markup of the text's format."""
     start = 0
     while start < len(text):
         end = _end(text, start)
@@ -70,7 +70,7 @@ def _end(text: str, start: int) -> int:
 
 
 def first_passage(sentences: Sequence[Sentence], unchanged: Container[int] = ()) -> Sequence[Sentence]:
-    """Return the first sentences, up to a heading, an `unchanged` passage, or the size of a passage."""
+    """Return the first passage's sentences. It ends when full, at a heading, or at an `unchanged` offset."""
     size = 0
     for count, one in enumerate(sentences):
         if size >= (_LEAST_SECTION_CHARS if one.opens_section or one.start in unchanged else PASSAGE_CHARS):
@@ -81,9 +81,10 @@ def first_passage(sentences: Sequence[Sentence], unchanged: Container[int] = ())
 
 @dataclass(slots=True)
 class _Document:
-    """`left` is still to be embedded. `vectors` and `sentences` are done, in their stored form.
+    """Document being embedded. `left` has the sentences still to embed.
 
-    `unchanged` has the passages of an earlier version, by their starts in this text.
+    `vectors` and `sentences` are the results so far, in their stored form. `unchanged` has reusable passages
+    of an earlier version, by their offsets in this text.
     """
 
     waiting: Waiting
@@ -108,7 +109,7 @@ class _Document:
 
 
 async def embed_some(store: Store, model: Model) -> None:
-    """Embed and store the head of the queue."""
+    """Embed the next few documents in the queue, and store their vectors."""
     documents = await asyncio.to_thread(store.read_now, lambda db: _next(db, store, model.index.width))
     while part := [one for one in documents if not one.vectors][:_SUMMARIES]:
         found = await model.embed([[one.title, one.excerpt] for one in part])
@@ -148,7 +149,7 @@ def _text_of(db: sqlite3.Connection, store: Store, held: Held, item: Item) -> st
 
 
 def _take_over(db: sqlite3.Connection, store: Store, new: _Document, width: int) -> None:
-    """Take the vectors that an earlier version has of the same words. The title is part of each passage."""
+    """Reuse an earlier version's vectors for unchanged text. The title must match: passages include it."""
     row, vectors, sentences = embeddings.former_of(db, new.waiting.doc) or (0, b"", b"")
     held = get_row(db, row)
     if held is None or not isinstance(old := held.record.body, Item) or old.title != new.title:

@@ -1,4 +1,4 @@
-"""A model at work: its process, its calibration and its vectors."""
+"""Running embedding model, with its worker process, its calibration and its vector index."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ from pknd.library.search.meaning.ranking import Calibration, Question
 from pknd.library.search.meaning.vectors import VectorIndex, unit
 
 LOAD_SECONDS = 10.0
-"""A question waits so long for a model that loads: enough for a large one on a slow disk."""
+"""Time that a query waits for the model to load: enough for a large model on a slow disk."""
 _ANSWER_SECONDS = 3.0
-"""And so long for a loaded one, which may first finish a request of the indexer."""
+"""Time that a query waits for a loaded model, which may first have to finish a request of the indexer."""
 _DECOYS = 32
 _UNRELATED = (
     "The soup needs more salt and a little pepper.",
@@ -29,11 +29,11 @@ _UNRELATED = (
     "Wolves hunt in packs during the winter.",
 )
 _MULTILINGUAL_VOCABULARY = 100_000
-"""Models of one language have some 30,000 tokens."""
+"""A model with more tokens counts as multilingual. Single-language models have some 30,000."""
 
 
 class Model:
-    """Call `calibrate` first. Methods that embed raise `ModelError`."""
+    """Embedding model in a worker process. Call `calibrate` first. Embedding may raise `ModelError`."""
 
     def __init__(self, folder: Path, fingerprint: str) -> None:
         self._embedder = Embedder(folder, fingerprint)
@@ -42,12 +42,12 @@ class Model:
         # threads, requests to a stalled process would hold up the whole daemon.
         self._thread = ThreadPoolExecutor(1, "pkn-embed")
         self._backlog: Future[None] | None = None
-        """Done when the requests have ended that made a question wait in vain."""
+        """Future that completes when the worker has finished the requests that made a query time out."""
         self.index: VectorIndex
         self._calibration: Calibration
 
     async def calibrate(self) -> None:
-        """Learn what the model makes of nonsense and of unrelated texts."""
+        """Embed nonsense and unrelated texts, to find the similarity that a real match must exceed."""
         found = await self.embed([["", text] for text in (*map(_nonsense, range(_DECOYS)), *_UNRELATED)])
         decoys, unrelated = np.split(np.array([one.vector for one in found]), [_DECOYS])
         self.index = VectorIndex(self._fingerprint, decoys.shape[1])
@@ -61,7 +61,7 @@ class Model:
         return await asyncio.wrap_future(self._thread.submit(self._embedder.embed, texts))
 
     async def question(self, text: str) -> Question:
-        """Embed a question. Raises TimeoutError, and from then on at once until the process works again."""
+        """Embed a query. After one TimeoutError, later calls raise it at once until the worker catches up."""
         if self._backlog is not None and not self._backlog.done():
             raise TimeoutError
         answer = asyncio.wrap_future(self._thread.submit(self._embedder.embed, [["", text]]))
@@ -78,7 +78,7 @@ class Model:
         return Question(text, answer.result()[0].vector, self.index, self._calibration)
 
     def like(self, db: sqlite3.Connection, doc: int) -> Question | None:
-        """Make a question of a document's vectors, which needs no process."""
+        """Make a query for similar items from a document's stored vectors, without the worker process."""
         vectors = self.index.of(db, [doc]).get(doc)
         if vectors is None:
             return None

@@ -1,4 +1,4 @@
-"""One question's use of the vectors: more hits, their scores, and the sentences that answer."""
+"""Ranking by meaning for one query: extra hits, blended scores, and the best matching sentences."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ from pknd.storage.store.index.scores import Matches
 from pknd.storage.store.records.lookup import Filter, Held
 
 Ranker = Callable[[Sequence[tuple[int, float]]], list[LocalHit]]
-"""Function that makes hits of (document, score of its words), with phrases and trust applied."""
+"""Function that turns (document, keyword score) pairs into hits, with phrases and trust applied."""
 _NEARLY_ALL = 0.9
 _TIE_BREAK = 1.0001
 _MOST_OF_QUERY = 2 / 3
@@ -41,7 +41,10 @@ _MOST_OF_QUERY = 2 / 3
 
 @value_class
 class Calibration:
-    """`decoy` is a model's vector of nonsense, and `floor` the least cosine of a hit without words."""
+    """Baselines of a model. `decoy` is its mean vector for nonsense text.
+
+    `floor` is the minimum cosine similarity for a hit that has no word of the query.
+    """
 
     decoy: Floats
     floor: float
@@ -49,9 +52,9 @@ class Calibration:
 
 
 class Question:
-    """The vector of a query's `text`, or without one of an item.
+    """Embedding of a query's `text`, with methods to rank hits by it. If `text` is None, it embeds an item.
 
-    `parts` has what words and meaning gave each hit.
+    `parts` has each hit's keyword score and meaning score.
     """
 
     def __init__(self, text: str | None, vector: Floats, index: VectorIndex, model: Calibration) -> None:
@@ -78,9 +81,10 @@ class Question:
         doubted: Collection[AuthorId],
         limit: int,
     ) -> list[LocalHit]:
-        """Add up to `limit` of the nearest items to the hits by words, and rank all by both.
+        """Extend the keyword `hits` by up to `limit` items nearest in meaning, and rank all by both scores.
 
-        None is added of a `doubted` author, whose excerpts may lie as the sketches did.
+        Items by `doubted` authors are not added. Their sketches were false, so their excerpts may be false
+        too.
         """
         self._cosines, self.parts, self._blend = {}, {}, None
         known = {hit.held.rowid for hit in hits}
@@ -109,7 +113,7 @@ class Question:
         return sorted(ranked, key=lambda hit: -hit.rank.score)
 
     def text_score(self, db: sqlite3.Connection, held: Held, words: float) -> float:
-        """Blend the score of an item's words, on the scale that `blended` has found."""
+        """Blend an item's keyword score `words` with its meaning score, on the scale set by `blended`."""
         if self._blend is None:
             return words
         self._measure(db, [held.rowid])
@@ -128,7 +132,7 @@ class Question:
     def passage(
         self, db: sqlite3.Connection, held: Held, query: Query, by_words: Passage | None, text_of: TextOf
     ) -> Passage | None:
-        """Return the passage with the nearest sentence, unless the one by words is plainly right."""
+        """Return the passage nearest in meaning, unless the keyword passage `by_words` is clearly right."""
         if by_words is not None:
             marked = {by_words.text[start:end].casefold() for start, end in by_words.marks}
             if query.phrases or not self._is_long or len(marked) >= _MOST_OF_QUERY * len(query.terms):
@@ -139,7 +143,7 @@ class Question:
         return passage_at(without_heading(text, item.title), starts, item, query) or by_words
 
     def _up_to_best_sentence(self, db: sqlite3.Connection, doc: int) -> list[int]:
-        """Return where the sentences of the nearest passage start, up to the nearest of them."""
+        """Return the offsets of the sentences in the best matching passage, up to its best sentence."""
         vectors, width = self._index.of(db, [doc]).get(doc), self._index.width
         if vectors is None or len(vectors) < 2:
             return []
@@ -149,7 +153,7 @@ class Question:
         return list(map(int, rows["start"][: best + 1]))
 
     def _lift_nearest(self, hits: list[LocalHit]) -> None:
-        """Raise the nearest hit's text score to `SURE_PLACE`. The factors for trust stay."""
+        """Lift the hit nearest in meaning to position `SURE_PLACE` by text score. Trust still applies."""
         hits.sort(key=lambda hit: -hit.rank.score)
         place = max(range(len(hits)), key=lambda at: self._cosines.get(hits[at].held.rowid, -1.0))
         if place >= SURE_PLACE:
@@ -165,7 +169,7 @@ class Question:
     def _nearest(
         self, db: sqlite3.Connection, matches: Matches, wanted: Filter, limit: int
     ) -> list[tuple[int, float]]:
-        """Return the nearest documents that may be hits, with the scores of their words."""
+        """Return the documents nearest in meaning that qualify as hits, each with its keyword score."""
         found: dict[int, float] = {}
         for docs in self._index.nearest(db, self._vector):
             words = matches.scores_of(admitted(db, docs, wanted))
@@ -177,7 +181,7 @@ class Question:
         return [(doc, score) for doc, score in nearest if score or self._cosines[doc] >= self._floor]
 
     def _measure(self, db: sqlite3.Connection, docs: Collection[int]) -> None:
-        """Note the best cosine of each document that has vectors."""
+        """Cache each document's highest cosine similarity to the query. Skip documents without vectors."""
         if new := [doc for doc in docs if doc not in self._cosines]:
             for doc, vectors in self._index.of(db, new).items():
                 self._cosines[doc] = max((vectors @ self._vector).tolist())

@@ -1,4 +1,4 @@
-"""Search by meaning as the daemon sees it: it follows the setting, and tells its state."""
+"""Service that starts and stops search by meaning as the setting `meaning` changes, and reports its state."""
 
 from __future__ import annotations
 
@@ -25,11 +25,11 @@ if TYPE_CHECKING:
     from pknd.library.search.meaning.session import Session
 
 _ROOM_SHARE = 0.98
-"""Embedding stops at this share of `max_disk`, so that vectors never push out contents."""
+"""Embedding stops at this share of `max_disk`, so that vectors never cause items' contents to be evicted."""
 
 
 class Meaning:
-    """`has_room` is that of `Retention`."""
+    """Service for search by meaning. `has_room` is `Retention.has_room`, which checks for free disk space."""
 
     def __init__(
         self, store: Store, config: ConfigFile, has_room: Callable[[int, float], Awaitable[bool]]
@@ -45,7 +45,7 @@ class Meaning:
         return self._config.config.meaning == OFF
 
     def configured(self, config: Config) -> None:
-        """Follow the setting. Any change is a reason for a new try, since it may be the remedy."""
+        """Apply the setting `meaning`. Retry a failed model on any config change, which may be the fix."""
         if self._session is not None and self._session.setting == config.meaning:
             self._session.try_again()
         else:
@@ -75,7 +75,7 @@ class Meaning:
         return self._session
 
     async def question(self, query: str) -> tuple[Question | None, str]:
-        """Embed a query as typed, without filters and exclusions. The sentence says why that failed."""
+        """Embed a query without its filters and exclusions. Also return an error message, or ""."""
         if self._session is None or len(query) > MOST_CHARS:
             return None, ""
         try:
@@ -90,7 +90,7 @@ class Meaning:
         return (None, f"searched by words only: {found}") if isinstance(found, str) else (found, "")
 
     def like(self, db: sqlite3.Connection, doc: int) -> Question | None:
-        """Make a question of a stored item."""
+        """Make a query for items similar to the stored `doc`. Return None without a model or vectors."""
         model = None if (session := self._session) is None else session.model
         return None if model is None else model.like(db, doc)
 

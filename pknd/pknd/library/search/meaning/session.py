@@ -1,4 +1,4 @@
-"""The life of one value of the setting `meaning`: download, check, embedding, and new tries."""
+"""Life cycle of the model that the setting `meaning` names: download, check, embedding, and retries."""
 
 from __future__ import annotations
 
@@ -26,7 +26,10 @@ NO_ROOM = "max_disk or the disk is full, so new items are found by their words o
 
 
 class Session:
-    """`model` is set while queries can use it. `problem` says why they cannot, or why embedding waits."""
+    """Runner of one embedding model. `model` is set while queries can use it.
+
+    `problem` says why the model is unavailable, or why embedding is paused.
+    """
 
     def __init__(
         self, setting: str, store: Store, proxy: Callable[[], str], has_room: Callable[[], Awaitable[bool]]
@@ -60,7 +63,7 @@ class Session:
             self._pause = min(4 * self._pause, _LAST_PAUSE_SECONDS)
 
     async def question(self, text: str) -> Question | str:
-        """Embed a question, or say why that is not possible."""
+        """Embed a query, or return a message that says why that is not possible."""
         try:
             if await self._is_back_soon():
                 async with asyncio.timeout(LOAD_SECONDS):
@@ -77,7 +80,7 @@ class Session:
             return str(error)
 
     async def _is_back_soon(self) -> bool:
-        """Tell whether a model that was in use is only loading, as after the daemon's start."""
+        """Tell whether a previously used model is just loading and will be ready soon, as after a restart."""
         if self._settled.is_set() or (self.download is not None and self.download.received):
             return False
         return await self._store.read(embeddings.model_of) is not None

@@ -1,4 +1,4 @@
-"""The passages that a text shares with an earlier version, whose vectors need no model."""
+"""Detection of passages that are unchanged since an earlier version, so that their vectors can be reused."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pknd.library.search.meaning.vectors import sentence_type
 
 @value_class
 class Embedded:
-    """A passage's packed vector, and a row of signs for each of its sentences."""
+    """A passage's packed vector, and a row of sign bits (one per dimension) for each of its sentences."""
 
     vector: bytes
     signs: NDArray[np.uint8]
@@ -26,7 +26,10 @@ def unchanged_passages(
     width: int,
     new: Sequence[tuple[int, str]],
 ) -> dict[int, Embedded]:
-    """Find the stored passages of `old` in `new`, by their starts there. Both are (start, sentence)."""
+    """Find the embedded passages of the `old` text that recur in `new`, and return them by offset in `new`.
+
+    Both texts are lists of (offset, sentence). `vectors` and `sentences` are the stored embeddings of `old`.
+    """
     rows = np.frombuffer(sentences, sentence_type(width))
     if rows["start"].tolist() != [start for start, _ in old]:
         # Another release has cut the sentences.

@@ -1,7 +1,7 @@
-"""Stored vectors, and the search for the nearest ones.
+"""Stored embedding vectors, and nearest-neighbour search over them.
 
-The disk has a byte for each dimension, and memory only its sign. Signs choose the candidates, and the bytes
-give their cosines.
+Each dimension takes one byte on disk, and only its sign bit in memory. The sign bits select the candidates,
+and the bytes give their cosine similarities.
 """
 
 from __future__ import annotations
@@ -19,10 +19,10 @@ from pknd.storage.store.index.index import collection
 
 Floats: TypeAlias = NDArray[np.float32]
 _ROUNDS = (256, 2048, 16384)
-"""Vectors that are candidates: more where filters leave too few."""
+"""Number of candidate vectors in each round. A later round runs if filters leave too few."""
 _READ_AT_ONCE = 256
 _MOST_STALE = 0.25
-"""Share of replaced and deleted rows at which all signs are read again."""
+"""Share of replaced and deleted rows at which the sign bits in memory are reloaded."""
 
 
 def packed(vector: Floats) -> bytes:
@@ -36,18 +36,18 @@ def unit(vectors: Floats) -> Floats:
 
 
 def sentence_type(width: int) -> np.dtype[Any]:
-    """Describe a stored sentence. Its signs tell how it differs from the others of its passage."""
+    """Return the dtype of a stored sentence. `signs` marks the dimensions above its passage's mean."""
     return np.dtype([("start", "<u4"), ("vector", "<u2"), ("signs", "u1", (-(-width // 8),))])
 
 
 def _signs(vectors: Floats) -> NDArray[np.uint64]:
-    """Return a column of 64-bit words for each vector."""
+    """Pack each vector's sign bits into one column of 64-bit words."""
     bits = np.packbits(vectors > 0, axis=1)
     return np.pad(bits, ((0, 0), (0, -bits.shape[1] % 8))).view(np.uint64).T.copy()
 
 
 class VectorIndex:
-    """The vectors of one model. Any reading thread may call it."""
+    """Nearest-neighbour index over the vectors of one model. Any database reader thread may use it."""
 
     def __init__(self, fingerprint: str, width: int) -> None:
         self.fingerprint = fingerprint
@@ -62,7 +62,7 @@ class VectorIndex:
         self._sum = np.zeros(self.width, np.float32)
 
     def of(self, db: sqlite3.Connection, docs: Collection[int]) -> dict[int, Floats]:
-        """Return the unit vectors of documents: that of the summary, then those of passages."""
+        """Return each document's unit vectors: first that of its summary, then one for each passage."""
         stored = embeddings.vectors_of(db, docs) if self._is_current(db) else {}
         vectors, found, start = self._unpacked(stored.values()), {}, 0
         for doc, blob in stored.items():
@@ -74,7 +74,7 @@ class VectorIndex:
             return self._sum / np.float32(max(1, len(self._docs)))
 
     def nearest(self, db: sqlite3.Connection, vector: Floats) -> Iterator[list[int]]:
-        """Yield ever more distant groups of documents. Some may be deleted."""
+        """Yield batches of documents, those nearest to `vector` first. Some may have been deleted."""
         self.refresh(db)
         with self._lock:
             docs, signs = self._docs, self._signs
@@ -90,7 +90,7 @@ class VectorIndex:
             yield sorted(new)
 
     def refresh(self, db: sqlite3.Connection) -> None:
-        """Read the signs of new vectors."""
+        """Load the sign bits of newly stored vectors into memory."""
         if not self._is_current(db):
             return
         with self._lock:
@@ -108,7 +108,7 @@ class VectorIndex:
                 self._docs, self._signs = np.concatenate(docs), np.concatenate(signs, axis=1)
 
     def _is_current(self, db: sqlite3.Connection) -> bool:
-        """A query may outlast a change of the model."""
+        """Tell whether the stored vectors are still this model's. The model may change during a query."""
         return embeddings.model_of(db) == self.fingerprint
 
     def _unpacked(self, blobs: Collection[bytes]) -> Floats:
