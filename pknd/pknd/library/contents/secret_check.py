@@ -10,7 +10,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.secrets.contents import secret_content
 from pknd.formats.capture.secrets.files import secret_file
-from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 
 
 def check_secret(path: str | None, text: str | None, audience: str) -> None:
@@ -25,7 +25,7 @@ def check_secret(path: str | None, text: str | None, audience: str) -> None:
         data = text.encode("utf-8", "replace")
         found = secret_content("text.md", data, lambda: data)
     if found is not None:
-        readers = "everybody" if audience == PUBLIC else "the people you trust"
+        readers = {PUBLIC: "everybody", TRUSTED: "the people you trust"}.get(audience, "other people")
         raise DomainError(
             ErrorCode.CONFIDENTIAL,
             f"{name} holds {found}, and {readers} could read it",

@@ -179,7 +179,7 @@ def plan(
         if (url := request.url) is not None:
             again = own_bookmark(db, me, url, kind=captured.kind, audience=request.audience)
             if again is not None:
-                ready = _bookmark_again(db, files, given, request, again, default_lang)
+                ready = _bookmark_again(db, files, given, request, again, people, default_lang=default_lang)
                 if isinstance(ready, ToWrite):
                     check(again.record.audience or PUBLIC, ready.draft.audience)
                 return ready
@@ -243,6 +243,8 @@ def _bookmark_again(
     given: Given,
     request: PublishRequest,
     before: Held,
+    people: PeopleView,
+    *,
     default_lang: str,
 ) -> ToWrite | Unchanged:
     item, record, web_page = before.record.body, before.record, given.web_page
@@ -250,7 +252,8 @@ def _bookmark_again(
     if audience_of(request.audience, given.captured.audience, was) != was or not isinstance(item, Item):
         other = _new_bookmark(db, given, request, was, default_lang)
         behind = _left_behind(item, other.draft.captured) if isinstance(item, Item) else ()
-        return replace(other, notes=(*other.notes, *behind, _note_on_other(was, record.item_id)))
+        stays = _note_on_other(audience_label(people, was), record.item_id)
+        return replace(other, notes=(*other.notes, *behind, stays))
     notes = [] if web_page.problem is None else [f"the page was not read this time: {web_page.problem}"]
     if web_page.text and was != PRIVATE and not has_page(record) and (reason := _held_back(given, request)):
         # The user has shared the address, and nothing of what is behind it.

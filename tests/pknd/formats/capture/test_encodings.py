@@ -54,7 +54,8 @@ def test_a_note_is_read_in_its_encoding(text: str, encoding: str, tmp_path: Path
     assert captured.data == captured.text.encode()
     assert captured.title == text.partition("\n")[0].removeprefix("# ")
     assert captured.kind is ItemKind.NOTE
-    assert "UTF-" in " ".join(captured.warnings)
+    told = " ".join(captured.warnings)
+    assert "UTF-" in told and (encoding[:3] != "utf" or encoding[:6].upper() in told)
 
 
 @pytest.mark.parametrize(

@@ -140,6 +140,12 @@ def test_firefox_and_safari_have_marks_of_their_own(tmp_path: Path) -> None:
     assert 'tags: ["Maps"]' in safari["Map.md"]
 
 
+def test_a_bookmark_with_an_endless_date_comes_without_one(tmp_path: Path) -> None:
+    (tmp_path / "a.html").write_text(made.CHROME.replace("1700000002", "1" * 5000))
+    [soup] = [text for text in texts(tmp_path / "a.html").values() if "example.org/onion" in text]
+    assert "date" not in soup and "created" not in soup
+
+
 def test_services_keep_notes_and_what_is_private(tmp_path: Path) -> None:
     for name, text in {
         "linkding": made.LINKDING,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ListFilter
@@ -49,6 +50,14 @@ async def test_another_audience_or_address_is_another_item(tmp_path: Path) -> No
         asked = await items.publish(question)
         assert (await items.publish(question)).id == asked.id
         assert (await items.publish(PublishRequest(text=URL))).kind == Kind.NOTE
+
+
+async def test_the_circle_of_the_earlier_item_is_named(tmp_path: Path) -> None:
+    async with Inside("Ann", tmp_path).running() as daemon:
+        await daemon.social.circles.new("aero", CircleRequest())
+        await daemon.library.items.publish(PublishRequest(url=URL, audience="aero"))
+        private = await daemon.library.items.publish(PublishRequest(url=URL, audience="private"))
+        assert 'audience "aero" stays' in private.warnings[0]
 
 
 async def test_a_bookmark_that_was_retracted_is_published_anew(tmp_path: Path) -> None:

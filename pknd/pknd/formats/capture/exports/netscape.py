@@ -92,7 +92,7 @@ def _bookmark(said: dict[str, str], title: str, folders: list[str], *, is_unread
     return Bookmark(
         said.get("href", ""),
         title,
-        created=int(added) if added.isascii() and added.isdigit() else None,
+        created=int(added) if re.fullmatch(r"[0-9]{1,20}", added) else None,
         tags=tags,
         aliases=(keyword,) if keyword else (),
         held_back=("private", "1") if said.get("private") == "1" else None,

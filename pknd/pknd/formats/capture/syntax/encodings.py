@@ -99,7 +99,8 @@ def decode_other(data: bytes) -> tuple[str, str] | None:
     """Decode text that is not UTF-8. Return the text and a message about the conversion."""
     for mark, codec in _MARKS:
         if data.startswith(mark):
-            return data[len(mark) :].decode(codec, errors="replace"), "converted from UTF-16 to UTF-8"
+            name = codec.rpartition("-")[0].upper()
+            return data[len(mark) :].decode(codec, errors="replace"), f"converted from {name} to UTF-8"
     if b"\x1b$" in data and not (b"\0" in data or max(data) > 0x7F):
         return data.decode("iso2022_jp_2", errors="replace"), "converted from ISO-2022-JP to UTF-8"
     if b"\0" in data:

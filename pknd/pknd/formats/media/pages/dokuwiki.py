@@ -91,7 +91,7 @@ class Access:
         for line in text.splitlines():
             if len(fields := line.partition("#")[0].split()) == 3:
                 self._rules[unquote(fields[0]).lower()][fields[1]] = (
-                    int(fields[2]) if fields[2].isdecimal() else 0
+                    int(fields[2]) if fields[2].isdecimal() and len(fields[2]) < 10 else 0
                 )
         readers = {who for who, level in self._rules["*"].items() if level}
         groups = {who for who in readers if who.startswith("@")} or readers
