@@ -59,9 +59,9 @@ def _shared(config: pytest.Config) -> tuple[Browser, asyncio.AbstractEventLoop]:
 
 
 def chromium_in(namespace: str, folder: Path, *flags: str) -> AbstractContextManager[Browser]:
-    """A browser on another host."""
+    """A whole browser on another host. The shell lacks the page that warns of a certificate."""
     program = folder / "chromium"
-    program.write_text(f'#!/bin/sh\nexec ip netns exec {namespace} {PROGRAM} "$@"\n')
+    program.write_text(f'#!/bin/sh\nexec ip netns exec {namespace} chromium "$@"\n')
     program.chmod(0o755)
     return launched(str(program), "--no-proxy-server", *flags)
 
