@@ -28,7 +28,7 @@ class Omissions:
     _found: dict[OmissionKind, Counter[str]] = field(default_factory=dict)
 
     def add(self, kind: OmissionKind, name: str = "", count: int = 1) -> None:
-        """Record `count` omissions of one kind. `name` is the affected title, file or macro."""
+        """Count content that the import skipped or could not convert. `name` is the title, file or macro."""
         if count:
             self._found.setdefault(kind, Counter())[name[:_NAME_CHARS]] += count
 

@@ -32,7 +32,7 @@ _LEAST_CONFIDENCE = 0.4
 
 
 def is_text(head: bytes, *, whole: bool) -> bool:
-    """Tell whether a file's first bytes are UTF-8 text."""
+    """Tell whether a file's first bytes (`head`) are UTF-8 text. `whole` says they are the entire file."""
     if b"\0" in head or _ascii_format(head) is not None:
         return False
     try:
@@ -93,10 +93,10 @@ def _zip_type(head: bytes) -> str:
 
 
 def media_type(head: bytes, name: str, *, whole: bool) -> str:
-    """Detect the media type of a file that begins with `head`.
+    """Detect a file's media type from its first bytes (`head`). `whole` says that they are the entire file.
 
-    UTF-8 without NUL is text, whose type comes from the suffix. Other files are recognised by their
-    first bytes. An unknown one is `application/octet-stream`.
+    A UTF-8 file without NUL bytes is text, and the suffix of `name` gives its type. Other files are
+    recognised by their signature. An unknown one is `application/octet-stream`.
     """
     if (known := document_type(head, name)) is not None:
         return known

@@ -215,7 +215,7 @@ def _decoded(data: bytes) -> tuple[str, str] | None:
 
 
 def _hidden(captured: Captured, data: bytes) -> Captured:
-    """Make a file private if it cannot be decoded but seems to have front matter that sets an audience."""
+    """Mark an undecodable file as private if its bytes seem to have front matter that names an audience."""
     rough = rough_text(data[:_ROUGH_BYTES])
     if rough.lstrip()[:1] not in ("-", "+", "{") and "audience" not in rough.lower():
         return captured

@@ -1,4 +1,4 @@
-"""Safe opening of a path that the user named, which may be a pipe, a device or pkn's database."""
+"""Guards against reading a pipe, a device or pkn's own database when the user names it as a file."""
 
 from __future__ import annotations
 

@@ -53,7 +53,7 @@ class NotedFile:
 
 @value_class
 class ExportNote:
-    """List of the files that `pkn export` wrote into one folder."""
+    """Manifest (`.pkn-export.json`) that lists the files that `pkn export` wrote into one folder."""
 
     files: Mapping[str, NotedFile] = field(default_factory=dict)
     folders: tuple[str, ...] = ()  # set only for the top folder

@@ -22,8 +22,8 @@ def capture_markdown(
 ) -> Captured:
     """Parse Markdown and its front matter into the content of an item.
 
-    Unknown fields are dropped. If the user typed the text (`is_typed`), a warning quotes them, since no
-    source file keeps a copy.
+    Front matter fields that pkn does not know are dropped. `is_typed` means that the user typed the text, so
+    no file keeps a copy. The result then has a warning that quotes the dropped fields.
     """
     front = read_front_matter(text)
     body = front.body

@@ -37,7 +37,7 @@ _SHOWN_CHARS = 40
 
 @value_class
 class Stated:
-    """Validated metadata from a text's front matter and hashtags."""
+    """Title, tags, date, audience and other metadata that a text states in its front matter and hashtags."""
 
     title: str | None
     kind: ItemKind
@@ -65,7 +65,7 @@ _NOTHING = Stated(
 
 
 def stated(front: FrontMatter, tags_in_text: Sequence[str] = ()) -> Stated:
-    """Build a text's metadata from its front matter and its hashtags."""
+    """Extract title, tags, date, audience and other metadata from a text's front matter and hashtags."""
     entries = front.entries
     if not (entries or tags_in_text or front.unread or front.unclosed or front.broken):
         return _NOTHING
@@ -93,7 +93,7 @@ def stated(front: FrontMatter, tags_in_text: Sequence[str] = ()) -> Stated:
 
 
 def _texts(named: dict[str, list[Field]], names: Iterable[str]) -> Iterator[tuple[Field, str]]:
-    """Yield each string value of the fields with these names, in the order of the names."""
+    """Yield (field, value) for each string in the front matter fields called `names`, in that order."""
     for name in names:
         for entry in named.get(name, ()):
             for text in flat(entry.value):
@@ -189,7 +189,7 @@ def _twice(named: dict[str, list[Field]]) -> Iterator[str]:
 
 
 def with_stated(captured: Captured, said: Stated) -> Captured:
-    """Apply the metadata from a text's front matter to its parsed content."""
+    """Return a copy of a parsed file with the tags, date, audience and so on of its front matter (`said`)."""
     captured = narrowed(captured, said.readers)
     return replace(
         captured,
@@ -204,7 +204,7 @@ def with_stated(captured: Captured, said: Stated) -> Captured:
 
 
 def narrowed(captured: Captured, readers: Readers) -> Captured:
-    """Return a copy of a parsed file with the audience that its front matter asks for (`readers`)."""
+    """Return a copy of a parsed file whose audience is set to `readers`."""
     warnings = (*captured.warnings, readers.warning) if readers.warning else captured.warnings
     return replace(
         captured,

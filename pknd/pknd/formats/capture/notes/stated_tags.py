@@ -22,7 +22,7 @@ _ORG = re.compile(r":?[^\s:]+(?::[^\s:]+)*:")
 
 
 def tags_in(name: str, value: Value) -> Iterator[str]:
-    """Yield the tags in a field such as `tags` or `categories`. Other fields have none."""
+    """Yield the tags in a front matter field, if its `name` is one like `tags` or `categories`."""
     name = joined(name).removeprefix("page")
     if name not in _LISTS and name not in _ONE:
         return
@@ -35,7 +35,7 @@ def tags_in(name: str, value: Value) -> Iterator[str]:
 
 
 def parted(text: str, *, is_one: bool = False) -> Iterator[str]:
-    """Split a string such as `a, b` or `#a #b` into tags."""
+    """Split a string such as `a, b` or `#a #b` into tags. `a b` is two tags, or a single one if `is_one`."""
     text = _LINKED.sub(lambda link: "-".join(link[1].split()), text).strip()
     if text.startswith("["):
         text = text.strip("[]")

@@ -51,7 +51,7 @@ _SETTINGS = frozenset(
 
 
 def capture_plain(text: str, *, name: str, stem: str) -> Captured:
-    """Parse a text that is not Markdown or HTML into a note."""
+    """Parse plain text, or markup such as Org, into a note. The file's `stem` is the fallback title."""
     syntax = text_format(name).reader
     # The first line of code or data is no title, and # begins a comment there.
     if text.startswith(_SCRIPT) or syntax == "data" or name in _SETTINGS:

@@ -1,4 +1,7 @@
-"""Warnings about front matter that the user typed and pkn discards, since no file keeps a copy of it."""
+"""Warnings about front matter fields that pkn does not save.
+
+Unlike an imported file, a text that the user typed has no other copy, so these fields would be lost.
+"""
 
 from __future__ import annotations
 
@@ -18,8 +21,8 @@ _MOST_CHARS = 2000
 def unsaved_fields(text: str, *, overruled: Collection[str] | None = None) -> tuple[str, ...]:
     """Return a warning that quotes the front matter lines that pkn discards, so the user can restore them.
 
-    `overruled` names properties, such as "title", that got their value elsewhere. If it is given, quote only
-    the fields that would have set those properties.
+    By default these are the lines that pkn has no use for. With `overruled=["title"]`, quote only the lines
+    that set the title, because the caller uses another title.
     """
     front = read_front_matter(text)
     if front.body == text or front.is_exported:

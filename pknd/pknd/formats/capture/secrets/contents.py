@@ -43,8 +43,10 @@ _BINARY_STARTS = frozenset({b"0", b"\x94", b"\x95", b"\xc5", b"\xfe", b"\x03"})
 
 
 def secret_content(name: str, head: bytes, whole: Callable[[], bytes]) -> str | None:
-    """Detect a secret, such as a key or password, in a file's content. Return the kind of secret."""
-    # `head` is the start of the file. Calling `whole` reads more of it.
+    """Return the kind of secret in a file's content, such as "a private key", or None.
+
+    `head` is the start of the file. Calling `whole` reads the file again, up to a larger limit.
+    """
     if head[:1] in _BINARY_STARTS:
         for pattern, reason in _BINARY:
             if pattern.match(head):
@@ -109,7 +111,7 @@ _MINISIGN = re.compile(r"untrusted comment: .*secret key")
 
 
 def _in_note(head: bytes, whole: Callable[[], bytes]) -> str | None:
-    """Detect a text that is mainly a secret, such as a private key. Return the kind of secret."""
+    """Return the kind of secret, such as "a private key", if a text file holds little else, or None."""
     text = _text(head)
     if "PRIVATE KEY" in text or "SECRET-KEY-" in text:
         text = _text(whole())
@@ -248,7 +250,11 @@ _LEAST_VALUE_CHARS = 4
 
 
 def _in_settings(text: str, *, cut: bool, signs: str) -> str | None:
-    """Detect a configuration file that contains a password or key. Return the kind of secret."""
+    """Return "passwords or tokens" if `text` is a configuration file that contains one, or else None.
+
+    `signs` are the allowed separators of name and value, such as "=:". `cut` means that the last line may be
+    incomplete, so it is ignored.
+    """
     if _NPM.search(text):
         return SETTINGS
     if re.match(r"(?:machine|default)\s", text.lstrip()) and re.search(r"\bpassword\s+\S", text):

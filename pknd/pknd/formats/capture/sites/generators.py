@@ -42,7 +42,10 @@ class Generator(Enum):
 
 @value_class
 class Layout:
-    """A site's folders and settings. `docs` holds the pages, and the file `navigation` orders them."""
+    """Folder layout and settings of a wiki or documentation site that is being imported.
+
+    `docs` is the folder with the pages. `navigation` is the file that lists them, such as `mkdocs.yml`.
+    """
 
     generator: Generator
     top: Path
@@ -54,9 +57,10 @@ class Layout:
 
 
 def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -> Layout | None:
-    """Detect whether a folder is a site, given the file `names` in it. Return its layout, or None.
+    """Detect a wiki or documentation site, such as MkDocs, in `folder`. Return its layout, or None.
 
-    With `guesses`, page names in the style of a GitHub wiki are enough evidence.
+    `names` are the folder's entries. With `guesses`, page names like `Home.md` and `Getting-Started.md` are
+    enough to detect a GitHub wiki.
     """
     if ".pkn-export.json" in names:
         return None
@@ -150,7 +154,7 @@ def _named(folder: Path, names: AbstractSet[str], *wanted: str) -> Path | None:
 
 
 def _inner(top: Path, relative: str) -> Path:
-    """Resolve a configured folder path against `top`. Return `top` if the path leads outside it."""
+    """Join the folder `top` and a path from a site's settings. Return `top` if the result is outside it."""
     return found if (found := joined_path(top, relative)).is_relative_to(top) else top
 
 

@@ -44,7 +44,10 @@ _SCHEME = re.compile(r"(?!pathname:)[a-zA-Z][\w+.-]*:|//|\{")
 
 
 def without_wiki_links(text: str, page: SourcePage) -> str:
-    """Convert Gollum's `[[text|Page]]` links to Markdown. Other programs read them as `[[Page|text]]`."""
+    """Convert the `[[text|Page]]` links of GitHub and Gollum wikis to Markdown links.
+
+    pkn and other programs expect the opposite order, `[[Page|text]]`.
+    """
 
     def link(found: re.Match[str]) -> str:
         parts = [part.strip() for part in re.split(r"\\?\|", found[1])]
@@ -90,7 +93,10 @@ def with_plain_links(text: str, page: SourcePage, *, is_myst: bool) -> str:
 
 
 def _titled(found: re.Match[str], page: SourcePage, is_myst: bool) -> str:
-    """Fill in a link's text from its target's title, as MyST and GitBook do, and resolve MyST labels."""
+    """Complete a MyST or GitBook link: `[](setup.md)` gets that page's title as its text.
+
+    In MyST the target may also be a label, which is replaced by a link to the labelled place.
+    """
     words, target = "" if found[3] else found[1], unquote(found[2])
     name, _, fragment = target.removeprefix("project:").partition("#")
     if _SCHEME.match(name):
@@ -110,7 +116,7 @@ def _bare(found: re.Match[str], page: SourcePage) -> str:
 
 
 def _target(href: str, page: SourcePage) -> Path | None:
-    """Return the file that a link should be rewritten to point at, or None to leave the link unchanged."""
+    """Find the site's file that a link such as `/docs/setup` means. None means: leave the link as it is."""
     site, name = page.site, unquote(re.split(r"[?#]", href)[0])
     if bare_address(href) != href:
         if (route := site.route_in(href)) is None:
@@ -127,7 +133,10 @@ def _target(href: str, page: SourcePage) -> Path | None:
 
 
 def _note_likeness(address: str, page: SourcePage) -> None:
-    """Report an external link whose path matches an imported page. Its host may be the site's former one."""
+    """Add a hint to the import's report if an external link has the same URL path as an imported page.
+
+    The link's host may be the site's old address, which the user can then pass as `--former-address`.
+    """
     site = page.site
     host, slash, route = address.partition("/wiki/" if site.generator is Generator.WIKI else "/")
     is_telling = "/" in route.strip("/") or site.generator is Generator.WIKI

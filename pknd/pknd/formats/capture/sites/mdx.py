@@ -52,12 +52,12 @@ def has_mdx(text: str) -> bool:
 
 
 def unwrapped(text: str) -> str:
-    """Unwrap `mdx-code-block` code fences, which only hide MDX from code formatters."""
+    """Replace each `mdx-code-block` code fence with its content, which is MDX hidden from code formatters."""
     return replace_between(text, *_WRAPPER, lambda _, inner: inner)
 
 
 def without_mdx(text: str, page: SourcePage) -> str:
-    """Convert MDX to plain Markdown. Code in `text` must already be replaced by placeholders."""
+    """Convert MDX to plain Markdown. Call `page.without_code` first, so that code samples stay unchanged."""
     imported = dict(_IMPORT.findall(text))
     text = replace_between(_IMPORT.sub("", text), _EXPORT, _AFTER_EXPORT, lambda *_: "")
     parts: list[str] = []
@@ -95,7 +95,10 @@ def without_mdx(text: str, page: SourcePage) -> str:
 
 
 def _value(written: str, imported: Mapping[str, str]) -> str:
-    """Parse a JSX attribute's value. From an expression like `{require('./a.png')}`, take only the string."""
+    """Reduce a JSX attribute's value to a string: `{require('./a.png')}` gives `./a.png`.
+
+    `imported` maps the page's imported names to their paths, for values such as `{logo}`.
+    """
     if not written.startswith("{"):
         return html.unescape(written[1:-1])
     inner = written[1:-1].strip()
@@ -110,7 +113,10 @@ def _element(name: str, attributes: Mapping[str, str]) -> str:
 
 
 def _tab(own: Mapping[str, str], tabs: Mapping[str, str]) -> Mapping[str, str]:
-    """Look up a `<TabItem>`'s attributes, such as its label, in the `values` of the enclosing `<Tabs>`."""
+    """Find a `<TabItem>`'s label and other attributes in the `values` list of its parent `<Tabs>`.
+
+    `own` and `tabs` are the attributes of the two elements. Return `own` if the list has no matching entry.
+    """
     for entry in _TAB.findall(tabs.get("values", "")):
         said = dict(re.findall(r"""(\w+)\s*:\s*["']([^"']*)""", entry))
         if said.get("value") == own.get("value"):
@@ -119,7 +125,7 @@ def _tab(own: Mapping[str, str], tabs: Mapping[str, str]) -> Mapping[str, str]:
 
 
 def _placed(markdown: str, before: list[str]) -> str:
-    """Indent a component's Markdown like its original tag. `before` is the output that precedes the tag."""
+    """Indent `markdown` as deeply as the JSX tag that it replaces. `before` is the output up to that tag."""
     margin = before[-1].rpartition("\n")[2]
     first, newline, rest = markdown.partition("\n")
     return first + newline + (rest if margin.strip() else indent(rest, margin))

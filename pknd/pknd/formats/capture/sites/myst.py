@@ -75,7 +75,10 @@ def has_myst(text: str) -> bool:
 
 
 def without_directives(text: str, page: SourcePage, level: int = 0) -> str:
-    """Convert MyST directives to Markdown. They look like code blocks, so call this before masking code."""
+    """Convert MyST directives, such as `:::{note}`, to plain Markdown. `level` is the nesting depth.
+
+    A directive may look like a fenced code block, so call this before `page.without_code` hides those.
+    """
     lines, done, at = text.split("\n"), [], 0
     while at < len(lines):
         directive = _DIRECTIVE.fullmatch(lines[at]) if level < _MOST_LEVELS else None
@@ -94,7 +97,10 @@ def without_directives(text: str, page: SourcePage, level: int = 0) -> str:
 
 
 def without_roles(text: str, page: SourcePage) -> str:
-    """Convert MyST roles and labels to Markdown, and drop `%` comments. Code must already be masked."""
+    """Convert MyST roles such as {ref}`intro` and labels such as `(intro)=` to Markdown. Drop `%` comments.
+
+    Call `page.without_code` first, so that code samples stay unchanged.
+    """
 
     def anchors(found: re.Match[str]) -> str:
         places = "".join(map(_anchor, re.findall(r"\((.*)\)=", found[1])))
@@ -107,7 +113,7 @@ def without_roles(text: str, page: SourcePage) -> str:
 
 
 def reference(label: str, words: str, page: SourcePage) -> str | None:
-    """Return a Markdown link to a MyST label, or None if the site lacks it. `words` is the link text."""
+    """Build a Markdown link with the text `words` to a MyST label. Return None if no page defines it."""
     if (found := page.site.labels.get(label.lower())) is None:
         return None
     heading = found.heading if page.site.may_quote(found.page) else ""

@@ -1,4 +1,7 @@
-"""Parsing of a site's navigation (sidebar, `nav` or toctree) into one ordered table of contents."""
+"""Reader of an imported site's menu, which gives the order and nesting of its pages.
+
+The source may be a wiki's sidebar, the `nav` setting of MkDocs or a Sphinx toctree, among others.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +58,7 @@ _MOST_STEPS = 200_000
 
 
 class Entry(NamedTuple):
-    """One entry of a site's table of contents. Following entries of greater `depth` are nested in it."""
+    """One line of a site's table of contents: a page or a section title, indented by `depth`."""
 
     depth: int
     label: str
@@ -67,7 +70,7 @@ def navigation_of(site: Site) -> list[Entry]:
 
 
 def toctree_pages(site: Site, page: Path, line: str) -> list[Path]:
-    """Find the pages that one line of a Sphinx toctree refers to. The line may be a glob pattern."""
+    """Find the pages that one `line` of the Sphinx toctree in `page` names, such as `intro` or `guide/*`."""
     name = titled[2] if (titled := TITLED.fullmatch(line)) else line
     if "*" not in name:
         return list(filter(None, [site.document(name, page.parent)]))
@@ -160,7 +163,7 @@ class _Reader:
         return next((wiki for wiki, count in named.most_common(1) if count > 1), "")
 
     def _nav(self, value: Value, folder: Path, depth: int, label: str = "") -> Iterator[Entry]:
-        """Read the `nav` of mkdocs.yml or of a `.pages` file."""
+        """Yield table of contents entries for a MkDocs menu: the `nav` setting in mkdocs.yml or `.pages`."""
         if self._is_over(depth):
             return
         if isinstance(value, dict):
@@ -236,7 +239,7 @@ class _Reader:
 
     @cached_property
     def _children(self) -> dict[Path, dict[Path, None]]:
-        """The pages and subfolders of each folder that has pages."""
+        """Map from each folder that has pages below it to the pages and subfolders directly in it."""
         found = defaultdict[Path, dict[Path, None]](dict)
         for path in self._site.pages:
             while path != self._site.docs and path.is_relative_to(self._site.docs):
@@ -255,7 +258,10 @@ class _Reader:
             yield from self._contents(path, depth + 1)
 
     def _contents(self, folder: Path, depth: int) -> Iterator[Entry]:
-        """Yield the entries for a folder's pages, ordered by files like `.order` and by front matter."""
+        """Yield table of contents entries for the pages and subfolders of `folder`.
+
+        A file such as `.order`, or a front matter field such as `sidebar_position`, sets their order.
+        """
         settings = _folder_settings(folder)
         listed = as_list(settings.get("nav") or settings.get("arrange"))
         for name in text_at(folder / ".order").split("\n"):
@@ -288,6 +294,9 @@ def _folder_settings(folder: Path) -> dict[str, Value]:
 
 
 def _is_rest(path: Path, entry: str) -> bool:
-    """Tell whether a wildcard `nav` entry (`...`, `... | intro-*.md` or `*`) matches an unlisted file."""
+    """Tell whether a file matches a wildcard in a MkDocs menu, such as `...` or `... | intro-*.md`.
+
+    Such an entry stands for the pages that the menu does not list by name.
+    """
     pattern = entry.rpartition("|")[2].strip().removeprefix("glob=")
     return pattern in ("...", "flat") or fnmatchcase(path.name, pattern)

@@ -36,9 +36,10 @@ _THEMES = frozenset({"_static", "_templates", "_includes", "_layouts", "override
 
 
 def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool) -> bool:
-    """Tell whether a file only serves to build the site. An import skips it unless a page links to it.
+    """Tell whether a file only serves to build a site, like a `Makefile` or a theme.
 
-    More files count as build files when importing wiki pages (`as_pages`) than when importing notes or files.
+    An import skips such a file unless a page links to it. `as_pages` means that the import creates wiki
+    pages. Otherwise only a wiki's sidebar, header and footer count.
     """
     name, suffix = path.name, path.suffix.lower()
     if layout.generator is Generator.WIKI and name.lower() in WIKI_PARTS:

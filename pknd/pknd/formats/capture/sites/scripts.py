@@ -16,7 +16,10 @@ _MOST_LEVELS = 40
 
 
 def exported_value(source: str) -> Value:
-    """Parse the literal that a script exports, or else its last object literal. Computed values are None."""
+    """Parse the data that a JavaScript file exports, as in `module.exports = {docs: ["intro"]}`.
+
+    Without an export, use the last object that the file assigns. Function calls are not run, and give None.
+    """
     return _Script(source).exported()
 
 
@@ -85,7 +88,7 @@ class _Script:
         return value if self._room >= 0 else None
 
     def _end_entry(self) -> None:
-        """Skip to the next entry of an array or object, past the comma and any call arguments."""
+        """Skip the rest of the current JavaScript array item or object property, including its comma."""
         depth = 0
         while (word := self._peek()) and (depth or word not in _CLOSING):
             self._take()

@@ -1,4 +1,4 @@
-"""Lookup of a site's files by the paths, URLs and labels that its pages use in links."""
+"""Index of an imported wiki or documentation site, for finding the file that a link points to."""
 
 from __future__ import annotations
 
@@ -42,7 +42,10 @@ class Label(NamedTuple):
 
 
 class Site:
-    """A wiki or documentation site in the imported folder `root`. `addresses` are its former base URLs."""
+    """A wiki or documentation site that is being imported from the folder `root`.
+
+    `addresses` are the base URLs at which the site used to be published.
+    """
 
     def __init__(
         self, layout: Layout, root: Path, addresses: Sequence[str], is_export: Callable[[Path], bool]
@@ -69,7 +72,7 @@ class Site:
 
     @cached_property
     def labels(self) -> dict[str, Label]:
-        """The page and heading of each cross-reference label, such as MyST's `(name)=`."""
+        """Map from each link label in the site, such as MyST's `(intro)=`, to its page and heading."""
         found: dict[str, Label] = {}
         for path in self.pages:
             for one in _LABEL.finditer(without_comments(text_at(path))):
@@ -90,7 +93,7 @@ class Site:
         return frozenset(one for one in self._documents() if spec.match_file(one.relative_to(self.docs)))
 
     def title(self, path: Path) -> str:
-        """Choose the link text for a file: its title or its name. Never reveal a private page's title."""
+        """Return the text for a link to `path`: the page's title, or the file name if the page is private."""
         page = self.pages.get(path) if self.may_quote(path) else None
         if page is not None and page.title and self.generator is not Generator.WIKI:
             return page.title
@@ -101,9 +104,9 @@ class Site:
         return is_published and self.pages[path].title is not None
 
     def included(self, target: str, page: Path) -> tuple[Path, str] | None:
-        """Return the path and text of the file `target` that `page` includes.
+        """Resolve an include directive in `page`: return the path and text of the file that `target` names.
 
-        Return None if the import skips that file, or if the file restricts its audience.
+        Return None if the file is missing, skipped by the import, or meant for a restricted audience.
         """
         for base in (page.parent, self.docs, self.layout.top, self.layout.top / "_includes"):
             path = joined_path(base, target.removeprefix("@site"))
@@ -135,7 +138,7 @@ class Site:
         return None
 
     def at_route(self, route: str) -> Path | None:
-        """Find the file that the site served at a URL path, which may have a prefix such as `/en/latest`."""
+        """Find the source file for a URL path: `/en/latest/setup/` may give `docs/setup.md`."""
         parts = [part for part in route.split("/") if part]
         if not parts and self.generator is Generator.WIKI:
             parts = ["Home"]
@@ -150,7 +153,10 @@ class Site:
         return self._namesake(route) if self.generator in (Generator.GITBOOK, Generator.WIKI) else None
 
     def route_in(self, url: str) -> str | None:
-        """Return a URL's path below the site's former base URL, without query and fragment, or else None."""
+        """Return the part of `url` after the site's old base URL, or None if the URL points elsewhere.
+
+        For a site at `example.org/docs`, `https://example.org/docs/setup#top` gives `/setup`.
+        """
         bare = re.split(r"[?#]", bare_address(url))[0]
         for address in self.addresses:
             if f"{bare.lower()}/".startswith(f"{address}/"):
@@ -158,7 +164,7 @@ class Site:
         return None
 
     def document(self, name: str, folder: Path) -> Path | None:
-        """Find the page for a navigation entry. `name` is an id, or a path with or without a file suffix."""
+        """Find the page that a menu entry names, by Docusaurus id or by a path relative to `folder`."""
         path = joined_path(self.docs if name.startswith("/") else folder, name)
         found = self._ids.get(name) or self._at(path)
         return found if found in self.pages or (found and found.suffix == ".ipynb") else None
@@ -215,9 +221,9 @@ class Site:
         return found
 
     def _namesake(self, route: str) -> Path | None:
-        """Find a page by the last segment of a URL path.
+        """Find a page by its file name alone: the URL path `old/setup` finds `guide/setup.md`.
 
-        Among pages of that name, pick the one that shares most segments with `route`. Return None on a tie.
+        If several pages have that name, pick the one whose path is most like `route`. Return None on a tie.
         """
         parts = _key(route).split("/")
         pages = self._by_name.get(parts[-1], [])

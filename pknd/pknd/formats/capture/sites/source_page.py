@@ -37,7 +37,10 @@ _SIGNS = re.compile(r"([\\\[\]*_<`|])")
 
 @dataclass(slots=True)
 class SourcePage:
-    """A page being converted to Markdown. `include` returns another file's converted text, or None."""
+    """One page of an imported site, with the state of its conversion to plain Markdown.
+
+    `include` resolves an include directive: it returns the named file's converted text, or None on failure.
+    """
 
     site: Site
     path: Path
@@ -57,7 +60,10 @@ class SourcePage:
         return ""
 
     def mask(self, text: str) -> str:
-        """Replace each line with a placeholder that conversion leaves alone, but can indent or quote."""
+        """Protect `text` from conversion by swapping it for placeholders, which `unmasked` swaps back.
+
+        Each line gets its own placeholder, so that the text can still be indented or quoted.
+        """
         lines = []
         for line in text.split("\n"):
             if words := line.lstrip():
@@ -69,7 +75,10 @@ class SourcePage:
         return _MASK.sub(lambda found: self._masks[int(found[1] or found[2])], text)
 
     def without_code(self, text: str, *, has_indented: bool) -> str:
-        """Replace code, formulas and hidden comments with placeholders. Leave MyST roles as they are."""
+        """Protect code, formulas and hidden comments from conversion by swapping them for placeholders.
+
+        `has_indented` says whether indented blocks are code. A MyST role such as {ref}`intro` is not code.
+        """
         parts, at = [], 0
         for begin, end in comment_spans(text, MARKDOWN):
             parts += [text[at:begin], self.mask(text[begin:end])]
@@ -107,7 +116,10 @@ def closes(line: str, fence: str) -> bool:
 def replace_between(
     text: str, begin: re.Pattern[str], end: re.Pattern[str], replace: Callable[[str, str], str]
 ) -> str:
-    """Replace each span from `begin` to `end` with `replace(span with delimiters, span without them)`."""
+    """Replace each part of `text` that starts with `begin` and ends with `end`.
+
+    `replace` returns the new text. It receives the part twice: with its delimiters, and without them.
+    """
     parts, at = [], 0
     while (opening := begin.search(text, at)) and (closing := end.search(text, opening.end())):
         whole, inner = text[opening.start() : closing.end()], text[opening.end() : closing.start()]

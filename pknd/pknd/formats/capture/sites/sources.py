@@ -74,7 +74,7 @@ def as_mapping(value: Value) -> dict[str, Value]:
 
 
 class Page:
-    """A site's page file, read lazily when another page or the navigation needs it."""
+    """Lazy reader of the title and front matter of one page of an imported site."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -85,7 +85,10 @@ class Page:
 
     @cached_property
     def title(self) -> str | None:
-        """The page's title, or "". None if it must not be quoted: the page is restricted or unreadable."""
+        """The page's title, or "" if it has none.
+
+        None if the page is unreadable or has a restricted audience, so other pages must not show its title.
+        """
         found = self.shared()
         if found is None:
             return None
@@ -97,7 +100,7 @@ class Page:
         )
 
     def shared(self) -> Captured | None:
-        """Parse the page. Return None if it is unreadable or restricts its audience."""
+        """Parse the page so that other pages can quote it. Return None if it is unreadable or restricted."""
         try:
             found = capture_file(self.path)
         except DomainError:

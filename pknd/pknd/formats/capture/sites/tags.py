@@ -1,4 +1,4 @@
-"""Conversion of GitBook `{% tags %}` and MkDocs blocks and snippets, and removal of template comments."""
+"""Conversion of template syntax in imported pages, such as GitBook's `{% tabs %}` and MkDocs' `///`."""
 
 from __future__ import annotations
 
@@ -52,13 +52,16 @@ def without_template_comments(text: str, page: SourcePage) -> str:
 
 
 def without_tags(text: str, page: SourcePage) -> str:
-    """Convert `{% … %}` template tags to Markdown where possible. Record unsupported ones as omissions."""
+    """Convert template tags such as `{% embed … %}` to Markdown. List unknown ones in the import's report."""
     text = _CAPTIONED.sub(lambda found: _link(found[1], found[2], found[3], page), text)
     return _TAG.sub(partial(_tag, page=page), text)
 
 
 def count_placeholders(text: str, page: SourcePage) -> None:
-    """Record each `{{ … }}` variable or shortcode as an omission, except Hugo's links, which pkn resolves."""
+    """List unfilled template variables such as `{{ version }}` in the import's report.
+
+    Hugo's `{{< ref … >}}` links are not listed, because pkn resolves them.
+    """
     page.omissions += [
         (TEMPLATE, f"{{{{ {name} }}}}") for name in _PLACEHOLDER.findall(text) if "ref" not in name[-3:]
     ]

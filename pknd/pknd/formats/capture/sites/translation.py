@@ -30,7 +30,10 @@ _MOST_INCLUDED_CHARS = 1024 * 1024
 
 
 def translated(captured: Captured, path: Path, site: Site, label: str = "") -> Captured:
-    """Convert a page's generator syntax to pkn's Markdown. `label` is its navigation title. Blocking."""
+    """Convert an imported page from its site's dialect, such as MDX or MyST, to pkn's Markdown. Blocking.
+
+    `label` is the page's name in the site's menu, and serves as a fallback title.
+    """
     old = captured.text
     if old is None or captured.data is None or captured.media_type != "text/markdown":
         return captured
@@ -58,7 +61,7 @@ class _Translation:
         self._includes = self._included_chars = 0
 
     def text(self, written: str, path: Path) -> str:
-        """Convert generator syntax to Markdown. `written` is the text of `path`: the page or an include."""
+        """Convert the text `written` to plain Markdown. `path` is its file: the page or an included one."""
         page, generator = self.page, self.page.site.generator
         self._files.append(path)
         text = source = written.replace("\r\n", "\n")
@@ -114,12 +117,16 @@ class _Translation:
 
 
 def _outside_code(text: str) -> str:
-    """Remove fenced code blocks but keep their opening lines, which may name a MyST directive."""
+    """Remove fenced code, but keep each opening line, which may be a MyST directive like ```{note}."""
     return re.sub(r"^([ \t]*(`{3,}+|~{3,}+)[^\n]*\n).*?(?:^[ \t]*\2|\Z)", r"\1", text, flags=re.M | re.S)
 
 
 def _with_text(captured: Captured, old: str, text: str, comments: list[str]) -> Captured:
-    """Replace a parsed page's text and update its title, tags and links. Keep front matter and audience."""
+    """Return a copy of a parsed page with its converted `text` in place of `old`.
+
+    Update the title, tags and links, but keep the audience and other front matter. `comments` are the
+    template comments that the conversion removed. Their links are recorded as hidden links.
+    """
     # The blank fields keep the text's first lines from being read as front matter.
     new = capture_markdown(f"---\nkind: note\n---\n{text}", fallback_title="", is_typed=False)
     in_text, lost = set(links_of(old)), set(hashtags(old)) - set(hashtags(text))

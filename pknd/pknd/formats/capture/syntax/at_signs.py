@@ -1,4 +1,4 @@
-"""Search for the `@` signs in a text that may begin a mention."""
+"""Search for possible mentions of people in a text, such as `@anna`."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _NUMBERED = re.compile(r"\0(\d+)\0")
 
 
 def at_signs(text: str) -> list[int]:
-    """List the offsets of the `@` signs that may begin a mention, outside code and URLs."""
+    """List the offsets of the `@` signs that may begin a mention such as `@anna`, outside code and URLs."""
     places = [found.start() for found in islice(_SIGN.finditer(text), MOST_SIGNS)]
     if not places:
         return []

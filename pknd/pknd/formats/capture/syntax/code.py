@@ -28,7 +28,7 @@ _ITEM = re.compile(r"[ \t]*(?:[-*+]|\d{1,9}[.)]|\[\^[^\]]*\]:|:|!!!|\?\?\?\+?|==
 
 
 def without_code(body: str, span: str = "") -> str:
-    """Remove all code blocks and inline code from a text."""
+    """Remove all code from a text. Each piece of inline code is replaced with the string `span`."""
     # Signs are looked for first: most texts have none, and expressions try every character.
     if "```" in body or "~~~" in body:
         body = _without_fenced(body)
@@ -44,7 +44,7 @@ def without_code(body: str, span: str = "") -> str:
 
 
 def _is_html(body: str) -> bool:
-    """Tell an HTML document, or a part of one, from Markdown that begins with a tag."""
+    """Tell whether a text is really HTML, and not just Markdown that begins with an HTML tag."""
     found = _HTML.match(body)
     return found is not None and (bool(found["document"]) or body.rstrip().endswith(">"))
 

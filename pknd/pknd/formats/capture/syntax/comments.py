@@ -1,6 +1,6 @@
-"""Comments in a text that are hidden from other people: `%%…%%` and `<!-- … -->`, except in code.
+"""Detection and removal of hidden comments: `%%…%%` and `<!-- … -->` outside code.
 
-See SPEC, Records, Hidden comments.
+Other people receive a text without these comments. See SPEC, Records, Hidden comments.
 """
 
 from __future__ import annotations
@@ -149,7 +149,7 @@ class _Scanner:
         return None
 
     def _closing(self, at: int, limit: int) -> int | None:
-        """Find the `%%` that closes a hidden comment."""
+        """Return the offset of the `%%` that closes a comment, searching from `at` to `limit`, or None."""
         while self._budget > 0:  # Skip over code only while the work limit lasts.
             token = _TOKEN.search(self._text, at, limit)
             self._budget -= max(0, (limit if token is None else token.end()) - at)
@@ -169,7 +169,7 @@ class _Scanner:
         return end if end < limit else None
 
     def _code_end(self, token: re.Match[str]) -> int:
-        """Find where a Markdown code span or code block ends."""
+        """Return the end offset of the code that `token` opens, or of the token if it opens no code."""
         at = token.end()  # the result if the token opens no code
         if token["fence"]:
             return self._fence_end(token)
@@ -198,7 +198,7 @@ class _Scanner:
         return len(self._text) if end is None else end.end()
 
     def _indented_end(self, token: re.Match[str]) -> int:
-        """Find where an indented Markdown code block ends."""
+        """Return the offset where an indented code block ends. `token` is the indent of its first line."""
         text, above, least = self._text, token.start(), 4
         while above and text[above - 1].isspace():
             above -= 1

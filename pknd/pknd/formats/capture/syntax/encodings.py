@@ -71,8 +71,7 @@ _ALPHABETS = ("\u0300", "\u0400", "\u0530", "\u0590", "\u0600", "\u0700")
 
 
 def decode_html(data: bytes, charset: str | None) -> str:
-    """Decode the bytes of a web page or feed into text. Blocking."""
-    # `charset` is the server's claim, which may be wrong.
+    """Decode a web page or feed. `charset` is the server's claimed encoding, and may be wrong. Blocking."""
     # Many servers say Latin-1 of everything, and no other encoding gives valid UTF-8 by chance.
     for name in (charset, "utf-8") if data.isascii() else ("utf-8-sig", charset):
         codec = None if name is None else _text_codec(name)
@@ -96,7 +95,10 @@ def _text_codec(name: str) -> str | None:
 
 
 def decode_other(data: bytes) -> tuple[str, str] | None:
-    """Decode text that is not UTF-8. Return the text and a message about the conversion."""
+    """Detect the encoding of bytes that are not UTF-8, and decode them. Return None if they are not text.
+
+    Return the text and a message for the user, such as "converted from UTF-16 to UTF-8".
+    """
     for mark, codec in _MARKS:
         if data.startswith(mark):
             name = codec.rpartition("-")[0].upper()
@@ -131,7 +133,7 @@ def _without_zeros(data: bytes) -> tuple[str, str] | None:
 
 
 def _without_mark(data: bytes) -> tuple[str, str] | None:
-    """Decode UTF-16 text that has no byte order mark."""
+    """Decode UTF-16 that has no byte order mark. Return the text and a message for the user, or None."""
     head = data[:_CHECKED_BYTES]
     # The high bytes of spaces, line ends and Latin letters are zero.
     even, odd = head[::2].count(0), head[1::2].count(0)
@@ -149,7 +151,7 @@ def _without_mark(data: bytes) -> tuple[str, str] | None:
 
 
 def _declared(data: bytes) -> tuple[str, str] | None:
-    """Decode XML or HTML by the encoding that the document declares."""
+    """Decode XML or HTML by the charset that it declares. Return the text and a user message, or None."""
     match = _DECLARED.search(data[:_DECLARED_BYTES]) if data.lstrip()[:1] == b"<" else None
     if match is None:
         return None
@@ -165,7 +167,7 @@ def _declared(data: bytes) -> tuple[str, str] | None:
 
 
 def _with_stray_bytes(data: bytes) -> tuple[str, str] | None:
-    """Decode text that is UTF-8 except for a few broken or Windows-1252 bytes."""
+    """Decode UTF-8 that has a few invalid bytes. Return the text and a warning, or None if there are many."""
     text = data.decode("utf-8", errors="surrogateescape")
     strays = _STRAY.findall(text)
     good = [char for char in set(text) if char > "\x7f" and not _STRAY.match(char)]

@@ -20,7 +20,7 @@ _FOLDED_MARKS = re.compile(r"(?<!\S)(?:#{2,6}|> \[!\w+\][+-]?|```\w*|[-|:]{3,})(
 
 
 def markdown_excerpt(text: str, title: str) -> str:
-    """Make a plain-text excerpt from the beginning of a Markdown text."""
+    """Make a plain-text excerpt from the start of a Markdown text, skipping a first line equal to `title`."""
     # The first paragraphs are mostly enough, unless code or an element goes on behind them.
     first = text[: max(text.find("\n\n", EXCERPT_CHARS + len(title) + _MARK_CHARS, _READ_CHARS[0]), 0)]
     if not any(mark in first for mark in ("```", "~~~", "<", "…")):
@@ -49,7 +49,7 @@ def shown_excerpt(excerpt: str, media_type: str | None) -> str:
 
 
 def excerpt_of(text: str, title: str) -> str:
-    """Join a text's first lines into a short excerpt."""
+    """Join a text's first lines into a short excerpt, skipping a first line equal to `title`."""
     lines: list[str] = []
     length = 0
     for line in text.splitlines():

@@ -46,9 +46,10 @@ def heading_of(body: str) -> str:
 
 
 def lower_title(body: str, stem: str) -> str:
-    """Return a text's opening `##` or deeper heading if it is a better title than the file name `stem`.
+    """Return a text's opening `##` or deeper heading if it makes a better title than the file name, or "".
 
-    In `Monday.md`, an opening "## Tasks" is only a section. In `bike-shed.md`, it is the title.
+    `stem` is the file name without its suffix. A heading "## Tasks" becomes the title of `bike-shed.md`,
+    whose name is just a slug, but not of `Monday.md`.
     """
     level, heading = leading_heading(body)
     named, words = set(_WORD.findall(stem.casefold())), set(_WORD.findall(heading.casefold()))

@@ -1,7 +1,8 @@
 """Conversion of whole documents from HTML to Markdown: wiki pages, Word files and web pages.
 
-Unlike `html_markdown`, which converts notes, this escapes all text that looks like Markdown syntax, and
-always keeps the columns of tables. `<blockquote data-callout="tip" title="…">` becomes a callout.
+This is more faithful than the converter for notes in `html_markdown`. Text that happens to look like Markdown
+is escaped, and a table stays a table even if its cells hold code or other tables.
+`<blockquote data-callout="tip" title="…">` becomes the callout box `> [!tip] …`.
 """
 
 from __future__ import annotations
@@ -48,7 +49,10 @@ _CELL_ITEM = re.compile(r"^( *)(- (?:\[[x ]\] )?|(?=\d+\. ))", re.MULTILINE)
 
 
 def markdown_of_document(source: str | Element, replace: Replace = lambda _: None) -> str:
-    """Convert HTML, or an element of it, to Markdown."""
+    """Convert an HTML document, or one parsed element, to Markdown.
+
+    `replace` may return custom Markdown for an element, or None for the default conversion.
+    """
     root = parsed_html(source) if isinstance(source, str) else source
     if root is None:
         return document_text(visible_text(source))
@@ -56,7 +60,7 @@ def markdown_of_document(source: str | Element, replace: Replace = lambda _: Non
 
 
 def document_text(text: str | None) -> str:
-    """Escape every character that has a meaning in inline Markdown, including pkn's extensions."""
+    """Escape plain text so that pkn does not read it as inline Markdown, a `#tag` or a `$formula$`."""
     if not text or _PLAIN.fullmatch(text):
         return text or ""
     return _EXTENSIONS.sub(r"\\\g<0>", literal(CONTROLS.sub(" ", text)))
@@ -76,7 +80,10 @@ class _Document(Converter):
         return self._hook(element)
 
     def _anchor(self, element: Element) -> str:
-        """Return a `<span>` with the element's id if a link targets it or it is marked `data-anchor`."""
+        """Return `<span id="…"></span>`, so that `#id` links to the element still work in Markdown.
+
+        Return "" if the document has no such link, unless the element has a `data-anchor` attribute.
+        """
         name = element.get("id") or (element.get("name") if element.tag == "a" else "")
         is_kept = name and (name in self._named or element.get("data-anchor") is not None)
         return (

@@ -1,7 +1,8 @@
 """Output of bold, italic and strikethrough when converting HTML to Markdown.
 
-Markdown does not read `**Note:**text` as bold. So the converter emits placeholders. The adjacent characters
-then decide whether each becomes Markdown syntax or an HTML tag.
+`<b>Note:</b>text` cannot become `**Note:**text`, because Markdown does not read that as bold. So the
+converter first writes placeholders. Once the characters around them are known, each becomes `**` or an HTML
+tag such as `<strong>`.
 """
 
 from __future__ import annotations
@@ -16,7 +17,10 @@ _SEAM = re.compile("\x02( *)\x01|\x04( *)\x03|\x06( *)\x05")
 
 
 def with_emphasis(text: str) -> str:
-    """Replace a paragraph's emphasis placeholders with Markdown syntax, or HTML tags where that fails."""
+    """Replace the converter's placeholders for bold, italic and strikethrough with `**`, `*` and `~~`.
+
+    Write HTML tags instead where Markdown would not see emphasis, as in `**Note:**text`.
+    """
     if not _ANY.search(text):
         return text
     for _ in PLACEHOLDERS:

@@ -1,4 +1,4 @@
-"""Conversion of the HTML in exports and feeds to Markdown."""
+"""Conversion of HTML to Markdown, for feed entries and for notes exported from programs such as Evernote."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ class Block:
 
 
 def markdown_of_xhtml(source: str, replace: Replace = lambda _: None) -> str:
-    """Convert XHTML to Markdown."""
+    """Convert XHTML to Markdown. `replace` may return custom Markdown for an element, or else None."""
     from html.entities import html5
 
     from lxml import etree
@@ -79,7 +79,10 @@ def markdown_of_xhtml(source: str, replace: Replace = lambda _: None) -> str:
 
 
 def markdown_of_html(source: str, replace: Replace = lambda _: None) -> str:
-    """Convert HTML to Markdown, tolerating errors as browsers do."""
+    """Convert HTML to Markdown, tolerating errors as browsers do.
+
+    `replace` may return custom Markdown for an element, or None for the default conversion.
+    """
     root = parsed_html(source)
     return visible_text(source) if root is None else markdown_of_element(root, replace)
 
@@ -87,8 +90,10 @@ def markdown_of_html(source: str, replace: Replace = lambda _: None) -> str:
 def markdown_of_element(
     element: Element, replace: Replace = lambda _: None, *, is_foreign: bool = False
 ) -> str:
-    """Convert a parsed HTML element to Markdown."""
-    # Text such as "- milk" becomes a Markdown list. `is_foreign` escapes such syntax in other people's HTML.
+    """Convert a parsed HTML element to Markdown. `replace` may return custom Markdown for an inner element.
+
+    Text such as "- milk" becomes a Markdown list. Set `is_foreign` for other people's HTML, to escape it.
+    """
     return joined(Converter(replace, is_foreign=is_foreign).blocks(element, 0))
 
 
@@ -114,7 +119,7 @@ def _is_cut(parser: Element) -> bool:
 
 
 class Converter:
-    """HTML-to-Markdown converter for notes and feeds. `html_documents` subclasses it for whole documents."""
+    """Converter of a parsed HTML tree, such as a note or a feed entry, to Markdown."""
 
     def __init__(self, replace: Replace, *, is_foreign: bool) -> None:
         self._is_foreign = is_foreign
@@ -122,7 +127,7 @@ class Converter:
         self._replace = replace
 
     def _anchor(self, element: Element) -> str:
-        """Return the anchor markup that lets links target an element. This base class emits none."""
+        """Return "". Subclasses return markup here that keeps `#id` links to the element working."""
         return ""
 
     def _finished(self, text: str) -> str:
@@ -138,7 +143,10 @@ class Converter:
         return _run(self._parts(element, level))
 
     def blocks(self, element: Element, level: int, sort: Sort = Sort.PARAGRAPH) -> list[Block]:
-        """Convert the children of an element into Markdown blocks."""
+        """Convert an HTML element's content to Markdown blocks, such as paragraphs, lists and tables.
+
+        `level` is the nesting depth. `sort` says whether loose text becomes paragraphs or single lines.
+        """
         if level > _MOST_LEVELS:
             return [Block(self._text("".join(element.itertext())), sort)]
         found: list[Block] = []
@@ -233,7 +241,7 @@ class Converter:
         ]
 
     def _unframed(self, table: Element, rows: Sequence[Sequence[Element]], level: int) -> list[Block]:
-        """Convert a table's cells to consecutive Markdown blocks instead of a Markdown table."""
+        """Convert a table that only serves as page layout: output its cells' contents one after another."""
         cells = [*table.findall("caption"), *(cell for row in rows for cell in row)] if rows else [table]
         return [block for cell in cells for block in self.blocks(cell, level + 1)]
 
@@ -270,7 +278,7 @@ class Converter:
 
 
 def _list_entries(element: Element) -> Iterator[Element]:
-    """Yield the items of an HTML list. Loose text and inline elements between them become items too."""
+    """Yield the items of an HTML list. Stray text between its `<li>` elements is wrapped in a new `<li>`."""
     loose = element.makeelement("li")
     loose.text = CONTROLS.sub(" ", element.text or "")
     for child in [*element, None]:
@@ -336,11 +344,10 @@ def _number(element: Element, attribute: str) -> int:
 
 
 def _run(parts: Iterable[str]) -> str:
-    """Join pieces of Markdown so that they form no new syntax by accident."""
+    """Concatenate pieces of Markdown without forming new syntax: `!` and `[a](b)` must not make a picture."""
     found: list[str] = []
     for part in filter(None, parts):
         meeting = found[-1][-1] + part[0] if found else ""
-        # `!` and `[a](b)` must not become a picture.
         if meeting == "![":
             found[-1] = found[-1][:-1] + "\\!"
         found.append(f" {part}" if meeting == "``" else part)
