@@ -65,7 +65,10 @@ class Captured:
 
 
 def first_line(text: str, *, strip: str = "") -> str:
-    """Return a text's first line that is not blank or a front matter delimiter, trimmed of `strip`."""
+    """Return a text's first line with content, or "". Blank lines and lines such as `---` are skipped.
+
+    `strip` has characters to remove from both ends of the line, such as "#".
+    """
     lines = (line.strip().strip(strip + " ") for line in text.splitlines())
     # Blank lines and the `---` around front matter are no content.
     return next((line for line in lines if line and line not in FENCES), "")

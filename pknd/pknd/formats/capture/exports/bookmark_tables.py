@@ -28,7 +28,10 @@ _BUILT_IN_FOLDERS = frozenset({"", "archive", "unsorted", "feed"})
 
 
 def table_layout(text: str) -> tuple[str, str] | None:
-    """Detect which program exported a CSV file. Return the program's name and the column separator."""
+    """Detect from its header row which program exported a CSV text.
+
+    Return the program's name and the column separator, or None if no known program has these columns.
+    """
     head = re.split(r"[\r\n]", text, maxsplit=1)[0].lower()
     for separator in ",;\t":
         names = {name.strip(' "') for name in head.split(separator)}

@@ -93,9 +93,12 @@ def unfold_evernote(path: Path, out: Unfolding) -> Generator[int, None, None]:
 
 
 def _parser(reader: _Reader, around: bytes) -> expat.XMLParserType:
-    """Make an XML parser that passes tags and text to `reader`."""
+    """Make an XML parser that passes tags and text to `reader`.
+
+    To continue after an XML error, pass the tags that are still open as `around`, such as `<en-export>`.
+    """
     parser = expat.ParserCreate()
-    parser.Parse(around, False)  # After an error, this reopens the enclosing tags, such as `<en-export>`.
+    parser.Parse(around, False)
     parser.buffer_text, parser.buffer_size = True, _READ_BYTES
     parser.StartElementHandler, parser.EndElementHandler = reader.start, reader.end
     parser.CharacterDataHandler, parser.EntityDeclHandler = reader.text, reader.entity
@@ -112,7 +115,10 @@ def _parse(file: IO[bytes], parser: expat.XMLParserType, out: Unfolding) -> Gene
 
 
 def _skip_to_field(file: IO[bytes]) -> tuple[bytes, int] | None:
-    """Skip damaged XML up to the next known tag. Return that tag and the number of skipped lines."""
+    """Move `file` past damaged XML to the next known Evernote tag, such as `<note>` or `<content>`.
+
+    Return that tag and the number of skipped lines, or None if the file ends first.
+    """
     data, lines = b"", 0
     while more := file.read(_READ_BYTES):
         data = data[-len(b"<resource>") :] + more
@@ -152,7 +158,11 @@ class _Reader:
         )
 
     def resume(self, line: int, *, within_note: bool) -> bytes:
-        """Recover from an XML error in the export. Return the tags that a new parser must reopen."""
+        """Report an XML error at `line`, and prepare to read on behind it with a new parser.
+
+        `within_note` is True if reading goes on in the same note. Return the start tags to feed the new
+        parser first, such as `<en-export><note>`.
+        """
         self.close()
         if "note" not in self._open:
             self.start("note", {})
@@ -277,7 +287,10 @@ class _Reader:
         self._made[str(note.created)].append((path, note.title))
 
     def _replaced(self, element: Element, path: str, shown: set[str]) -> str | None:
-        """Convert an Evernote-specific element, such as a checkbox, to Markdown."""
+        """Convert an Evernote-specific element, such as a checkbox, to Markdown. Return None for plain HTML.
+
+        `path` is the note's file. `shown` collects the ids of the attachments and task lists in its text.
+        """
         name = str(element.tag).rpartition("}")[2]
         if name == "en-media":
             digest = (element.get("hash") or "").lower()

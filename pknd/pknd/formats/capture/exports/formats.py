@@ -159,7 +159,7 @@ def recognise(path: Path) -> Format | None:
 
 
 def format_of_text(text: str) -> Format | None:
-    """Detect the export format of a text file by its beginning."""
+    """Detect from the start of a file's text which program exported it. Return None for an ordinary text."""
     if _NETSCAPE.match(text):
         return next((known for mark, known in _OF_SERVICES if mark.search(text)), _BROWSER)
     return _table(text) or next((known for mark, known in _TEXTS if mark.match(text)), None)
@@ -229,7 +229,10 @@ def _in_zip(path: Path) -> Format | None:
 
 
 def layouts_in(archive: ZipFile) -> Iterator[layouts.Layout]:
-    """Yield the file layout of each known program's export found in a zip, the outermost folder first."""
+    """Detect which programs' exports a zip contains, also in subfolders, the outermost first.
+
+    Yield each export's `Layout`: the program's name, and the patterns that its files match.
+    """
     files = {one.filename: one for one in visible_files(archive)}
     folders = defaultdict[str, set[str]](set)
     for name in files:

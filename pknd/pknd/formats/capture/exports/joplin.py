@@ -38,7 +38,7 @@ class _Contents:
     paths: dict[str, str] = field(default_factory=dict)  # the output path of each note and attachment
 
     def notebook(self, number: str) -> list[str]:
-        """Return the path of a nested notebook as a list of notebook names."""
+        """Return the names from the top notebook down to the one with the id `number`: ["Work", "Trips"]."""
         names: list[str] = []
         while number in self.notebooks and len(names) < _MOST_LEVELS:
             name, number = self.notebooks[number]

@@ -1,4 +1,4 @@
-"""Fields of the JSON files in exports. A field of an unexpected type counts as missing."""
+"""Tolerant reading of JSON in other programs' exports. A value of the wrong type counts as missing."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ Fields = dict[str, Any]
 
 
 def read_fields(archive: zipfile.ZipFile, entry: zipfile.ZipInfo, out: Unfolding) -> Fields | None:
-    """Parse a zip entry as a JSON object. If it is invalid, report that and return None."""
+    """Parse a file in a zip as a JSON object. If it is invalid, tell the user via `out` and return None."""
     try:
         return fields_in(json.loads(read_entry(archive, entry, out.name), strict=False))
     except (ValueError, RecursionError):

@@ -151,7 +151,10 @@ class _Attachments:
         self._paths: dict[str, str] = {}
 
     def link(self, fields: object) -> str:
-        """Extract an attachment unless that is done already, and return a Markdown link to it."""
+        """Return a Markdown link to an attachment, and extract its file from the zip on first use.
+
+        `fields` is the JSON object that describes the attachment in a Google Keep note.
+        """
         stated = text_in(fields, "filePath")
         entry = self._entries.get(stated) or self._entries.get(splitext(stated)[0])
         if entry is None:

@@ -149,9 +149,10 @@ _ANY_MARKER = re.compile("|".join(one.marker for one in _LAYOUTS))
 def exports_among(
     entries_of: Callable[[str], Collection[str]], head_of: Callable[[str], str]
 ) -> Iterator[tuple[Layout, frozenset[str]]]:
-    """Detect the exports in a folder. Yield each export's layout and the names of its files and subfolders.
+    """Detect other programs' exports in a folder, which is read through the two given functions.
 
-    `entries_of(name)` lists a subfolder, or the folder itself for "". `head_of(name)` reads a file's start.
+    `entries_of(name)` lists a subfolder ("" is the folder itself). `head_of(name)` reads a file's start.
+    Yield each export's `Layout`, and the names of the files and subfolders that belong to the export.
     """
     names = entries_of("")
     if "source" in names and '"activeNotes"' in head_of("source/notes.json"):

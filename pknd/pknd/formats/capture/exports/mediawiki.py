@@ -23,7 +23,7 @@ _DRAFT = "118"
 
 
 def unfold_mediawiki(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write the pages of a dump as files. Yield their count so far."""
+    """Write the pages of a MediaWiki XML dump as wikitext files. Yield the count of pages so far."""
     out.family = "mediawiki"
     with open_export(path, out.name) as archive:
         for entry in visible_files(archive):

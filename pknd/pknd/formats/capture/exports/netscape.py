@@ -100,7 +100,10 @@ def _bookmark(said: dict[str, str], title: str, folders: list[str], *, is_unread
 
 
 def _folder(said: dict[str, str], name: str) -> str:
-    """Turn the name of a bookmark folder into a tag."""
+    """Turn a bookmark folder's name into a tag. Return "" for a built-in folder, such as the toolbar.
+
+    `said` has the HTML attributes of the folder's heading.
+    """
     if said.get("id", "").lower() == _READING_LIST:
         return TO_READ
     if name.casefold() in _ROOTS or any(mark in said for mark in _ROOT_MARKS):

@@ -102,7 +102,11 @@ def _key(entry: ZipInfo) -> str:
 
 
 def _relinked(text: str, name: str, paths: dict[str, str], pages: dict[str, str]) -> str:
-    """Rewrite the links in a Notion page to the new paths of their targets."""
+    """Rewrite the links in a Notion page's Markdown to point at the unpacked files.
+
+    `name` is the page's name in the zip. `paths` maps such names to new paths, and `pages` maps Notion's
+    page ids to new paths.
+    """
 
     def replaced(link: re.Match[str]) -> str:
         target = link[1]

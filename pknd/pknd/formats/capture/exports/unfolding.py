@@ -54,7 +54,10 @@ class Note:
 
 @value_class
 class NoteFacts:
-    """Facts that identify a note when the exporting program gives it no id."""
+    """Title, creation time and first words of an unpacked note.
+
+    If an export has no note ids, an import uses these to find the item made earlier from the same note.
+    """
 
     path: str
     title: str
@@ -85,7 +88,10 @@ class Unfolding:
     _unchecked: int = _ROOM_STEP
 
     def place(self, folders: Sequence[str], name: str, suffix: str = "") -> str:
-        """Reserve an unused relative path for a file, made of names that any file system accepts."""
+        """Choose and reserve a relative path for a new file, as `folders/name` plus `suffix`.
+
+        Names are made safe for any file system. A path already taken gets a number: `Plan.md`, `Plan 2.md`.
+        """
         parts = [part for one in folders if (part := file_name(one))]
         stem = file_name(name) or "Untitled"
         suffix = system.allowed_name(_NOT_IN_NAMES.sub("-", suffix))
@@ -101,7 +107,10 @@ class Unfolding:
         return self.place(folders, f"{path.rpartition('/')[2]} {number + 1}", suffix)
 
     def write_note(self, path: str, key: str, note: Note) -> None:
-        """Write a note as Markdown with front matter. `key` identifies it in later exports."""
+        """Write a note to `path` as Markdown with front matter.
+
+        `key` is the note's id, by which a repeated import updates the same item.
+        """
         if note.held_back is None and note.body.lstrip().startswith(("---", "+++")):
             # The note's own front matter becomes body text, but an audience limit in it still applies.
             stated = readers_of(read_front_matter(note.body.lstrip()).entries).audience
@@ -114,13 +123,13 @@ class Unfolding:
         self.notes += 1
 
     def write(self, path: str, key: str, data: bytes) -> None:
-        """Write bytes to a new file. `key` identifies it in later exports."""
+        """Write a new file at `path`. `key` is its id, by which a repeated import updates the same item."""
         with self.create(path, key) as file:
             self.spend(len(data))
             file.write(data)
 
     def create(self, path: str, key: str) -> IO[bytes]:
-        """Open a new file for writing. `key` is its id in later exports.
+        """Open a new file for writing. `key` is its id, by which a repeated import updates the same item.
 
         Call `spend` before each write, to check the free disk space.
 
@@ -216,5 +225,5 @@ def href(path: str, beside: str) -> str:
 
 
 def key_of(*parts: str) -> str:
-    """Hash strings into a key that identifies the same entry in later exports."""
+    """Hash strings into an id for an exported file, by which a repeated import updates the same item."""
     return blake2b("\0".join(parts).encode("utf-8", "replace"), digest_size=16).hexdigest()

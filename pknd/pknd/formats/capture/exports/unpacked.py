@@ -91,7 +91,9 @@ class ExportFolders:
 
 @contextmanager
 def open_export(path: Path, name: str) -> Iterator[ZipFile]:
-    """Open an export as a `ZipFile`, whether it is a zip, a folder, or one file plus its attachments folder.
+    """Open another program's export as a `ZipFile`. `name` is the export's name in error messages.
+
+    `path` may be a zip, a folder, or a single file, which may have an `attachments` folder beside it.
 
     Raises:
         CaptureError: the export is damaged, too large or unsafe to extract.
@@ -108,7 +110,10 @@ def open_export(path: Path, name: str) -> Iterator[ZipFile]:
 
 
 class _Folder(ZipFile):
-    """`ZipFile` view of the files and subfolders `members` of a folder. Symbolic links are not followed."""
+    """Adapter that reads a folder on disk as if it were a `ZipFile`. Symbolic links are not followed.
+
+    Only the files and subfolders named in `members` are included.
+    """
 
     def __init__(self, folder: Path, members: Iterable[str], name: str) -> None:
         self._folder, self.filelist, self.fp = folder, [], None

@@ -1,4 +1,7 @@
-"""Rules that keep archives and exports private when imported as plain files. They may hold private notes."""
+"""Rules that make an archive or another program's export private when it is imported as an ordinary file.
+
+pkn has not looked at the notes inside such a file, and some of them may be private.
+"""
 
 from __future__ import annotations
 
@@ -100,17 +103,20 @@ def is_archive_or_export(path: Path) -> bool:
 
 
 def kept_private(captured: Captured, what: str, advice: str = "") -> Captured:
-    """Mark an imported file as private. Add a warning that tells the user why."""
-    reason = f"{what} {_RISK}"  # `what` is a phrase such as "an archive"
+    """Return a copy of an imported file's data that is marked private, with a warning for the user.
+
+    The warning says `what` the file is, such as "an archive", and gives the `advice` on how to import it.
+    """
+    reason = f"{what} {_RISK}"
     ways = ", or ".join(filter(None, (advice, "publish the file by itself to share it whole")))
     warning = f"it stays private, because {reason}; {ways}"
     return replace(captured, audience=PRIVATE, audience_reason=reason, warnings=(*captured.warnings, warning))
 
 
 def part_of_export(captured: Captured, layout: Layout, *, is_told: bool) -> Captured:
-    """Make a file private, with a warning, because it belongs to an unpacked export.
+    """Mark an imported file as private, because it is one of the files of another program's export.
 
-    `is_told` omits the warning, since another file of the same export already carries it.
+    `layout` names the program. A warning is added, unless `is_told` says that the user already got one.
     """
     if captured.audience == PRIVATE and captured.circle is None:
         return captured
@@ -119,7 +125,10 @@ def part_of_export(captured: Captured, layout: Layout, *, is_told: bool) -> Capt
 
 
 def unpacked_omission(layout: Layout) -> OmissionKind:
-    """Build the wording with which the import's report says that an unpacked export's files stay private."""
+    """Build the message for an import's report that files from another program's export were kept private.
+
+    It reads like "files of an export of Slack: kept private, because…". `layout` names the program.
+    """
     what = f"of an export of {layout.program}"
     outcome = f"kept private, because it may hold {layout.holds}"
     return OmissionKind(f"file {what}", f"files {what}", outcome, _cure(layout) or "pkn cannot read it")
@@ -132,12 +141,15 @@ def _cure(layout: Layout) -> str:
 
 
 def is_kept_private(captured: Captured) -> bool:
-    """Tell whether a file is private only because it is an unopened archive or export."""
+    """Tell whether an imported file was made private for being an archive or another program's export."""
     return captured.audience_reason.endswith(_RISK)
 
 
 def _described(path: Path, head: bytes) -> tuple[str, str] | None:
-    """Describe an archive or export for the user. Return the description and advice on importing it."""
+    """Describe an archive or export for a warning, such as "an archive that pkn does not understand".
+
+    Also return advice on importing it, or "". Return None for other files. `head` is the file's first bytes.
+    """
     name, text = path.name.lower(), head_text(head)
     if head.startswith(ZIP_MARK):
         if is_document(path) and _program_in(path) is None:

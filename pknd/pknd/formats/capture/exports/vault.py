@@ -80,7 +80,10 @@ def unfold_vault(path: Path, out: Unfolding) -> Generator[int, None, None]:
 
 
 def _write_hidden_files(archive: zipfile.ZipFile, out: Unfolding, top: str | None) -> None:
-    """Extract the hidden files that configure an import, such as `.gitignore`, and hidden picture folders."""
+    """Extract the few hidden files that an import needs, such as `.gitignore` and hidden picture folders.
+
+    `top` is the folder that wraps all of the zip's content, if any. It is removed from the paths.
+    """
     for entry in archive.infolist():
         parts = entry.filename.split("/")
         if not is_file(entry) or is_visible(entry.filename) or (top is not None and parts.pop(0) != top):

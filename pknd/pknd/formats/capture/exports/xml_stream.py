@@ -19,7 +19,9 @@ _ENCODING = re.compile(rb"""\s*<\?xml[^>]*encoding=["'](iso-8859-\d\d?|windows-1
 
 
 def xml_entries(file: IO[bytes], name: str, *tags: str) -> Iterator[Element]:
-    """Stream an XML file, and yield each element whose tag is in `tags`. The element is cleared afterwards.
+    """Stream an XML file, and yield each element whose tag is in `tags`. `name` is for error messages.
+
+    Each element is emptied when the next one is requested, to save memory.
 
     Raises:
         CaptureError: the XML is damaged. Discard all results: the unread part may hold access restrictions.

@@ -59,7 +59,9 @@ HEAD_BYTES = 16 * 1024
 
 @contextmanager
 def open_zip(path: Path, name: str, *, checked: bool = True) -> Iterator[zipfile.ZipFile]:
-    """Open an untrusted zip archive for reading.
+    """Open an untrusted zip archive for reading. `name` is the archive's name in error messages.
+
+    `checked=False` skips the checks for zip bombs and for paths that lead outside the target folder.
 
     Raises:
         CaptureError: the archive is damaged or unsafe to extract.
@@ -179,10 +181,10 @@ def head_of(archive: zipfile.ZipFile, entry: zipfile.ZipInfo) -> str:
 def read_entry(
     archive: zipfile.ZipFile, entry: zipfile.ZipInfo, name: str, *, most_bytes: int = _TEXT_BYTES
 ) -> bytes:
-    """Read a whole zip entry into memory.
+    """Read a whole file from a zip into memory. `name` is the zip's name in error messages.
 
     Raises:
-        CaptureError: it is too large.
+        CaptureError: the file is larger than `most_bytes`.
     """
     if entry.file_size > most_bytes:
         raise CaptureError("too-large", f"{entry.filename} in {name} is too large", "export it in parts")

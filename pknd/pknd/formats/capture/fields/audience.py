@@ -92,8 +92,11 @@ class Readers:
 
 
 def readers_of(entries: Sequence[Field], tags: Iterable[str] = (), *, unread: str = "") -> Readers:
-    """Work out from a text's front matter and tags who may see the text."""
-    if unread:  # an error message about a broken `audience` line
+    """Work out who may see a text, from its front matter fields (`entries`) and its tags.
+
+    `unread` is an error message about a broken `audience` line, if any. It makes the text private.
+    """
+    if unread:
         return Readers(PRIVATE, unread, f"{unread}; it is kept private")
     said = [entry for entry in entries if entry.name == AUDIENCE]
     found = _stated(said) if said else Readers()

@@ -21,8 +21,10 @@ _PARTS = ("aud", "dience")
 
 
 def unread_audience(entries: Sequence[Field], head: str, end: int) -> str:
-    """Check a text for a misplaced or misspelled `audience` field. Return a message for the user."""
-    # `head` is the start of the text. Its first `end` lines are front matter, parsed into `entries`.
+    """Return an error message if a text has a misplaced or misspelled `audience` field, or else "".
+
+    `head` is the start of the text. Its first `end` lines are front matter, parsed into `entries`.
+    """
     folded_head = head.casefold()
     if not any(part in folded_head for part in _PARTS):
         return ""
@@ -45,20 +47,25 @@ def unread_audience(entries: Sequence[Field], head: str, end: int) -> str:
 
 
 def audience_line(lines: Sequence[str], begin: int, end: int, *, word: bool = False) -> int | None:
-    """Find the first line that looks like `audience: x`. Return its line number."""
+    """Return the number (from 1) of the first line like `audience: x` in `lines[begin:end]`, or None.
+
+    If `word` is true, x must be a built-in audience such as `private`.
+    """
     for at in range(begin, end):
         text = visible(lines[at])
         match = KEY.match(text)
         if match is None or folded(match["key"]) != AUDIENCE:
             continue
-        # With `word`, x must be a built-in audience such as `private`.
         if not word or _AUDIENCE_WORD.match(text, match.end()) is not None:
             return at + 1  # Line numbers start at 1.
     return None
 
 
 def _stray_line(lines: Sequence[str], at: int) -> int | None:
-    """Find an `audience:` line that was put in the body instead of the front matter."""
+    """Find an `audience:` line that was put at the top of the body instead of in the front matter.
+
+    The body starts at `lines[at]`. Return the line's number (from 1), or None.
+    """
     begin: int | None = at  # the first line of the body
     # Empty blocks are passed over.
     while begin is not None and bare(lines[begin]) in FENCES:
@@ -83,7 +90,7 @@ def _stray_line(lines: Sequence[str], at: int) -> int | None:
 
 
 def _is_within(value: Value) -> bool:
-    """Tell whether a nested value has an `audience` key at any depth."""
+    """Tell whether a front matter value has a nested `audience` key, as in `meta: {audience: private}`."""
     if isinstance(value, dict):
         return AUDIENCE in value or any(map(_is_within, value.values()))
     return isinstance(value, list) and any(map(_is_within, value))

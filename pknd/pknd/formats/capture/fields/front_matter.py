@@ -76,7 +76,10 @@ class FrontMatter:
 
     @property
     def is_exported(self) -> bool:
-        """Tell whether `pkn export` wrote this front matter. If so, the body is the item's exact text."""
+        """Tell whether the `pkn export` command wrote this front matter.
+
+        If so, the text below the front matter is exactly the exported item's text, and is not trimmed.
+        """
         return _are_exported(self.entries)
 
     @property
@@ -127,7 +130,10 @@ def _are_exported(entries: Sequence[Field]) -> bool:
 
 
 def _fenced(text: str, head: str) -> tuple[FrontMatter, int]:
-    """Parse front matter between `---` or `+++` lines. Also return how many lines it takes."""
+    """Parse front matter between `---` or `+++` lines. Return it, and the number of lines that it takes.
+
+    Only `head`, the start of `text`, is parsed. The number is 0 if it has no complete front matter.
+    """
     nothing = FrontMatter((), text)
     lines = head.splitlines(keepends=True)
     at = first_line_at(lines) or 0
@@ -160,7 +166,7 @@ def _fenced(text: str, head: str) -> tuple[FrontMatter, int]:
 
 
 def _unclosed(text: str, lines: Sequence[str], at: int) -> FrontMatter:
-    """Parse front matter that lacks its closing `---` line."""
+    """Parse front matter that opens at `lines[at]` but lacks its closing `---` or `+++` line."""
     begin = first_line_at(lines, at + 1)
     if begin is None or not _are_fields(lines, at + 1, len(lines)):
         return FrontMatter((), text)
@@ -193,7 +199,7 @@ def _in_json(text: str, head: str) -> tuple[FrontMatter, int]:
 
 
 def _unread_in(found: ReadFields) -> str:
-    """Return a warning if an unreadable front matter field might say who may see the text."""
+    """Return a warning if a field that can restrict readers, such as `draft`, is invalid. Else return ""."""
     broken = frozenset(found.broken)
     return next(
         (
@@ -212,7 +218,7 @@ def _may_name_readers(line: str) -> bool:
 
 
 def _are_fields(lines: Sequence[str], begin: int, end: int) -> bool:
-    """Tell whether these lines are meant as front matter, even if invalid, rather than as prose."""
+    """Tell whether `lines[begin:end]` look like front matter fields, even invalid ones, and not prose."""
     at = begin
     while at < end and (not bare(lines[at]) or lines[at].lstrip().startswith("#")):
         at += 1

@@ -71,7 +71,10 @@ def language_named(text: str) -> str | None:
 
 
 def language_note(tag: str | None) -> str | None:
-    """Return a warning if search has no stemming for the language `tag`, and so matches only exact words."""
+    """Return a warning if search cannot stem words in the language `tag`, such as "ja". Else return None.
+
+    Stemming lets "tunnels" find "tunnel". Without it, a word is found only as written.
+    """
     if tag is None or primary(tag) in LANGUAGES:
         return None
     return f"words in {tag} are found only as written; other endings are found in {', '.join(LANGUAGES)}"

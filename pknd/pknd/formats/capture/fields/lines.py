@@ -42,6 +42,9 @@ def fence_end(lines: Sequence[str], at: int) -> int | None:
 
 
 def is_field(line: str, known: Sequence[str]) -> bool:
-    """Tell whether a line looks like a `key: value` field."""
+    """Tell whether a line looks like a `key: value` field.
+
+    Without a space after the colon, as in `draft:true`, the key must be one of the `known` field names.
+    """
     match = KEY.match(visible(line))
     return match is not None and (match["space"] is not None or folded(match["key"]) in known)

@@ -83,7 +83,10 @@ def yaml_fields(block: str, first: int) -> ReadFields:
 
 
 def _plain(node: yaml.Node, known: dict[int, Value], level: int, lines: Sequence[str] = ()) -> Value:
-    """Convert a YAML node into strings, lists and dicts."""
+    """Convert a YAML node, nested `level` deep, into strings, lists and dicts. An empty value becomes None.
+
+    `known` caches converted nodes by `id()`, since YAML aliases can repeat a node or form a cycle.
+    """
     if isinstance(node, yaml.ScalarNode):
         value = "" if node.tag == _NULL else str(node.value)
         # YAML reads the hashtags in `tags: #a #b` as a comment, so take them from the source `lines`.
@@ -172,7 +175,10 @@ def _written(value: object) -> Value:
 
 
 def loose_fields(lines: Sequence[str], first: int) -> ReadFields:
-    """Recover as many fields as possible from invalid YAML."""
+    """Recover as many fields as possible from invalid YAML, by parsing each field separately.
+
+    `first` is the line number of `lines[0]` in the whole text.
+    """
     entries: list[Field] = []
     broken: list[int] = []
     for at, part in _parts(lines):

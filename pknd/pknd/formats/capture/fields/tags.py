@@ -43,9 +43,9 @@ def clean_tag(text: str) -> str:
 
 
 def clean_tags(tags: Iterable[str]) -> tuple[str, ...]:
-    """Normalize tags, and remove duplicates.
+    """Normalize tags ("#wind tunnel" becomes "wind-tunnel"), and remove duplicates.
 
     Raises:
-        BadTag: see `clean_tag`.
+        BadTag: a tag is empty, has invisible characters, or is longer than 128 bytes.
     """
     return tuple(dict.fromkeys(map(clean_tag, tags)))

@@ -124,12 +124,15 @@ _CONFLICT_COPY = "a copy from a sync conflict"
 
 
 def clutter_folder(name: str, beside: AbstractSet[str]) -> str | None:
-    """Return the reason why an import skips a folder of this name, such as "trash"."""
+    """Return why an import skips a folder of this name, such as "trash", or None if it does not.
+
+    `beside` has the names in the parent folder. For example, a `setup.py` marks `x.egg-info` as build output.
+    """
     if name in _FOLDERS:
         return _FOLDERS[name]
     if _TRASH_OF_A_VOLUME.fullmatch(name):
         return "trash"
-    if name in _LOGSEQ and "config.edn" in beside:  # `beside` has the names of the folder's siblings.
+    if name in _LOGSEQ and "config.edn" in beside:
         return _LOGSEQ[name]
     if name.endswith(".egg-info") and beside & {"setup.py", "pyproject.toml", "setup.cfg"}:
         return "built files"

@@ -56,8 +56,11 @@ class IgnoreRules:
     own: tuple[_Patterns, ...] = ()
 
     def inside(self, folder: str, names: Iterable[str]) -> IgnoreRules:
-        """Return the ignore rules that apply inside a subfolder."""
-        rules, names = self, frozenset(names)  # `names` are the folder's entries.
+        """Return these rules plus those of the ignore files in the subfolder `folder`.
+
+        `names` are the files and folders in it.
+        """
+        rules, names = self, frozenset(names)
         if ".git" in names:
             # A nested repository does not inherit the outer one's git rules.
             exclude = _read(folder, os.path.join(".git", "info", "exclude"))  # noqa: PTH118
@@ -69,12 +72,15 @@ class IgnoreRules:
         return rules
 
     def ignoring(self, path: str, *, is_folder: bool) -> str | None:
-        """Return the name of the ignore file that excludes a path, such as `.gitignore`."""
+        """Return the name of the ignore file, such as ".gitignore", that excludes a path.
+
+        Return "" if a `!` rule explicitly includes the path, and None if no rule matches.
+        """
         for patterns in (*reversed(self.own), *reversed(self.git)):
             inner = path[len(patterns.base) :] + ("/" if is_folder else "")
             ignored = patterns.spec.check_file(inner).include
             if ignored is not None:
-                return patterns.name if ignored else ""  # "" means that a `!` rule includes the path.
+                return patterns.name if ignored else ""
         return None
 
 
@@ -130,7 +136,7 @@ class KnownFiles(Protocol):
     """Cache of the files seen in an earlier folder scan, so that a later scan can skip unchanged files."""
 
     def enter(self, folder: str) -> None:
-        """Record that the scan has entered a folder."""
+        """Note that the current scan has found `folder`. Called before the folder's files are checked."""
 
     def is_known(self, entry: os.DirEntry[str]) -> bool:
         """Tell whether a regular file is unchanged since the earlier scan."""
@@ -143,8 +149,11 @@ def walk(
     also: AbstractSet[Path] = frozenset(),
     known: KnownFiles | None = None,
 ) -> Iterator[FoundFile]:
-    """List the files to import from the given paths. Skipped files are listed with the reason."""
-    # Secrets, ignored files and clutter are skipped, unless `everything` is true or `also` has the path.
+    """List the files to import from the files and folders `roots`. Skipped ones are listed with the reason.
+
+    Secrets, ignored files and clutter are skipped, unless `everything` is true or `also` has the path.
+    Files in a folder that are unchanged since the earlier scan `known` are not listed at all.
+    """
     # A root itself is skipped only if secret or, when there are several roots, clutter.
     seen: set[str] = set()
     named = frozenset(str(Path.cwd() / root) for root in roots)
@@ -191,7 +200,11 @@ class _Walk:
     def below(
         self, folder: str, rules: IgnoreRules, level: int, *, judged: bool = True, chosen: bool = False
     ) -> Iterator[FoundFile]:
-        """Yield the files in a folder and all its subfolders."""
+        """Yield the files in a folder and all its subfolders. `level` is the folder's depth below the root.
+
+        If `judged` is true, the folder may be skipped as clutter because of its content.
+        `chosen` means that the user asked to include it, so ignore rules and clutter checks do not apply.
+        """
         try:
             with os.scandir(folder) as listed:
                 entries = sorted(listed, key=lambda entry: os.fsencode(entry.name))
@@ -202,7 +215,6 @@ class _Walk:
             )
             return
         names = frozenset(entry.name for entry in entries)
-        # `judged` lets the content mark this folder as clutter. In a `chosen` one only secrets are skipped.
         reason = None if self._is_taken(folder) else _by_entries(names, judged=judged and not chosen)
         if reason is not None:
             yield FoundFile(Path(folder), self.root, ignored=reason.words, secret=reason.secret)
@@ -266,7 +278,11 @@ class _Walk:
     def why_folder(
         self, path: str, name: str, beside: AbstractSet[str], rules: IgnoreRules, *, chosen: bool = False
     ) -> _Reason | None:
-        """Return why a folder is skipped, judging by its name, its siblings and the ignore rules."""
+        """Return why an import skips a folder, or None if it does not.
+
+        `beside` has the names in the parent folder. `chosen` means that the user asked to include a folder
+        above this one. Then the folder is skipped only if it holds secrets.
+        """
         if self._is_taken(path):
             return None
         if (secret := secret_folder(name)) is not None:
@@ -282,7 +298,11 @@ class _Walk:
         return None if clutter is None else _Reason(clutter)
 
     def why_file(self, entry: os.DirEntry[str], rules: IgnoreRules, *, chosen: bool) -> _Reason | None:
-        """Return why a file is skipped, or None. Blocking."""
+        """Return why an import skips a file, or None if it does not. Blocking.
+
+        `chosen` means that the user asked to include a folder above the file. Then only secrets and cloud
+        files that are not downloaded are skipped.
+        """
         if self._is_taken(entry.path):
             return None
         mark = system.mark_of(entry)
@@ -307,7 +327,10 @@ class _Walk:
 
 
 class HiddenFiles:
-    """Lookup of the files under `root` that an import skips only because they or their folders are hidden."""
+    """Lookup that tells whether being hidden is the only reason why an import of `root` skips a file.
+
+    An example is `.assets/logo.png`, if it is neither secret nor excluded by an ignore file.
+    """
 
     def __init__(self, root: Path) -> None:
         self._walk = _Walk(root, set(), frozenset(), False, frozenset(), None)
@@ -333,9 +356,9 @@ class HiddenFiles:
         return self._folders[folder]
 
     def _rules(self, folder: Path) -> IgnoreRules | None:
-        """Return the ignore rules that a folder inherits from its parents.
+        """Return the `.gitignore` and `.pknignore` rules that a folder inherits from its parent folders.
 
-        Return None if an import skips the folder for a reason other than being hidden.
+        Return None if an import would skip the folder even if it were not hidden, as with secrets.
         """
         if folder == self._walk.root:
             rules = rules_above(str(folder))
@@ -367,7 +390,10 @@ def _is_mild(reason: _Reason | None) -> bool:
 
 
 def _by_entries(names: AbstractSet[str], *, judged: bool) -> _Reason | None:
-    """Decide from the file names in a folder whether an import must skip the folder."""
+    """Return why an import skips a folder that contains the files `names`, or None if it does not.
+
+    The names may show that the folder holds secrets or clutter. Clutter counts only if `judged` is true.
+    """
     if (secret := secret_by_entries(names)) is not None:
         return _Reason(secret, secret=True)
     clutter = clutter_by_content(names) if judged else None

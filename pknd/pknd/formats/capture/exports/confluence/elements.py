@@ -33,7 +33,10 @@ _EMOTICONS = {
 
 
 def become(element: Element, tag: str, text: str | None = None, **attributes: str) -> Element:
-    """Replace an element's tag and attributes in place. If `text` is given, it replaces the content."""
+    """Turn an HTML element into a `tag` element with only the given attributes, in place, and return it.
+
+    If `text` is given, it replaces the element's text and children.
+    """
     element.tag = tag
     if text is not None:
         element.clear(keep_tail=True)
@@ -62,9 +65,9 @@ def words(element: Element | None) -> str:
 
 
 def emoji(code: str | None, name: str | None, otherwise: str | None) -> str:
-    """Convert a Confluence emoticon to an emoji, by its hex `code` or, for older versions, its `name`.
+    """Convert a Confluence emoticon to an emoji. Return the text `otherwise` for an unknown emoticon.
 
-    `otherwise` is the fallback text for an unknown emoticon.
+    `code` is a code point in hex, such as "1f600". Older Confluence versions give only a `name`.
     """
     if code and re.fullmatch(r"(?:1?[0-9a-f]{4}|[0-9a-f]{2})(?:-1?[0-9a-f]{4}){0,12}", code):
         return "".join(chr(int(one, 16)) for one in code.split("-"))

@@ -41,9 +41,9 @@ _MOST_CHARS = 128 * 1024 * 1024
 
 
 class Entities:
-    """Index of the objects in Confluence's `entities.xml` by class and id, without their old versions.
+    """Index of the objects (pages, comments, users…) in `entities.xml`, Confluence's database dump.
 
-    `spool` is an empty temporary file in which the bodies of pages and comments are stored.
+    Old versions are skipped. The texts of pages and comments are stored in `spool`, an empty temporary file.
     """
 
     def __init__(self, spool: IO[bytes], out: Unfolding) -> None:
@@ -60,7 +60,10 @@ class Entities:
             yield 0
 
     def body(self, number: str, fields: Fields) -> tuple[str, bool]:
-        """Return the text of a page or comment, and whether it is in the wiki markup of old versions."""
+        """Return the text of the page or comment with the id `number` and the properties `fields`.
+
+        Also return True if the text is in Confluence's old wiki markup instead of XHTML.
+        """
         listed = (one for one in fields.get("bodyContents", "").split() if one in self._spans)
         if (body := next(listed, self._bodies.get(number))) is None:
             return "", False

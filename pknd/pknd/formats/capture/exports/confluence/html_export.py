@@ -68,7 +68,7 @@ _KEPT_MACROS = (*CALLOUTS, "code", "noformat", "panel", "expand", "toc", "status
 
 
 def unfold_html(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write the pages and attachments of an HTML export as files. Yield the count of pages so far."""
+    """Write a Confluence HTML export's pages and attachments as files. Yield the count of pages so far."""
     with open_export(path, out.name) as archive:
         reader = _Reader(archive, out)
         yield from reader.read()
@@ -82,7 +82,7 @@ def unfold_html(path: Path, out: Unfolding) -> Generator[int, None, None]:
 
 
 class _Reader:
-    """Two-pass reader of the export's pages: first titles, parents and anchors, then the page bodies."""
+    """Reader of a Confluence HTML export. It reads all titles, parents and anchors first, then the texts."""
 
     def __init__(self, archive: ZipFile, out: Unfolding) -> None:
         self._archive, self._out = archive, out
@@ -129,7 +129,10 @@ class _Reader:
         return pages
 
     def addresses(self) -> list[str]:
-        """Return the wiki's former base URL: the most frequent `data-base-url` attribute, if there is any."""
+        """Return the URL at which the Confluence wiki ran, as a list of one, or [] if it is unknown.
+
+        The URL is the most frequent `data-base-url` attribute in the exported pages.
+        """
         return [address for address, _ in self._addresses.most_common(1)]
 
     def body_of(self, page: Page) -> Element:

@@ -27,7 +27,10 @@ def squeezed(name: str) -> str:
 
 
 def note_anchors(page: Page, body: Element) -> None:
-    """Fill `page.anchors`, which maps Confluence's heading and anchor names to the new URL fragments."""
+    """Record in `page.anchors` the new URL fragment of each heading and anchor in a Confluence page.
+
+    With these, a link to `#MyPage-FirstSteps` can be rewritten to `#first-steps`.
+    """
     seen, prefix = Counter[str](), squeezed(page.title)
     for heading in body.iter(*HEADINGS):
         words = "".join(heading.itertext())
@@ -55,7 +58,10 @@ def note_anchors(page: Page, body: Element) -> None:
 
 
 class Targets:
-    """Index of an export's pages and attachments. `addresses` are the wiki's former base URLs."""
+    """Index that finds the exported page or attachment that a Confluence link points at.
+
+    `addresses` are the URLs at which the wiki ran, such as `https://wiki.example.com`.
+    """
 
     def __init__(self, pages: Sequence[Page], addresses: Iterable[str]) -> None:
         self._hosts = {_host(one if "//" in one else f"//{one}") for one in addresses}
@@ -80,7 +86,10 @@ class Targets:
         return page if isinstance(page, Page) and f"/spaces/{page.space}/" in href else None
 
     def would_find(self, href: str) -> str:
-        """Return a link's host if the rest of its URL matches an exported page, or else ""."""
+        """Return the host name of a link that, ignoring its host, points at an exported page. Else return "".
+
+        Such a host is probably an address of the old wiki.
+        """
         return _host(href) if isinstance(self._at(href), Page) else ""
 
     def _at(self, href: str) -> Page | Attachment | None:
@@ -122,7 +131,10 @@ def _host(href: str) -> str:
 
 
 def _tiny_id(code: str) -> str:
-    """Decode a short link, which is a page's id in Base64 with the low byte first."""
+    """Decode the `code` of a Confluence short link, `/x/<code>`, into a page id. Return "" if it is invalid.
+
+    The code is the id in Base64, with the low byte first.
+    """
     try:
         data = base64.b64decode(code.replace("-", "/").replace("_", "+").ljust(12, "A"))
     except (binascii.Error, ValueError):

@@ -40,7 +40,10 @@ class Attachment:
 
 @dataclass(slots=True, eq=False)
 class Page:
-    """Confluence page or blog post. `private` says why the space's readers could not see it, or ""."""
+    """Confluence page or blog post.
+
+    `private` is the reason why the imported page must stay private, such as being a draft, or "" for none.
+    """
 
     id: str
     space: str

@@ -51,7 +51,10 @@ def parsed_storage(source: str) -> Element:
 
 
 class StorageConverter:
-    """Converter of one page from Confluence's storage format to plain HTML. Links get Confluence URLs."""
+    """Converter of one page from Confluence's storage format (XHTML with macros) to plain HTML.
+
+    Links get URLs as Confluence writes them, such as `/display/SPACE/Title`. A later step rewrites these.
+    """
 
     def __init__(self, page: Page, targets: Targets, people: Mapping[str, str], omissions: Omissions) -> None:
         self._page, self._targets, self._people, self._omissions = page, targets, people, omissions
@@ -70,7 +73,10 @@ class StorageConverter:
                 _simple(one)
 
     def _address(self, element: Element) -> tuple[str, str]:
-        """Return the URL and display name of the page, file or user named by an element's `ri-…` child."""
+        """Return the URL and display name of the page, file or user that a Confluence link or picture names.
+
+        Confluence puts this target in a child element, such as `ri-page` or `ri-attachment`.
+        """
         found = next((one for one in element.iterchildren("*") if one.tag.startswith("ri-")), None)
         if found is None:
             return "", ""
@@ -152,7 +158,10 @@ class StorageConverter:
             element.append(become(rich, "span"))
 
     def _inline_macro(self, element: Element, name: str, parts: Mapping[str, Element]) -> bool:
-        """Convert a macro that has no body, such as `status`, to HTML. Return False if it is unsupported."""
+        """Convert a Confluence macro without a body, such as `status`, to HTML. Return False if unsupported.
+
+        `name` is the macro's name, and `parts` are its parameters by name.
+        """
         if name == "status":
             become(element, "code", words(parts.get("title", parts.get("colour"))).upper())
         elif name == "anchor":
@@ -200,7 +209,7 @@ def fill_contents(body: Element) -> None:
 
 
 def _simple(element: Element) -> None:
-    """Convert a Confluence element that refers to no other page, such as a task, to plain HTML."""
+    """Convert a Confluence task, emoticon, layout, date or similar element to plain HTML, in place."""
     match element.tag:
         case "ac-emoticon":
             drawn = element.get("ac:emoji-fallback") or ""
@@ -227,9 +236,9 @@ def _simple(element: Element) -> None:
 
 
 def _extension(element: Element) -> None:
-    """Convert an `ac-adf-extension` element from Confluence Cloud's editor to plain HTML.
+    """Convert an `ac-adf-extension`, such as a panel made in Confluence Cloud, to plain HTML.
 
-    It holds its content twice, as an editor node and as fallback HTML. Only one copy is kept.
+    Such an element has its content twice, in the editor's format and as fallback HTML. One copy is kept.
     """
     node, fallback = element.find("ac-adf-node"), element.find("ac-adf-fallback")
     if node is None:

@@ -42,9 +42,9 @@ _PICTURES = (".png", ".jpg", ".jpeg", ".jfif", ".gif", ".webp", ".svg", ".bmp", 
 
 
 class PageWriter:
-    """Writer of Confluence pages as Markdown files. `addresses` are the wiki's former base URLs.
+    """Writer of Confluence pages as Markdown files. Call `arrange` first, to give each page its file path.
 
-    The pages must already have their output paths from `arrange`.
+    `addresses` are the URLs at which the wiki ran, such as `https://wiki.example.com`.
     """
 
     def __init__(self, pages: Sequence[Page], addresses: Sequence[str], out: Unfolding) -> None:
@@ -81,7 +81,10 @@ class PageWriter:
             yield out.notes
 
     def _relink(self, element: Element, page: Page) -> Page | Attachment | None:
-        """Rewrite a link or picture to point at the converted file. Return the target page or attachment."""
+        """Rewrite a Confluence link or picture in `page` to point at the file written for its target.
+
+        Return the target, or None if it is not in the export, or is private while `page` is not.
+        """
         attribute = "src" if element.tag == "img" else "href"
         if not (link := (element.get(attribute) or "").strip()):
             return None
@@ -111,7 +114,11 @@ class PageWriter:
         return target
 
     def _leave(self, element: Element, attribute: str, link: str) -> None:
-        """Handle a link whose target is not in the export."""
+        """Keep, complete or remove a link or picture whose target is not in the Confluence export.
+
+        A full URL stays. A link such as `/display/X` gets the old wiki's address, if that is known.
+        Other links, and missing files, become plain text and are reported to the user.
+        """
         omissions, name = self._out.omissions, element.get("alt") or words(element)
         if "://" in link[:12] or link.startswith(("mailto:", "tel:", "data:", "//")):
             if host := self.targets.would_find(link):

@@ -70,7 +70,7 @@ _FILE = re.compile(r"(?:^|/)attachments/(?:[^/]+/)*?(\d+)/(\d+)(?:/(\d+))?$")
 
 
 def unfold_xml(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write the pages and attachments of an XML export as files. Yield the count of pages so far."""
+    """Write a Confluence XML export's pages and attachments as files. Yield the count of pages so far."""
     with open_export(path, out.name) as archive, TemporaryFile(dir=out.folder) as spool:
         entities = Entities(spool, out)
         with archive.open(_dump_in(archive, out.name)) as file:
@@ -193,7 +193,10 @@ class _Site:
         }
 
     def _why_hidden(self, number: str) -> OmissionKind | None:
-        """Return why a page was hidden (draft or restricted), or None. Pages inherit this from ancestors."""
+        """Return why Confluence hid the page with the id `number` (draft or restricted), or None if visible.
+
+        A page below a hidden page is hidden too.
+        """
         line: dict[str, None] = {}
         while number and number not in self._hidden and number not in line:
             line[number] = None
@@ -220,7 +223,10 @@ class _Site:
         }
 
     def attach(self, entries: list[ZipInfo]) -> None:
-        """Find the current version of each attachment among the zip `entries`, and add it to its page."""
+        """Add each attachment to its Confluence page. `entries` are the files in the export's zip.
+
+        If the zip has several versions of an attachment, the current one is used.
+        """
         files = defaultdict[str, dict[int, ZipInfo]](dict)
         for entry in entries:
             if found := _FILE.search(entry.filename):
@@ -248,7 +254,10 @@ class _Site:
                 self._out.omissions.add(_LOST_FILES, name)
 
     def body_of(self, page: Page, targets: Targets, omissions: Omissions) -> Element:
-        """Convert the text and the comments of a page to plain HTML."""
+        """Convert the text and the comments of a Confluence page to plain HTML.
+
+        `targets` resolves links to other pages. `omissions` collects lost content for the import's report.
+        """
         self._check_size(page)
         converter = StorageConverter(page, targets, self._people, omissions)
         body = self._parsed(page.id, self._fields[page.id], page, omissions)
