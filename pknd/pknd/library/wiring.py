@@ -1,4 +1,4 @@
-"""Wiring of the services that write, read and find items."""
+"""Startup code that creates and connects the daemon's services for writing, reading and finding items."""
 
 from __future__ import annotations
 

@@ -42,7 +42,7 @@ class Suggested:
 
 
 def suggestions_among(db: sqlite3.Connection, comments: Sequence[Held]) -> list[Suggested]:
-    """Return those comments on an item that suggest a change, each with its decision."""
+    """Find the suggested changes in an item's comments, each with the reply that accepts or declines it."""
     found, used = [], Counter[AuthorId]()
     for record in (one.record for one in reversed(comments)):
         if (
@@ -58,13 +58,19 @@ def suggestions_among(db: sqlite3.Connection, comments: Sequence[Held]) -> list[
 
 
 def edits_by(db: sqlite3.Connection, item: Cid, author: AuthorId) -> dict[Cid, Suggested]:
-    """Find the edits to a wiki page that a person sent to the page's owner, oldest first."""
+    """Find the edits that `author` sent to a page's owner to apply, by comment id, oldest first.
+
+    An edit is a suggested change that a page open to its readers' edits accepts automatically.
+    """
     sent = [one for one in reversed(own_remarks(db, item, "comment", author)) if one.shown]
     return {one.record.id: one for one in suggestions_among(db, sent) if one.patch.is_edit}
 
 
 def with_edits(base: ItemText, edits: Sequence[Suggested]) -> ItemText | None:
-    """Apply friends' edits to a text in order. Return None if one does not apply. Blocking."""
+    """Apply suggested changes in order to a text, its title and its tags. Return None if a diff does not fit.
+
+    This can be slow, so call it outside the event loop.
+    """
     for patch in (one.patch for one in edits):
         if (text := patched(base.text, patch.diff)) is None:
             return None
@@ -74,7 +80,10 @@ def with_edits(base: ItemText, edits: Sequence[Suggested]) -> ItemText | None:
 
 
 def decisions_on(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
-    """Map each suggestion on an item to its decision. An acceptance overrides a refusal."""
+    """Map the id of each answered suggestion on an item to the reply that accepts or declines it.
+
+    Only replies by the item's owner or a circle admin count. An acceptance overrides a refusal.
+    """
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record INDEXED BY record_marked WHERE item = ? AND {MARKED}"  # noqa: S608
         " AND understood ORDER BY time DESC, id DESC",
@@ -106,7 +115,7 @@ def waiting_suggestions(db: sqlite3.Connection, items: Iterable[Cid], now: int) 
 
 
 def accepted_by_version(db: sqlite3.Connection, item: Cid) -> dict[Cid, Record]:
-    """Map each version that came from an accepted suggestion to that suggestion."""
+    """Map the ids of an item's versions made by accepting a suggestion to the comment that suggested it."""
     return {
         version: held.record
         for cid, reply in decisions_on(db, item).items()

@@ -61,7 +61,7 @@ class VersionTexts:
         return text
 
     async def look_for(self, cid: Cid) -> None:
-        """Try to load a version's text into `known`. Store None if it is unavailable."""
+        """Fetch the text of the version `cid` and cache it in `self.known`. Cache None if that fails."""
         held = await self._env.store.read(lambda db: get(db, cid))
         self.known[cid] = None
         if held is not None:
@@ -87,7 +87,10 @@ class MissingText(LookupError):
 
 
 def known_text(known: dict[Cid, str | None]) -> Callable[[Cid], str | None]:
-    """Make a function that looks up a version's text in `known`. A failed lookup raises MissingText."""
+    """Make a function that returns a version's text from `known`, a map of version ids to loaded texts.
+
+    The function raises MissingText for an id that is not in the map. None means the text is unavailable.
+    """
 
     def text_of(cid: Cid) -> str | None:
         if cid not in known:
@@ -98,10 +101,10 @@ def known_text(known: dict[Cid, str | None]) -> Callable[[Cid], str | None]:
 
 
 async def compared(work: Callable[[], T]) -> T:
-    """Run a diff or a merge in a thread.
+    """Run `work`, which compares or merges texts, in a thread, and return its result.
 
     Raises:
-        DomainError: the texts are too long and too different.
+        DomainError: the texts are too long and too different to compare.
     """
     try:
         return await asyncio.to_thread(work)

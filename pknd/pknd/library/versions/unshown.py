@@ -1,4 +1,7 @@
-"""Notices that an item's text lacks unmerged or not yet received changes, for exports, feeds and embeds."""
+"""Warnings in exports, feeds and embedded pages that the text shown may be incomplete.
+
+For example: "A newer change has not arrived yet." A version that could not be merged also causes one.
+"""
 
 from __future__ import annotations
 
@@ -12,9 +15,10 @@ def unshown_in(item: ItemDetail) -> str:
 
 
 def unshown(beside: int, *, is_awaited: bool) -> str:
-    """Build the notice that a text lacks `beside` unmerged versions, or a change not yet received.
+    """Build the warning that an item's text lacks some changes, or return "" if it lacks none.
 
-    It names no authors, because the readers of a site or feed must not learn the user's petnames.
+    `beside` counts the versions that could not be merged. `is_awaited` means a newer change has not arrived.
+    The warning names no authors, because readers of a site or feed must not learn the user's petnames.
     """
     versions = "Another version was" if beside == 1 else f"{beside} other versions were"
     apart = f"{versions} written at the same time, and could not be merged." if beside else ""

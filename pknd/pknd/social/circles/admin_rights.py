@@ -1,4 +1,7 @@
-"""Tracking of admin right: a record's permission to change or erase others' work (SPEC, Pages, Erasing)."""
+"""Tracking of which records count as signed by a circle's admin, and so may change or erase others' work.
+
+This permission is called "admin right" (SPEC, Pages, Erasing).
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ def new_admins(db: sqlite3.Connection, view: PeopleView) -> list[tuple[str, Auth
 
 
 def grant_admins(db: sqlite3.Connection, view: PeopleView) -> None:
-    """Store new admins as admins, and apply their stored records that change other people's items."""
+    """Note each circle's new admins in the database, and let their changes to others' items take effect."""
     for audience, person in new_admins(db, view):
         apply_admin(db, audience, person, None, set())
 
@@ -35,7 +38,11 @@ def grant_admins(db: sqlite3.Connection, view: PeopleView) -> None:
 def former_admins_due(
     db: sqlite3.Connection, view: PeopleView
 ) -> list[tuple[str, AuthorId, bytes, set[Cid]]]:
-    """Find the former admins whose stored rights are outdated, and their records that keep admin right."""
+    """Find the former admins for whom the database must update which records still count as an admin's.
+
+    Return tuples of (circle id, person, hash of the admins' lists of the person's valid records,
+    ids of the records that still count).
+    """
     noted, due = noted_admins(db), []
     for audience, circle in view.circles.items():
         former = {one for name, one in noted if name == audience}.union(circle.removers) - circle.admins
@@ -55,16 +62,20 @@ def former_admins_due(
 
 
 def apply_former_admins(db: sqlite3.Connection, view: PeopleView) -> bool:
-    """Update the stored rights of former admins. Return True if refused records must be fetched again."""
+    """Store which records of former admins still count as signed by an admin.
+
+    Return True if an erasure does not count, so that the erased records must be fetched again.
+    """
     again = [apply_admin(db, *one) for one in former_admins_due(db, view)]
     return any(again)
 
 
 def with_right(db: sqlite3.Connection, circle: AnyCircle, departures: Sequence[Record]) -> list[Record]:
-    """Filter out departure records signed by a former admin, unless that admin's own departure lists them.
+    """Keep only those `departures` that their signer had the right to write.
 
-    A departure lists a former member's valid records, and also accepts all records up to a cutoff time.
-    Without this filter, a removed admin could backdate a departure and so undo any other.
+    A departure is an admin's list of the records of a removed person that stay valid. One signed by a
+    former admin is dropped if the list written at that admin's own removal omits it. Its date is ignored,
+    or a removed admin could backdate a departure and so undo any other.
     """
     if all(one.author in circle.admins for one in departures):
         return list(departures)
@@ -74,9 +85,9 @@ def with_right(db: sqlite3.Connection, circle: AnyCircle, departures: Sequence[R
 
 
 def _departures(db: sqlite3.Connection, circle: AnyCircle) -> dict[AuthorId, list[DeparturePart]]:
-    """Read a circle's departure records, grouped by the person who departed.
+    """Map each removed or demoted person to their departures: admins' lists of their still valid records.
 
-    Only departures signed with admin right count, so a demoted admin cannot validate their own records.
+    A list counts only if it was signed as an admin, so a demoted admin cannot validate their own records.
     """
     rows = db.execute(
         "SELECT sealed.id, record.block FROM record"

@@ -53,7 +53,10 @@ def checked_member_name(typed: str) -> str:
 def found_people(
     db: sqlite3.Connection, view: PeopleView, refs: Sequence[str], *, blocked: bool = False
 ) -> list[AuthorId]:
-    """Find the people that the user named in a circle command."""
+    """Look up the people whose names (`refs`) the user typed in a circle command.
+
+    Raise DomainError for the user's own name, and for a blocked person unless `blocked` is True.
+    """
     found = list(dict.fromkeys(find_person(db, view, ref) for ref in refs))
     for person in found:
         if person == view.me:

@@ -1,4 +1,4 @@
-"""The base of the circle commands: showing circles, and storing and announcing a change."""
+"""Base class of the `pkn circle` commands. It shows circles, and saves and sends out member changes."""
 
 from __future__ import annotations
 

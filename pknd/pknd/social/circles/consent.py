@@ -1,4 +1,4 @@
-"""Confirmation prompts for switching to a circle's continuation, which replaces its member list."""
+"""Confirmation prompts for taking over a circle as its new admin, or accepting a member's takeover."""
 
 from __future__ import annotations
 
@@ -21,9 +21,10 @@ _MOST_NAMED = 20
 def following_question(
     view: PeopleView, old: AnyCircle | None, new: AnyCircle, *, by_link: bool = False
 ) -> DomainError:
-    """Build the error that asks the user to confirm a switch from the circle `old` to its variant `new`.
+    """Build the error that asks the user to confirm a switch to another version of a circle's member list.
 
-    `old` is None if this machine does not have the circle.
+    Such versions arise when a member takes over a circle as its new admin. `old` is the current version,
+    or None if this machine has none. `by_link` means that an invitation link led to the version `new`.
     """
     names = new.names
     facts = [f"{named(view, [new.owner], names)} {'continues' if new.root else 'made'} {new.name}"]
@@ -50,9 +51,9 @@ def following_question(
 
 
 def founding_facts(view: PeopleView, old: AnyCircle, brought: Collection[AuthorId]) -> str:
-    """Describe how admins and members change if the user takes over the circle `old`.
+    """Describe who is added and dropped if the user makes themselves the only admin of the circle `old`.
 
-    `brought` are the admins and former members whom the user keeps as plain members.
+    `brought` are the old admins and former members whom the user includes as ordinary members.
     """
     added = {view.me, *brought} - old.people
     return (
@@ -63,7 +64,10 @@ def founding_facts(view: PeopleView, old: AnyCircle, brought: Collection[AuthorI
 
 
 def left_out(view: PeopleView, old: AnyCircle, brought: Collection[AuthorId]) -> tuple[Candidate, ...]:
-    """List the former members whom the user may want to add, besides `brought`, when taking over `old`."""
+    """List former members to suggest adding back when the user takes over the circle `old` as its admin.
+
+    Skip the people in `brought`, whom the user has already chosen to add.
+    """
     removers = disputed_people(old.log) if isinstance(old, Team) else {}
     # Without a dispute, a founder who is out may be one of many whom an admin removed.
     people = set(removers or (() if view.me in old.people else old.former))
@@ -77,7 +81,10 @@ def left_out(view: PeopleView, old: AnyCircle, brought: Collection[AuthorId]) ->
 
 
 def named(view: PeopleView, people: Collection[AuthorId], names: Mapping[AuthorId, str]) -> str:
-    """Join people's names for a message. Add the key to unverified names, which anybody could claim."""
+    """Join people's names for a message, such as "Ann, Bob, you". `names` are their names in a circle.
+
+    An unverified name is shown with the person's public key, since anybody could claim that name.
+    """
 
     def one(person: AuthorId) -> str:
         if person == view.me:

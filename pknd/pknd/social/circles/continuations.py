@@ -69,7 +69,10 @@ def _seat_again(old: AnyCircle, person: AuthorId, name: str) -> Add:
 
 
 def follow(db: sqlite3.Connection, circle: str, root: bytes) -> None:
-    """Store the user's choice between rival member lists of a circle."""
+    """Join a circle, and store which of its competing member lists the user accepts.
+
+    Lists compete after a member takes over as the new admin. `root` identifies the chosen list.
+    """
     choose_root(db, circle, root)  # `root` is the first change in the chosen list's log.
     choose_circle(db, circle, is_in=True)
     for other in continuations(db):
@@ -111,9 +114,10 @@ def _alternatives(db: sqlite3.Connection, me: AuthorId) -> list[AnyCircle]:
 def rival_of_link(
     db: sqlite3.Connection, me: AuthorId, circle: str, invitation: Invitation, key: bytes
 ) -> AnyCircle | None:
-    """Find the variant of a circle (the original or a takeover) that an invitation link belongs to.
+    """Find the version of a circle that an invitation is for. `key` is the invitation's public key.
 
-    Return None if there is none, or if the user already follows that variant.
+    A circle gets another version, with its own member list, when a member takes it over as new admin.
+    Return None if no version has the invitation, or if the user already uses that version.
     """
 
     def has_link(one: AnyCircle) -> bool:
@@ -129,7 +133,10 @@ def rival_of_link(
 
 
 def needs_consent(db: sqlite3.Connection, me: AuthorId, circle: str) -> bool:
-    """Tell whether following a continuation could replace a member list on any of the user's machines."""
+    """Tell whether the user must confirm before accepting a person as the new admin who took over a circle.
+
+    True if this machine knows the circle or the user has other machines, as a member list may be replaced.
+    """
     return known_circle(db, circle) is not None or len(devices_of(db, me)) > 1
 
 
@@ -159,10 +166,10 @@ def offer_called(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | N
 def continuation_to_join(
     db: sqlite3.Connection, view: PeopleView, ref: str, *, asked: bool
 ) -> AnyCircle | None:
-    """Find which of several rival circles the user means by `pkn circle join REF`.
+    """Find the version of a circle that `pkn circle join REF` switches to, or None for an ordinary join.
 
-    A circle gets a rival when a member takes it over as new admin. Return None for an ordinary join.
-    If `asked`, the user will be asked to confirm, so an ambiguous name may select a rival.
+    A circle gets another version, with its own member list, when a member takes it over as new admin.
+    `asked` means the user will be asked to confirm, so a name that also fits the current version may switch.
     """
     offer, meant = offer_called(db, view, ref), _present_called(view, ref)
     if "/" in ref:
@@ -178,7 +185,10 @@ def continuation_to_join(
 
 
 def names_only_a_rival(view: PeopleView, ref: str) -> bool:
-    """Tell whether `ref` is a full name (`OWNER/NAME`) that matches no joined or offered circle."""
+    """Tell whether `ref` has the form `OWNER/NAME` and names no circle that the user is in or was added to.
+
+    Such a name can only mean a competing version of a circle, which has a different admin.
+    """
     return "/" in ref and not _present_called(view, ref)
 
 

@@ -1,6 +1,7 @@
-"""Departure records, in which an admin lists the records of a former member or reader that remain valid.
+"""Departures: an admin's lists of the records that stay valid when a member leaves or becomes a reader.
 
-Members hide ("withhold") that person's unlisted records that are newer than the departure's floor (a time).
+Each departure can have a cutoff time, its floor. Members hide ("withhold") the person's records that are
+newer than the floor and not on the list.
 """
 
 from __future__ import annotations
@@ -53,7 +54,10 @@ def write_sealed(
     expires: int | None = None,
     time: int | None = None,
 ) -> list[Record]:
-    """Write signed and encrypted records to a circle. Each entry of `fields` becomes one record."""
+    """Sign, encrypt and store one record in a circle for each dict in `fields`. Return the new records.
+
+    `epoch` is the circle's key to encrypt with. `time` is the records' date, by default now.
+    """
     keys, now, written = env.keys, env.now(), []
     for extra in fields:
         record = sign_record(
@@ -83,11 +87,11 @@ def write_departure(
     is_admin: bool = False,
     is_reader: bool = False,
 ) -> list[Record]:
-    """Write a departure record, which lists the records of `person` that stay valid, including hidden ones.
+    """Write a departure: the list of `person`'s records that stay valid after their removal or demotion.
 
-    Unless `strict`, all records that the person dated before now are valid too, even if unlisted.
-    `is_admin`: the person was an admin until now.
-    `is_reader`: the person was a reader until now. Their hidden records stay hidden, and `strict` is implied.
+    The list includes records that are hidden so far. Unless `strict`, unlisted records dated before now
+    stay valid too. `is_admin` means that the person was an admin until now. `is_reader` means that they
+    were a reader: their hidden records then stay hidden, and `strict` is implied.
     """
     now = env.now()
     ids = _listable(db, circle, person, is_admin=is_admin, withheld=not is_reader)
@@ -98,7 +102,10 @@ def write_departure(
 def carry_over_departure(
     db: sqlite3.Connection, env: Environment, old: AnyCircle, epoch: EpochKey, person: AuthorId
 ) -> list[Record]:
-    """Write a departure record that keeps the same records of `person` valid after a takeover of `old`."""
+    """Sign a new list of the valid records of `person`, a former member or reader of the circle `old`.
+
+    The user does this on taking over the circle as its admin, so that the same records stay valid.
+    """
     now, is_admin = env.now(), person in old.admins
     floors = [now if is_admin else applied_floor(db, old.id, person), _quota_floor(db, person)]
     if isinstance(old, Team) and person in old.readers and not old.has_past(env.keys.author):
@@ -114,9 +121,9 @@ def carry_over_departure(
 
 
 def lacks_right(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a record needs admin right but does not have it.
+    """Tell whether a record does something that only an admin may do, but was not signed as an admin.
 
-    A departure must not list such a record, since that would give a former admin's record the right.
+    Never put such a record on the list of a former admin's valid records, or it would take effect.
     """
     if record.kind == KIND:
         return not has_admin_right(db, record)
@@ -138,7 +145,10 @@ def lacks_right(db: sqlite3.Connection, record: Record) -> bool:
 def _listable(
     db: sqlite3.Connection, circle: str, person: AuthorId, *, is_admin: bool, withheld: bool
 ) -> list[Cid]:
-    """List the ids of a person's sealed records that a departure record may declare valid."""
+    """List the ids of a person's encrypted records that may stay valid after their removal or demotion.
+
+    Include hidden records if `withheld`. Skip those that lack a needed admin permission, unless `is_admin`.
+    """
     rows = db.execute(
         "SELECT outside.id, iif(?, NULL, record.block), ? OR record.understood, record.kind, record.item"
         " FROM record CROSS JOIN record AS outside ON outside.inner = record.rowid"
@@ -221,7 +231,10 @@ def _parts(records: list[Record]) -> list[DeparturePart]:
 
 
 def _reader_after(circle: AnyCircle, person: AuthorId) -> list[bytes] | None:
-    """List the ids of the circle keys from before a person became a reader; None if not a reader."""
+    """List the ids of the keys that a circle used before `person` was given the reader role.
+
+    Return None if the person does not have that role.
+    """
     if isinstance(circle, Team) and person in circle.readers:
         return sorted(circle.epochs_before_reader(person))
     return None

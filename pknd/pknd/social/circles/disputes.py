@@ -1,4 +1,7 @@
-"""Alerts about admins who removed each other, and withdrawal of removals that the members refused."""
+"""Handling of a team's admins who removed each other at the same time.
+
+It alerts the user, and lets a removed admin withdraw their own removals that the members refused.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,10 @@ _MOST_NAMED = 5
 
 
 def refused_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> list[tuple[Change, Remove]]:
-    """List the removals signed by the user that members refused, because the user had been removed first."""
+    """List the user's attempts to remove people from a team that the other members refused.
+
+    Members refuse such a removal if they learned first that the user had been removed.
+    """
     # The other party of a dispute refuses in any case.
     is_refused = any(one in team.people or one not in team.removers for one in refusers(db, team.id))
     return own_disputed(team.log, me) if is_refused else []
@@ -42,7 +48,7 @@ def refused_team(db: sqlite3.Connection, view: PeopleView, ref: str) -> Team | N
 
 
 def forgetting_question(view: PeopleView, team: Team) -> str:
-    """Build the confirmation prompt that explains the effect of `forget_refused`."""
+    """Build the prompt that asks the user to withdraw their removal of people, which the team refused."""
     people = _named(view, team, (act.person for _, act in own_disputed(team.log, view.me)))
     return (
         f"the members of {team.name} refused your removal of {people}; this machine would forget it,"
@@ -52,7 +58,10 @@ def forgetting_question(view: PeopleView, team: Team) -> str:
 
 
 def forget_refused(db: sqlite3.Connection, me: AuthorId, circle: str) -> None:
-    """Delete the user's removals that members refused, so that this machine's member list matches theirs."""
+    """Undo the user's attempts to remove people from a team and its sections, if the members refused them.
+
+    This machine's member list can then match the other members' lists again.
+    """
     if (team := team_of(db, circle)) is not None:
         refused = refused_removals(db, me, team)
         forget_changes(db, circle, [one.id for one, _ in refused])
@@ -67,7 +76,10 @@ def dispute_alerts(db: sqlite3.Connection, view: PeopleView, now: int) -> list[A
 
 
 def name_in_team(view: PeopleView, team: Team, person: AuthorId) -> str:
-    """Return a person's name for a message. If the user is no longer in the team, use the team's names."""
+    """Return a person's name for a message about a team.
+
+    If the user has left the team and has no other name for the person, use the name in its member list.
+    """
     name, is_claimed = view.name(person)
     if person == view.me:
         return "you"

@@ -29,10 +29,10 @@ def stored_membership(db: sqlite3.Connection, audience: str | None) -> Membershi
 
 
 def writing_key(db: sqlite3.Connection, view: PeopleView, audience: str) -> EpochKey | None:
-    """Read the key that encrypts the user's new records in a circle.
+    """Read the key that encrypts the user's new records in the circle with the id `audience`.
 
     Return None if the user is not a member, or if the circle needs a new key.
-    Also return None for a section that still lists a person who is not in its team.
+    Also return None for a section (a subgroup of a team) until it removes people who are not in the team.
     """
     if audience not in view.circles:
         return None

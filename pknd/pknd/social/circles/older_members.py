@@ -36,9 +36,10 @@ def older_members(db: sqlite3.Connection, view: PeopleView, circle: str) -> list
 
 
 def refusal_room(db: sqlite3.Connection, view: PeopleView, circle: str) -> int | None:
-    """Count how many more records an admin may erase before connections to members before pkn 0.4 fail.
+    """Count how many more records of other people an admin can safely erase in a circle.
 
-    Only other people's records count. Return None if the circle has no such members.
+    Members with a pkn before 0.4 keep offering erased records, and too many such offers close a connection.
+    Return None if the circle has no such members.
     """
     refused = refused_counts(db, view, older_members(db, view, circle))
     return max(0, MOST_REFUSED - max(refused.values())) if refused else None
@@ -60,7 +61,10 @@ def refusal_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
 def refused_counts(
     db: sqlite3.Connection, view: PeopleView, people: Collection[AuthorId]
 ) -> dict[AuthorId, int]:
-    """Count the erased records that each of `people` may still offer, summed over all shared circles."""
+    """Count, for each of `people`, the records that admins erased in the circles shared with that person.
+
+    A pkn before 0.4 keeps these records and offers them at each sync, where they are refused.
+    """
     dropped = [
         (circle.people, _dropped_by_admins(db, audience, circle.removers))
         for audience, circle in view.circles.items()
@@ -70,7 +74,10 @@ def refused_counts(
 
 
 def _dropped_by_admins(db: sqlite3.Connection, circle: str, admins: Collection[AuthorId]) -> int:
-    """Count the records that admins erased in a circle. Their authors are unknown, so this may overcount."""
+    """Count the records that `admins` erased in a circle.
+
+    The count may be too high, because it cannot leave out the records that an admin wrote themselves.
+    """
     query = "SELECT block FROM record WHERE kind = ? AND author = ? AND audience = ? AND understood"
     drops = (
         read_drop(decoded(block)) for one in admins for (block,) in db.execute(query, (DROP, one, circle))

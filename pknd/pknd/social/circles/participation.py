@@ -157,7 +157,10 @@ class Participation(CircleCommands):
         return with_warnings(await self.present(rival), *said)
 
     async def _hand_over(self, circle: AnyCircle, *, yes: bool) -> None:
-        """Check that the user may leave a circle. If the user is an admin, wait for copies of their items."""
+        """Raise DomainError if the user may not leave a circle now. `yes` skips requests for confirmation.
+
+        If the user is an admin, first give members time to copy the user's items that only this machine has.
+        """
         store, reached, view = self._env.store, await self._compare(circle.id), self._people.view
         circle = await store.read(lambda db: stored(db, circle))
         check_leaving_team(view, circle)

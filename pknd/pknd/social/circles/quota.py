@@ -7,7 +7,10 @@ from pknd.storage.store.records.circle_quota import CircleQuota
 
 
 def circle_quota(view: PeopleView, max_disk: int) -> CircleQuota:
-    """Build the disk quota that the authors in each circle share."""
+    """Build the limit on the disk space that other people's records in the user's circles may take.
+
+    `max_disk` is the user's setting for pkn's total disk use, in bytes.
+    """
     # The user's former contacts (`view.former`) do not count among the authors.
     circles = [
         (view.members(one) | view.former_members(one)) - view.former - {view.me} for one in view.circles

@@ -29,7 +29,10 @@ def check_writer(view: PeopleView, audience: str | None) -> None:
 
 
 def check_may_sign(store: Store, view: PeopleView, kind: str, audience: str | None, item: Cid | None) -> None:
-    """Raise DomainError if the user, as a reader, may not write this kind of record. This call blocks."""
+    """Raise DomainError if the user is only a reader in the circle `audience`, and `kind` needs a writer.
+
+    `kind` is the kind of a new record about `item`. This may wait for the database.
+    """
     if kind not in WRITING_KINDS or not only_reads(view, audience):
         return
     if kind != "retraction" or store.read_now(lambda db: is_held_item(db, item)):

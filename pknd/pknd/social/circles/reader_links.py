@@ -31,6 +31,9 @@ def admits_readers(team: Team | None, saved: SavedInvitation) -> bool:
 
 
 def role_by_link(circle: AnyCircle, key: bytes, guest: AuthorId) -> str | None:
-    """Return READER for a newcomer who joins by a readers' link, else None. A member's role never changes."""
+    """Return READER if `guest` is new to the circle and `key` belongs to an invitation link for readers.
+
+    Otherwise return None, meaning that the link sets no role. A link never changes an existing member's role.
+    """
     is_for_readers = isinstance(circle, Team) and key in circle.reader_links
     return READER if is_for_readers and guest not in circle.people else None

@@ -44,7 +44,10 @@ def renewals_due(db: sqlite3.Connection, env: Environment) -> list[tuple[AuthorI
 def renew_circles(
     db: sqlite3.Connection, env: Environment, intruders: Mapping[str, Collection[AuthorId]] | None = None
 ) -> list[Record]:
-    """Replace the keys of the user's circles that a removed device may know. Return the records to send."""
+    """Replace the keys of the user's circles that a removed device may know. Return the records to send.
+
+    `intruders` maps circle ids to people whom a thief added with that device. They are removed too.
+    """
     due = renewals_due(db, env)
     db.executemany(
         "UPDATE device_retraction SET renewed = ? WHERE author = ? AND device = ?",

@@ -1,4 +1,7 @@
-"""Re-encryption of the user's records whose key was discarded when a refused removal was withdrawn."""
+"""Re-encryption of the user's records in a team, when the other members never got the key.
+
+This happens if the user removed a person, which changes the key, and the members refused that removal.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,10 @@ def resealing_due(db: sqlite3.Connection, env: Environment, circle: str) -> bool
 
 
 def seal_again(db: sqlite3.Connection, env: Environment, circle: str) -> list[Record]:
-    """Re-encrypt this device's records whose key no member has. Use the current key, and return them."""
+    """Re-encrypt with a circle's current key the records that this device wrote with a discarded key.
+
+    No other member has the discarded key. Return the re-encrypted records.
+    """
     keys, written = env.keys, []
     if not resealing_due(db, env, circle):
         return []

@@ -65,7 +65,10 @@ def _key(circle: AnyCircle, person: AuthorId) -> str:
 
 
 def _absence(circle: AnyCircle, person: AuthorId) -> bytes:
-    """Return a token for a person's latest removal. Any admin's answer changes it, which ends the request."""
+    """Return a value that identifies a person's latest removal from a circle.
+
+    It is saved with their request to rejoin. If an admin removes them again, the request no longer matches.
+    """
     if isinstance(circle, Team):
         return circle.root + b"removals %d" % len(circle.log.removals(person))
     return b"left %d" % circle.last.membership.left.get(mark(person), 0)

@@ -86,7 +86,7 @@ def _write_role(
 ) -> list[Record]:
     """Make a member a writer or a reader, and return the records to send.
 
-    For a new reader or a demoted admin, also write a departure, which lists their records that stay valid.
+    If the person becomes a reader or stops being an admin, also sign a list of their still valid records.
     """
     writer = TeamWriter(db, env, circle)
     team = writer.team
@@ -126,7 +126,10 @@ def _ask(
     *,
     is_alone: bool,
 ) -> None:
-    """Raise DomainError to ask the user for confirmation, if the role change is risky."""
+    """Raise a DomainError that asks the user to confirm, if giving `person` the role `role` is risky.
+
+    `is_alone` means that the circle has members besides the user and `person`, but none is online.
+    """
     name, doubts = view.listed([person]), []
     if role == ADMIN:
         doubts.append(f"as an admin, {name} reads all of {circle.name} and can remove anybody, you too")
@@ -165,7 +168,10 @@ def _consequences(
 def _in_sections(
     view: PeopleView, team: AnyCircle, person: AuthorId, role: str, changed: set[str]
 ) -> Iterator[str]:
-    """Yield messages naming the sections where the role changed too, or where the person has a higher one."""
+    """Yield messages about a person's role in a team's sections, after they got `role` in the team.
+
+    Name the sections where the role changed too (ids in `changed`), and those where they keep a higher role.
+    """
     name = view.listed([person])
     for section in view.sections_of(team.id):
         label, held = circle_label(view, section), _role_in(section, person)

@@ -112,7 +112,10 @@ class RosterMembership:
         ]
 
     def add_invitation(self, db: Connection, env: Environment, saved: SavedInvitation) -> bytes | None:
-        """Return a hash to save with a new invitation. The hash changes when a member is removed."""
+        """Return a hash of the circle's past removals, to be saved with a new invitation.
+
+        Removing another member changes the hash, and the invitation then stops working.
+        """
         return self._basis(db, env.keys.author)  # A changed hash suspends the invitation.
 
     def end_invitation(self, db: Connection, env: Environment, saved: SavedInvitation) -> None:
@@ -186,7 +189,10 @@ class RosterMembership:
         return self.circle.name
 
     def _basis(self, db: Connection, me: AuthorId) -> bytes | None:
-        """Hash the events that suspend invitations: removed people, removed devices, restored backups."""
+        """Hash the events that disable older invitations: removed people or devices, and restored backups.
+
+        Return None if the user (`me`) is not an admin of the circle.
+        """
         circle, rollback = self.circle, last_rollback(db)
         if me not in circle.admins or not is_in(db, me, circle):
             return None

@@ -63,7 +63,13 @@ def write_roster(
     barred: Collection[AuthorId] = (),
     strict: bool = False,
 ) -> list[Record]:
-    """Sign a new member list for a circle that the user owns. Return the records to send."""
+    """Sign a new member list for the user's circle `name`. Return the records to send.
+
+    The circle's keys are numbered, and `members` maps each person to the oldest key that they may have.
+    No one gets keys below `start`. `begin` forces a new key. `names` sets members' names.
+    People in `barred` count as removed now, even if they were already out.
+    If `strict`, the records of removed people stay valid only if this machine already has them.
+    """
     me = env.keys.author
     circle = named_circle(me, name)
     before = rostered_circles(db).get(circle)
@@ -126,7 +132,10 @@ def farewell_roster(
     membership: Membership,
     changes: Cid | None = None,
 ) -> list[Record]:
-    """Sign a last member list that tells removed members that they are no longer in the circle."""
+    """Sign a member list under the old key, so that removed people can read that they were removed.
+
+    `members` are the people who stay. Return the records to send, or [] if no one is removed.
+    """
     # Use the old key, which the removed members can still read.
     last, epoch = circle.last, epoch_of(db, circle.last.tag)
     if epoch is None or circle.members <= members.keys():
@@ -162,7 +171,10 @@ def farewells_for(db: sqlite3.Connection, person: AuthorId) -> list[bytes]:
 
 
 def admit_devices(db: sqlite3.Connection, env: Environment, audience: str) -> list[Record]:
-    """Give a circle's key to new devices that run an older pkn, by signing the member list again."""
+    """Sign a circle's member list again, so that members' new devices with an older pkn get the circle's key.
+
+    `audience` is the circle's id. Return the records to send.
+    """
     circle = roster_circles(db, env.keys.author).get(audience)
     held = None if circle is None else get(db, circle.last.id)
     # Only the device that signed the list does this. Another device might have an outdated list.
@@ -181,7 +193,10 @@ def remove_from_circles(db: sqlite3.Connection, env: Environment, person: Author
 
 
 def forked_circles(db: sqlite3.Connection, me: AuthorId) -> dict[str, dict[AuthorId, int]]:
-    """Compute corrected member lists for the user's circles that need repair."""
+    """Find the user's circles that have conflicting member lists or blocked members.
+
+    Map each circle's name to its corrected member list, which leaves out blocked people.
+    """
     blocked = {author for author, one in opinions(db).items() if one.trust == BLOCKED}
     return {
         circle.name: without(circle, blocked)
@@ -258,7 +273,10 @@ def take_rosters(
 
 
 def past_rosters(db: sqlite3.Connection) -> dict[Cid, bytes]:
-    """Map the id of each stored roster of an earlier key to that key's id. Receiving one again is a no-op."""
+    """Find the stored member lists made with circles' earlier keys. Map each list's id to its key's id.
+
+    The caller can skip these lists when a peer sends them again.
+    """
     filed = {(one.circle, one.key.tag) for one in epochs(db)}
     filed -= {(name, one.last.tag) for name, one in rostered_circles(db).items()}
     return {one.id: one.tag for one in rosters(db) if (one.circle, one.tag) in filed}
@@ -267,9 +285,9 @@ def past_rosters(db: sqlite3.Connection) -> dict[Cid, bytes]:
 def keys_for(
     db: sqlite3.Connection, env: Environment, circle: AnyCircle, tags: Sequence[bytes], device: DeviceId
 ) -> Iterator[bytes]:
-    """Yield the records that give a member's device the circle keys with the ids `tags`.
+    """Yield encoded records that give circle keys to a member's device. `tags` are the keys' ids.
 
-    Each key is encrypted for the device, and comes with the owner's signed record as proof.
+    Each key is encrypted for the device, and comes with a record signed by the circle's owner as proof.
     """
     for tag in tags:
         epoch, grants = epoch_of(db, tag), list(_owners_grants(db, circle.owner, tag))

@@ -31,7 +31,7 @@ def _is_admin(db: sqlite3.Connection, me: AuthorId, circle: AnyCircle) -> bool:
 
 
 def is_suspended(db: sqlite3.Connection, me: AuthorId, saved: SavedInvitation) -> bool:
-    """Tell whether an invitation is blocked, by revocation or by the removal of a member."""
+    """Tell whether an invitation stopped working, because it was revoked or a member was removed."""
     members = stored_membership(db, saved.circle)
     return saved.basis is not None if members is None else members.is_suspended(db, me, saved)
 

@@ -65,7 +65,7 @@ def automatic_removals(db: Connection, env: Environment) -> dict[str, frozenset[
 
 
 def remove_due_people(db: Connection, env: Environment) -> list[Record]:
-    """Write the `automatic_removals`, and return the records to send."""
+    """Remove people who are no longer in a team from the team's sections. Return the records to send."""
     return [
         record
         for section, people in automatic_removals(db, env).items()

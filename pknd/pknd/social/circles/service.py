@@ -180,7 +180,7 @@ class NamedCircles(SectionCommands, Participation):
         return with_warnings(await self.circle(ref), *said)
 
     async def accept(self, ref: str, request: CircleRequest) -> Circle:
-        """Show the records of former members that were hidden because they arrived too late."""
+        """Accept the hidden changes of the named former members or readers, so that all members see them."""
         env, view = self._env, self._people.view
         circle = find_own_circle(view, ref)
 

@@ -131,7 +131,10 @@ class TeamMembership:
         return stored_key(db, next(reversed(list(self.team.epochs)), None))
 
     def granted_tags(self, person: AuthorId, agent: str | None) -> list[bytes]:
-        """List the ids of the circle keys that a peer needs to get separately because it runs an old pkn."""
+        """List the ids of the team keys to send to `person` separately, because their pkn is old.
+
+        `agent` is the version string of their pkn. The list is empty unless that version is 0.1 or 0.2.
+        """
         # Newer programs get the keys with the log.
         return self.team.readable_by(person) if knows_only_rosters(agent) else []
 
@@ -153,13 +156,16 @@ class TeamMembership:
         return self._write(db, env, view, self._revocations(), yes=False)
 
     def is_suspended(self, db: Connection, me: AuthorId, saved: SavedInvitation) -> bool:
-        """Tell whether an invitation is blocked, by revocation or by the removal of a member."""
+        """Tell whether an invitation stopped working, because it was revoked or a member was removed."""
         return self.team.link_state(invitation_act(saved).key, 0) is not JoinState.ADMITTED
 
     def shared_invitation(
         self, db: Connection, env: Environment, key: bytes, saved: SavedInvitation | None
     ) -> JoinState | None:
-        """Decide whether a guest may join with an invitation that any of the circle's admins made."""
+        """Decide whether a guest may join with the invitation whose public key is `key`, made by any admin.
+
+        `saved` is the invitation if this machine made it. Return None if the team's log does not have it.
+        """
         if key not in self.team.links:
             return None  # It is not in the team's log.
         state = self.team.link_state(key, env.now())
@@ -178,7 +184,7 @@ class TeamMembership:
         return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(add)
 
     def let_leave(self, db: Connection, env: Environment, person: AuthorId) -> Decision:
-        """Carry out a member's request to leave the circle. Like any removal, it suspends the links."""
+        """Remove a member who asked to leave. As after any removal, old invitation links stop working."""
         if not may_act(db, env, self.team):
             return JoinState.NOT_NOW, None
         return JoinState.ADMITTED, TeamWriter(db, env, self.team.id).finish(Remove(person, asked=True))
@@ -256,7 +262,10 @@ def invitation_act(saved: SavedInvitation) -> Link:
 
 
 def removal_rule(strict: bool) -> str:
-    """Return the message that explains which work of removed people stays visible."""
+    """Return the message that explains which work of people removed from a circle stays visible.
+
+    If `strict`, only work already on this machine stays. Otherwise all that they wrote until now stays.
+    """
     if strict:
         return (
             "only their work that is on this machine stays, and the rest is hidden until an admin accepts it"
@@ -278,13 +287,16 @@ def conflict(message: str, hint: str | NextStep) -> DomainError:
 def refuse(
     view: PeopleView, people: Collection[AuthorId], fact: str, hint: str = "nothing was changed"
 ) -> None:
-    """Raise an error such as "Ann is not in Family" if `people` is not empty."""
+    """Raise the DomainError "NAME is `fact`", such as "Ann is not in Family", if `people` is not empty."""
     if people:
         raise conflict(f"{view.name(min(people))[0]} is {fact}", hint)
 
 
 def question(consequence: str, otherwise: str, choices: tuple[Candidate, ...] = ()) -> DomainError:
-    """Build the error that asks the user to confirm a risky action."""
+    """Build the error that asks the user to confirm a risky action.
+
+    `consequence` states the risk, and `otherwise` the safer step, such as "connect to a member first".
+    """
     return DomainError(ErrorCode.UNCONFIRMED, consequence, Notice(otherwise, NextStep(Step.CONFIRM)), choices)
 
 

@@ -49,7 +49,10 @@ class Pulled:
 
 @value_class
 class Outcome:
-    """The result of a pull: whether anything was `new`, and whether this machine is now up to date."""
+    """The result of syncing a team's member list and keys from a peer.
+
+    `new` is True if changes or keys arrived. `compared` is True if the list is now known to be up to date.
+    """
 
     new: bool = False
     compared: bool = False
@@ -60,7 +63,10 @@ class Outcome:
 def answer_pull(
     db: sqlite3.Connection, env: Environment, peer: PeerAuthenticated, pull: m.Pull, *, with_keys: bool
 ) -> m.Changes:
-    """Collect the team's changes and keys that a peer may read. A stranger gets an empty reply."""
+    """Answer a peer's sync request with the team's member changes that the peer lacks and may read.
+
+    Add the keys that it may have, if `with_keys` or if it is the user's own device. Strangers get nothing.
+    """
     team, is_own = team_of(db, pull.circle), peer.author == env.keys.author
     if team is None or _is_lost(db, team.log, peer):
         return m.Changes()
@@ -82,7 +88,10 @@ def answer_pull(
 def take_pulled(
     db: sqlite3.Connection, env: Environment, peer: PeerAuthenticated, pulled: Pulled, *, wanted: bool
 ) -> Outcome:
-    """Store the member changes and keys that a peer sent for a circle."""
+    """Store the member changes and keys that a peer sent for a circle.
+
+    `wanted` means that the user asked for this circle, so the limit on stored circles does not apply.
+    """
     me, now, before = env.keys.author, env.now(), team_of(db, pulled.circle)
     if peer.author != me and peer.author in stored_due(db, before):
         return Outcome()
@@ -124,11 +133,11 @@ def take_pulled(
 
 
 def people_to_tell(db: sqlite3.Connection, env: Environment, team: Team) -> tuple[bool, set[AuthorId]]:
-    """Decide whom to keep contacting after the user's removal from a team.
+    """Find the people whom this machine must still inform after the user was removed from a team.
 
-    Return whether the removal is recent and disputed, and the people to connect to.
-    In a dispute these include all members, who may have seen only one of the conflicting removals.
-    They also include people whom the user added invalidly, who may not know that they are not members.
+    Return (is_disputed, people). `is_disputed` is True if the user and another admin recently made
+    conflicting removals. `people` then has all members, since they may have seen only one of the removals.
+    It also has those whom the user recently added while being removed, who may wrongly think they are in.
     """
     me, log, now, arrivals = env.keys.author, team.log, env.now(), arrivals_of(db, team.id)
     guests = {
@@ -174,7 +183,11 @@ def _is_lost(db: sqlite3.Connection, log: ChangeLog, peer: PeerAuthenticated) ->
 
 
 def _has_room_beside(db: sqlite3.Connection, log: ChangeLog, followed: bytes) -> bool:
-    """Tell whether this machine should store a person's offer to become a circle's new admin."""
+    """Tell whether to store `log`, the member changes of a person who offers to be a circle's new admin.
+
+    If the circle is known, the person must be or have been a member. The offers must fit the size limits.
+    `followed` identifies the log that the user now uses, which does not count towards the limits.
+    """
     known, founder = known_circle(db, log.circle), log.changes[0].author
     changes, roots = db.execute(
         "SELECT count(*), count(DISTINCT root) FROM circle_change WHERE circle = ? AND root NOT IN (?, ?)",

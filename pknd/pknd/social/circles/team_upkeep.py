@@ -32,13 +32,13 @@ def note_compared(db: sqlite3.Connection, circle: str, now: int) -> None:
 
 
 def is_recent(db: sqlite3.Connection, time: int, now: int, within: float = ABSENCE_MS) -> bool:
-    """Tell whether a time is recent. A time before the last restore of a backup is never recent."""
+    """Tell whether `time` is at most `within` ms from `now`, and not before the last restore of a backup."""
     rollback = last_rollback(db)
     return abs(now - time) <= within and (rollback is None or _is_after(time, rollback.time, now))
 
 
 def _is_after(time: int, event: int, now: int) -> bool:
-    """Tell whether `time` is at or after the time `event`."""
+    """Tell whether `time >= event`. Also return True if `event` is implausibly far in the future."""
     # An event far in the future is a clock error, and is ignored.
     return time >= event or event > now + ABSENCE_MS
 
@@ -61,14 +61,21 @@ def may_act(db: sqlite3.Connection, env: Environment, team: Team) -> bool:
 def note_loss(
     db: sqlite3.Connection, device: DeviceId, time: int | None, received: int | None, now: int
 ) -> None:
-    """Store when the user lost a device, so that the device's later changes to teams can be undone."""
+    """Store when the user lost a device, so that the device's later changes to teams can be undone.
+
+    A change is suspect if it is dated after `time`, or arrived after `received` (both in ms since 1970).
+    """
     put_setting(db, f"lost:{device.hex()}", json.dumps([time, received, now]).encode())
 
 
 def intruders(
     db: sqlite3.Connection, team: Team, device: DeviceId, time: int | None, received: int | None, now: int
 ) -> set[AuthorId]:
-    """Find the people whom a thief may have added to a circle or made admins, using a lost device."""
+    """Find the people whom a thief may have added to a team or made admins, using the user's lost `device`.
+
+    A change is suspect if it is dated after `time`, or arrived after `received` (both in ms since 1970).
+    `now` is when the device was removed, and replaces either limit that is None.
+    """
     arrivals = arrivals_of(db, team.id)
     # A thief can date changes back. A machine that had the circle at the named loss goes by arrival alone.
     last = float("inf") if time == received and min(arrivals.values()) <= (time or 0) else now

@@ -39,9 +39,9 @@ _WRITTEN_KINDS = ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE])
 def circle_work(
     db: sqlite3.Connection, view: PeopleView, circle: str, *, now: int, copies: bool = True
 ) -> CircleWork:
-    """Report a circle's items that have fewer than two copies, are hidden, or are not on this machine.
+    """Report a circle's items that have fewer than two copies, are missing here, or await approval.
 
-    If `copies` is False, report only hidden items, which avoids a scan of all items.
+    If `copies` is False, skip counting copies and missing texts, which needs a scan of all items.
     """
     single: list[Content] = []
     lost: list[Content] = []
@@ -129,7 +129,10 @@ def _withheld(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[Rec
 
 
 def withheld_work(db: sqlite3.Connection, circle: str, people: Collection[AuthorId]) -> list[Record]:
-    """List the hidden records of `people` that an admin could accept. Deletions come first, to be noticed."""
+    """List the changes by `people` (readers or former members) that are hidden until an admin accepts them.
+
+    Deletions come first, so that the admin notices them.
+    """
     authors = db.execute(
         "SELECT DISTINCT author FROM record INDEXED BY record_without_effect WHERE NOT understood"
     )
@@ -141,7 +144,10 @@ def withheld_work(db: sqlite3.Connection, circle: str, people: Collection[Author
 
 
 def _retracts_remark(db: sqlite3.Connection, circle: str, record: Record) -> bool:
-    """Tell whether a hidden record is a reader's deletion of a remark, which needs no admin's approval."""
+    """Tell whether a record deletes a comment, rating or tag, and was signed by a reader of the circle.
+
+    Such a deletion needs no admin's approval.
+    """
     is_by_reader = record.kind == "retraction" and is_noted_reader(db, circle, record.author)
     return is_by_reader and not is_held_item(db, record.item)
 
