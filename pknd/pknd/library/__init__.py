@@ -1,5 +1,5 @@
-"""Writing, reading and finding items.
+"""Writing, reading and finding items: pages, notes, questions, bookmarks and files.
 
-Each subpackage covers one subject, both reading and writing. `items.py` offers their functions to the front
-ends. Read `publishing/publisher.py` first.
+Each subpackage covers one subject, such as links. The module `items.py` is the entry point for the front
+ends. A newcomer should start with `publishing/publisher.py`.
 """

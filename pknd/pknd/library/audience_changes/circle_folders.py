@@ -1,4 +1,4 @@
-"""Selection of the items and subfolder settings to move when an admin moves a folder to another circle."""
+"""Planning of a folder's move to another circle: the items to move, and the folders' titles and order."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class CircleFolder:
 
 
 def find_folder(db: sqlite3.Connection, typed: str, asked: ReadersRequest, view: PeopleView) -> CircleFolder:
-    """Look up a folder to move, with its items. Raise DomainError if the requested move is not allowed."""
+    """Look up the folder at the path `typed`, with its items. Raise DomainError if it cannot be moved."""
     source, target = find_own_circle(view, asked.circle or "").id, find_audience(view, asked.audience)
     if target not in view.circles or target == source:
         raise DomainError(
@@ -79,9 +79,9 @@ def find_folder(db: sqlite3.Connection, typed: str, asked: ReadersRequest, view:
 def folder_settings(
     db: sqlite3.Connection, folder: CircleFolder, moving: Collection[Cid]
 ) -> dict[tuple[str, str], Placement]:
-    """Return the titles and sort positions to set on the target folders of the `moving` items.
+    """Work out the titles and sort positions that moved folders get in their new circle.
 
-    A title or position that is already set in the target circle is kept.
+    Only folders with an item from `moving` count. Values that the new circle has already set are kept.
     """
     paths = set[str]()
     for path in (one.path or TOP for one in folder.items if one.item in moving):
@@ -99,7 +99,7 @@ def folder_settings(
 
 
 def trashed_below(db: sqlite3.Connection, folder: CircleFolder) -> int:
-    """Count the folder's items that are in the trash, excluding erased items."""
+    """Count the items from a folder and its subfolders that are in the trash and can still be restored."""
     key = folder_key(folder.path)
     query = (
         "SELECT count(*) FROM item_state WHERE circle = ? AND trashed NOT NULL"

@@ -1,4 +1,7 @@
-"""Deletion of items, versions and remarks: by retracting them or, in a circle, trashing or erasing them."""
+"""Deletion of items, versions and remarks.
+
+The user's own work is retracted. In a circle, work can also go to the trash or be erased for all members.
+"""
 
 from __future__ import annotations
 
@@ -63,7 +66,7 @@ _EARLIER_STAYS = "the versions from before it moved stay in pkn:{}, because othe
 
 @value_class
 class _Deletion:
-    """Planned erasure, with the reference and title of the item, version or remark to erase."""
+    """Plan to trash or erase one item, version or remark, with the id and title to show to the user."""
 
     ref: str
     title: str
@@ -102,7 +105,10 @@ class Deleting:
     async def several(
         self, request: RetractRequest, *, is_typed: bool = False
     ) -> AsyncGenerator[Progress | RetractSummary, None]:
-        """Delete everything in a request, and yield progress. If interrupted, it does not roll back."""
+        """Delete the items, versions or remarks that `request` selects. Yield progress, then a summary.
+
+        An interruption does not bring back what is already deleted.
+        """
         store, view = self._store, self._publisher.people
         deletions, retracted, problems = list[_Deletion](), list[Held](), list[str]()
         if request.words is not None:
@@ -154,7 +160,10 @@ class Deleting:
         )
 
     async def after_drop(self, dropped: Sequence[Record]) -> list[str]:
-        """Delete the user's attachments that only the `dropped` versions embed. Return a message for each."""
+        """Delete the user's attachments that were embedded only in the deleted versions `dropped`.
+
+        Return a message for each attachment that is now unused, whether it was deleted or not.
+        """
         orphans = await self._store.read(partial(self._orphans, dropped=dropped, erases_others=False))
         await self._delete_orphans(orphans)
         return [f"the attachment {one.title!r} {one.note}" for one, _ in orphans]
@@ -178,7 +187,10 @@ class Deleting:
     def _plan(
         self, db: sqlite3.Connection, request: RetractRequest, paths: Sequence[Path]
     ) -> tuple[list[_Deletion], list[Held], list[str]]:
-        """Split the request into erasures and retractions. Also warn about older copies that stay."""
+        """Sort the targets of a delete request into those to trash or erase, and those to retract.
+
+        The third list has warnings about items whose history stays in the place that they moved from.
+        """
         view, how = self._publisher.people, RetractOptions(request.archive, request.trash, request.others)
         deletions: dict[str, _Deletion] = {}
         retracted: list[Held] = []
@@ -240,7 +252,10 @@ class Deleting:
     def _orphans(
         self, db: sqlite3.Connection, dropped: Sequence[Record], *, erases_others: bool
     ) -> list[tuple[AttachmentOutcome, Erasure | Held | None]]:
-        """Decide whether to erase, retract or keep each attachment that only the `dropped` versions embed."""
+        """Find the attachments that become unused when the versions `dropped` are deleted.
+
+        Each comes with a message, and with a plan to erase it, a version to retract, or None to keep it.
+        """
         view = self._publisher.people
 
         def decide(state: ItemState) -> tuple[AttachmentOutcome, Erasure | Held | None]:
@@ -280,7 +295,7 @@ def _administered(view: PeopleView, typed: str) -> str:
 
 
 def _erases(request: RetractRequest) -> bool:
-    """Tell whether the user has agreed to erase other people's work."""
+    """Tell whether a delete request permits erasing other people's work for good."""
     return request.words is not None or (request.others and not (request.archive or request.trash))
 
 
@@ -299,7 +314,7 @@ def _too_many(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]
 
 
 def _warnings(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]) -> list[str]:
-    """Build the warnings for planned deletions, mainly about who may keep a copy of the erased text."""
+    """Build the warnings for a deletion, such as that former members may keep a copy of the text."""
     said = []
     for circle in sorted({one.state.circle or "" for one in plans}):
         mine = [one for one in plans if one.state.circle == circle]

@@ -1,6 +1,6 @@
-"""Drafts the records that change who can read an item.
+"""Unsigned records (drafts) for changing who can read an item.
 
-The new readers get a copy of the item. The old item can then link to that copy.
+The new readers get a copy of the item. The original can become a "This has moved" link to the copy.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def body_of(held: Held) -> Item:
 
 
 def stored(store: Store, held: Held, people: PeopleView) -> Captured:
-    """Load a stored version of an item in order to publish it again. Blocking."""
+    """Load an item's title, tags and text from the store, ready to be published again. Blocking."""
     # Binary content is not loaded. Concurrent edits of a text are merged in.
     item, request = body_of(held), EditRequest()
     if joined := store.read_now(lambda db: merged_text(db, store.files, held)):
@@ -122,7 +122,10 @@ def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
 
 
 def restored_draft(store: Store, notice: Held, people: PeopleView) -> Draft:
-    """Draft a version that replaces an item's "This has moved" notice with its old content. Blocking."""
+    """Draft a version that gives a moved item its content back. Blocking.
+
+    `notice` is the item's current version, which only says "This has moved".
+    """
     item = notice.record.item_id
     before, found = store.read_now(lambda db: (version_before(db, notice), versions(db, item)))
     captured, body = stored(store, before, people), body_of(before)

@@ -1,6 +1,7 @@
-"""Recovery of the text that the user wrote in an erased item (SPEC, Pages, Kept words).
+"""Recovery of the user's own writing from an erased item, so that the user can keep it privately.
 
-It is read from copies of the item's records, which the store saves just before deleting them.
+The store backs up records just before it erases them. This module reads those backups.
+The rules are in docs/spec/pages.md, under "Kept words".
 """
 
 from __future__ import annotations
@@ -37,9 +38,9 @@ _FIELDS = 2
 
 
 class ErasedWords:
-    """Extractor of the user's text from backups (`saved`, oldest first) of an erased item's records.
+    """Finder of the user's own text, comments and files in an erased item.
 
-    An instance is valid for one read transaction only.
+    `saved` has backups of the item's records, oldest first. Use an instance within one read transaction.
     """
 
     def __init__(
@@ -71,7 +72,10 @@ class ErasedWords:
         return self._saved[self._saved[lost.id].cause or lost.id].record
 
     def whole_texts(self) -> list[tuple[str, str]]:
-        """Return a retracted item's last text and its unmerged concurrent versions, with media types."""
+        """Return the last text of a retracted item, as a list of (text, media type).
+
+        Concurrent versions are merged. A version that cannot be merged gets its own entry.
+        """
         if not self._retracted:
             return []
         history = self._history
@@ -92,7 +96,7 @@ class ErasedWords:
         ]
 
     def own_lines(self) -> str:
-        """Return the user's own lines from the erased versions, except lines that are still in the item."""
+        """Collect the lines that the user wrote in erased versions and that the item no longer contains."""
         known, found = set(self._remaining), [""]
         for version in reversed(self._versions):
             if version in self._retracted or (foreign := self._foreign(version)) is None:
@@ -112,14 +116,14 @@ class ErasedWords:
         return [text for one in current if (text := self._said(one))]
 
     def hidden_comments(self) -> list[str]:
-        """Return the user's hidden comments (`<!-- -->`) that occur only in deleted versions."""
+        """List the user's `<!-- -->` comments that were in deleted versions and are in no remaining one."""
         newest = self._history.newest(one.id for one in self._retracted)
         lost = [one.id for one in self._versions if one not in self._retracted or one.id in newest]
         stay = self._hidden(cid for cid in self._history.versions if get(self._db, cid))
         return [one for one in self._hidden(lost) if one not in stay]
 
     def files(self) -> list[Record]:
-        """Return the user's deleted versions of a file, skipping versions with duplicate content."""
+        """List the deleted versions in which the user uploaded a file, one for each distinct content."""
         heads = (get(self._db, cid) for state in self._states for cid in state.heads)
         known = {body_of(one.record).payload for one in heads if one}
         found = []
@@ -133,12 +137,15 @@ class ErasedWords:
         return found
 
     def own_field(self, version: Record, value: str | None) -> str | None:
-        """Return `value`, the title or file name of `version`, or None if others may have written it."""
+        """Return a version's title or file name (`value`) if the user surely wrote it, otherwise None."""
         foreign = self._foreign(version)
         return value if value and foreign is not None and value.strip() not in foreign else None
 
     def title(self, kept_text: str) -> str | None:
-        """Choose a title for the user's private copy that reveals none of other people's erased words."""
+        """Choose a title for the private note that keeps the user's erased text, `kept_text`.
+
+        The title must not reveal other people's erased words. Return None if no title is safe.
+        """
         live = [one.wording.title for one in self._states if self._is_complete]
         live = [one for one in live if one != ERASED_TITLE]
         own = [self.own_field(one, body_of(one).title) for one in reversed(self._versions)]
@@ -146,9 +153,9 @@ class ErasedWords:
         return next(filter(None, (*live, *own, *(one for one in titles if one in kept_text))), None)
 
     def borrowed(self) -> dict[Cid, list[int]]:
-        """Map the user's remaining versions to the numbers of their lines that other people wrote.
+        """Find the lines that the user's remaining versions took over from other people's versions.
 
-        A later erasure uses the numbers to leave those lines out of the user's private copy.
+        Return line numbers by version id. After a later erasure, these lines must not be kept as the user's.
         """
         gone = {cid for cid in self._history.versions if get(self._db, cid) is None}
         return {
@@ -171,7 +178,7 @@ class ErasedWords:
         return record.by == self._device and not any(one and self._is_same(one, record) for one in seen)
 
     def _is_same(self, one: Record, other: Record) -> bool:
-        """Tell whether two versions have the same text, as when two machines import the same folder."""
+        """Tell whether two versions have the same title and text, including hidden comments."""
         return (
             self._text(one.id) is not None
             and self._lines(one) == self._lines(other)
@@ -179,9 +186,10 @@ class ErasedWords:
         )
 
     def _foreign(self, version: Record) -> set[str] | None:
-        """Collect the lines that other people wrote in a version and its ancestors.
+        """Collect the lines that people other than the user wrote in `version` or its ancestors.
 
-        Return None if this machine lacks their texts. The device that wrote the version then handles it.
+        Return None if another device wrote `version` and this machine lacks the texts to tell.
+        That device then recovers the user's lines itself.
         """
         if version.by != self._device and not self._knows_sources(version):
             return None
@@ -194,7 +202,7 @@ class ErasedWords:
         return found
 
     def _knows_sources(self, version: Record) -> bool:
-        """Tell whether this machine has the texts by other people that `version` is based on."""
+        """Tell whether this machine has enough earlier texts to tell who wrote each line of `version`."""
         waiting, done = [version.id], set[Cid]()
         while waiting:
             if (cid := waiting.pop()) in done:

@@ -27,7 +27,10 @@ _MARK = " (kept)"
 
 
 def kept_drafts(words: ErasedWords, people: PeopleView) -> list[Draft]:
-    """Draft private copies of the user's erased work: a note for texts and comments, an item per file."""
+    """Draft private items that preserve the user's part of an erased item.
+
+    The user's texts and comments go into one note. Each of the user's files becomes a separate item.
+    """
     files = [_file(words, version) for version in words.files()]
     texts = [text if kind == MARKDOWN else _quoted(text) for text, kind in words.whole_texts()]
     comments = words.comments()
@@ -49,7 +52,7 @@ def kept_drafts(words: ErasedWords, people: PeopleView) -> list[Draft]:
 
 
 def kept_typing(item: Cid, title: str | None, passages: Sequence[str]) -> Draft:
-    """Draft a note with the user's unpublished words from a shared draft."""
+    """Draft a private note that saves the user's unpublished typing when a page is moved or erased."""
     origin = "> You had not published these words when their page was moved or had text erased."
     text = "\n\n".join((f"{origin} This copy is private.", *map(_quoted, passages))) + "\n"
     title = _title(title, item)
@@ -88,6 +91,6 @@ def _handle(parts: Iterable[bytes]) -> bytes:
 
 
 def _quoted(text: str) -> str:
-    """Wrap text in a code fence, because extracted lines may have an unclosed comment or Markdown block."""
+    """Wrap text in a Markdown code fence, so that an unclosed `<!--` in it cannot hide what follows."""
     fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", text))])
     return f"{fence}\n{text.rstrip()}\n{fence}"

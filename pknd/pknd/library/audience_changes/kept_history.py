@@ -76,7 +76,10 @@ def history_drafts(
 
 
 def _diff_in(comment: Record) -> str:
-    """Return the full diff of a suggested edit. The comment's own text describes only the first changes."""
+    """Return the diff of a comment that suggests an edit, or "" for any other comment.
+
+    The comment's text is not enough, because it describes only the first changes.
+    """
     return f"\n\n{patch.diff}" if (patch := patch_of(comment)) else ""
 
 

@@ -1,4 +1,7 @@
-"""Background task that privately keeps the user's text when others erase it (SPEC, Pages, Kept words)."""
+"""Background task that saves the user's text in a private note when other people erase it.
+
+The rules are in docs/spec/pages.md, under "Kept words".
+"""
 
 from __future__ import annotations
 
@@ -41,12 +44,15 @@ _RETRY_SECONDS = 60.0
 
 
 class _ErasedMore(Exception):
-    """Signal that more of an item was erased while the user's private copies were being signed."""
+    """Error for a further erasure that arrived while the user's text was being saved. Saving is retried."""
 
 
 @value_class
 class _Plan:
-    """Private copies to write for one erased item. `written` pairs drafts with the ids of existing copies."""
+    """Plan for saving the user's part of one erased item as private items.
+
+    `drafts` are still to be published. `written` has the drafts published before, each with its item's id.
+    """
 
     saved: Sequence[Saved]
     eraser: AuthorId
@@ -61,7 +67,10 @@ class KeptWords:
         self._publisher = publisher
 
     async def run(self, sync: Sync) -> None:
-        """Keep turning backups of erased records into private items. Delete duplicates from other devices."""
+        """Run the loop that saves the user's erased work as private items.
+
+        If several of the user's devices saved the same work, the loop deletes the duplicates.
+        """
         store = self._env.store
         changed = store.changes.wakeup(Topic.KEPT)
         while True:
@@ -122,7 +131,10 @@ class KeptWords:
         )
 
     async def _delete(self, surplus: Cid, first: Cid) -> None:
-        """Retract the duplicate private copy `surplus`, and show the copy `first` in the inbox instead."""
+        """Delete the private item `surplus`, which saves the same erased work as the item `first`.
+
+        The inbox then shows `first` instead.
+        """
         me = self._env.keys.author
         seen, about = await self._env.store.read(
             lambda db: (seen_fields(db, surplus, me), copy_of(db, surplus))
@@ -139,7 +151,7 @@ class KeptWords:
 
 
 def _has_remaining_texts(db: sqlite3.Connection) -> bool:
-    """Tell whether this machine has received the versions that survive the erasures, and their texts."""
+    """Tell whether the current text of every partly erased item has arrived on this machine."""
     for item in saved_items(db):
         saved = saved_records(db, item)
         causes = {one.cause for one in saved}

@@ -47,7 +47,7 @@ _TEXT_KINDS = {ItemKind.NOTE, ItemKind.PAGE}
 
 
 class Ending(Enum):
-    """Fate of the original item after it is copied for new readers."""
+    """Action to take on the original item once its new readers have a copy, such as deleting it."""
 
     STAYS = auto()
     NOTICE = auto()  # It becomes a link to the copy.
@@ -122,7 +122,10 @@ def plan_audience_change(
     people: PeopleView,
     folder: CircleFolder | None = None,
 ) -> AudienceChangePlan:
-    """Plan what to copy and delete to give an item new readers. `folder` is set if its whole folder moves."""
+    """Plan what to copy and delete so that the item `held` gets the readers that `asked` names.
+
+    `folder` is given when the item moves to another circle as part of a whole folder.
+    """
     old, had, now = held.record.item_id, held.record.audience or PUBLIC, find_audience(people, asked.audience)
     check_writer(people, now)
     kind, is_wider = ItemKind(asked.kind or held.record.kind), widens(had, now, people)
@@ -186,7 +189,10 @@ def plan_audience_change(
 def _is_by_admin(
     db: sqlite3.Connection, state: ItemState, now: str, asked: ReadersRequest, people: PeopleView
 ) -> bool:
-    """Tell whether the user, as admin of the item's circle, moves other people's work to another circle."""
+    """Tell whether a move to the audience `now` needs admin rights, because others wrote in the item.
+
+    Raises DomainError if the user may not make that move, or has not confirmed it.
+    """
     is_allowed = is_admin(state, people) and now in people.circles and now != state.circle
     if is_own(state, people.me):
         # Without `others` the owner of a single item gets what earlier releases did.
@@ -210,7 +216,10 @@ def _is_by_admin(
 
 
 def _erased(db: sqlite3.Connection, item: ReplacedItem) -> tuple[Cid, ...]:
-    """List the ids that an admin's move erases: attachments that only this item embeds, then the item."""
+    """List the ids to erase from the old circle when an admin moves an item to another circle.
+
+    The attachments that no other item embeds come first, and the item itself last.
+    """
     if item.ending is not Ending.ERASED:
         return ()
     orphans = orphaned_attachments(db, [one.record for one in versions(db, item.id)])
@@ -222,7 +231,7 @@ def _erased(db: sqlite3.Connection, item: ReplacedItem) -> tuple[Cid, ...]:
 def _circle_attachments(
     db: sqlite3.Connection, note: ItemState, linked: Sequence[Cid], now: str, erased: Collection[Cid]
 ) -> list[ReplacedItem]:
-    """Choose the attachments, by any member, to copy with a note into the circle `now`."""
+    """Choose the attachments to copy when a note moves to the circle `now`, including other members'."""
     found = []
     for cid in dict.fromkeys(linked):
         held, place = current_version(db, cid), place_of(db, cid)
@@ -242,7 +251,10 @@ def _by_name(href: str) -> bytes:
 def _replaced_item(
     db: sqlite3.Connection, held: Held, now: str, ending: Ending, *, is_attachment: bool = False
 ) -> ReplacedItem:
-    """Plan an item's replacement. A copy that an earlier attempt made for the same readers is used again."""
+    """Plan to copy one item for the audience `now`. `ending` says what happens to the original.
+
+    If an earlier attempt already made that copy, the plan reuses it.
+    """
     state = state_of(db, held.record.item_id)
     heads = held_versions(db, state.heads) or [held]
     for later in (state_of(db, cid) for cid in later_items(db, state.item)):
@@ -316,7 +328,10 @@ def _check_origin(db: sqlite3.Connection, held: Held, now: str, people: PeopleVi
 
 
 def _check_file(db: sqlite3.Connection, item: Cid, now: str, people: PeopleView) -> None:
-    """Refuse to give an item new readers if its source file names different readers."""
+    """Raise DomainError if an item was imported from a file that names an audience other than `now`.
+
+    The next import of that file would undo the change of audience.
+    """
     path = file_of(db, item)
     if path is None or not path.name.lower().endswith(MARKUP):
         return

@@ -1,7 +1,7 @@
-"""Makes items private again after the user restores an older backup.
+"""Repair for items that the user made private after taking a backup, and then restored that backup.
 
-To make an item private, pkn writes a private copy and deletes the shared item. After a restore, peers may
-send back only the deletion. That deletion waits until pkn has written the private copy again.
+To make an item private, pkn writes a private copy and deletes the shared item. The backup lacks the copy,
+and peers may send back only the deletion. So pkn writes the private copy again before it deletes the item.
 """
 
 from __future__ import annotations
@@ -36,11 +36,11 @@ class RepeatedAudienceChanges:
         self._failures: list[Alert] = []
 
     async def alerts(self) -> list[Alert]:
-        """Report the items that could not be made private again since the daemon started."""
+        """Return an alert for each private item that could not be recreated after a backup was restored."""
         return self._failures
 
     async def run(self, caught_up: Callable[[float], Awaitable[None]]) -> None:
-        """Keep recreating the private copies of items that were lost when the user restored a backup."""
+        """Run the loop that recreates private items which were lost by restoring an older backup."""
         store, waiting = self._env.store, partial(waiting_retractions, me=self._env.keys.author)
         changed = store.changes.wakeup(Topic.REMARKS, Topic.PEOPLE)
         while True:

@@ -80,15 +80,16 @@ class Retracting:
         self._people = people
 
     async def alone(self, held: Held) -> None:
-        """Retract one item, without its attachments or older copies."""
+        """Retract one item only. Its attachments stay, and so do originals left by audience changes."""
         await self._retract(await self._env.store.read(lambda db: _planned(db, held)))
 
     async def several(
         self, named: Sequence[Held], request: RetractRequest, *, is_typed: bool
     ) -> AsyncGenerator[Progress | RetractSummary, None]:
-        """Retract the user's `named` items and remarks, newest first, and yield progress.
+        """Retract the user's items and remarks in `named`, newest first. Yield progress, then a summary.
 
-        `is_typed` means that the user named a single item, so the request never undoes an import.
+        Retracting all items of the last import also undoes that import's audience changes. `is_typed` turns
+        this off, for a user who asked to delete just one item.
         """
         planned = await self._env.store.read(partial(self._plan, named=named, request=request))
         undone = set() if is_typed else await self._env.store.read(partial(_undone, request=request))
@@ -135,7 +136,7 @@ class Retracting:
         yield RetractSummary(tuple(done), readers, attachments=tuple(followed), former_readers=former)
 
     async def _earlier(self, planned: Sequence[_Planned]) -> list[_Planned]:
-        """Find the older copies of items that are about to be deleted."""
+        """Find the "This has moved" originals of the `planned` items, so that they are deleted too."""
         # An item leaves such a copy behind when it gets other readers.
         view, named = self._people.view, {one.item for one in planned}
         return await self._env.store.read(
@@ -155,7 +156,7 @@ class Retracting:
             await self._publisher.publish(drafts)
 
     async def _undo_audience_change(self, item: Cid) -> None:
-        """Give an item back the readers that it had before an import."""
+        """Undo an import's change to an item's audience, by restoring the original for its old readers."""
         store = self._env.store
         notices, was = await store.read(lambda db: (notices_before(db, item), state_of(db, item).was))
         for notice in notices:
@@ -199,7 +200,10 @@ class Retracting:
         return told("kept", f"stays for {readers}: {reason}")
 
     async def remembering(self, item: Cid) -> Callable[[sqlite3.Connection], None]:
-        """Return a callback that stores a deleted item's text fingerprints, so imports skip that text."""
+        """Prepare to delete an item so that a later import does not publish its text again.
+
+        Return a function that stores hashes of the text. Call it in the transaction that deletes the item.
+        """
         texts = await self._env.store.read(partial(_fingerprints, files=self._env.store.files, item=item))
 
         def remember(db: sqlite3.Connection) -> None:
@@ -241,7 +245,7 @@ class Retracting:
 
 
 def check_whole(ref: str) -> None:
-    """Raise DomainError if a reference names one version."""
+    """Raise DomainError if `ref` names a single version (with `@`). Only whole items can be retracted."""
     whole, version = split_version(ref)
     if version is not None:
         raise DomainError(
@@ -252,7 +256,10 @@ def check_whole(ref: str) -> None:
 
 
 def items_from_files(db: sqlite3.Connection, paths: Sequence[Path], *, last: bool) -> list[Cid]:
-    """List the items that came from files at and below `paths`, and with `last` those of the last import."""
+    """List the items that were published from the files or folders `paths`.
+
+    If `last` is true, add the items of the most recent import.
+    """
     items: list[Cid] = []
     for path in paths:
         at = source_at(db, path)
@@ -281,7 +288,10 @@ def _own_remark(held: Held, view: PeopleView, state: ItemState) -> Held:
 
 
 def _undone(db: sqlite3.Connection, request: RetractRequest) -> set[Cid]:
-    """Find the items that get their previous readers back if the last import is undone."""
+    """Find the items whose audience the last import changed, if `request` undoes that import.
+
+    These items get their previous readers back.
+    """
     last = last_import(db)
     items = () if last is None else last.items
     # After a confirmation, clients list all the import's ids instead of setting `last_import`.

@@ -184,9 +184,10 @@ class ItemReaders:
         return record, notes
 
     async def _erase(self, plan: AudienceChangePlan) -> None:
-        """Save the old item's versions and comments in a private note, then erase it and its attachments.
+        """Erase the original of an item that an admin moved to another circle, with its attachments.
 
-        The item is erased last, so that a retry after an interruption still finds the attachments.
+        Its versions and comments are first saved in a private note. The item is erased last, so that a retry
+        after an interruption still finds the attachments.
         """
         store, people, item = self._env.store, self._publisher.people, plan.item
         if drafts := await store.read(
@@ -253,7 +254,10 @@ class ItemReaders:
 
 
 def _check_refusals(db: sqlite3.Connection, plans: Sequence[AudienceChangePlan], people: PeopleView) -> None:
-    """Refuse to erase so much that members on an earlier release could no longer connect."""
+    """Raise DomainError if a move erases too many of other people's records.
+
+    After too many erasures, members with a pkn older than 0.4 could no longer sync.
+    """
     others = [one for one in erased_records(db, plans) if one.author != people.me]
     room = refusal_room(db, people, others[0].audience or PUBLIC) if others else None
     if room is not None and len(others) > room:

@@ -1,6 +1,6 @@
-"""Excerpts of office files, built from locally extracted text.
+"""Short previews (excerpts) of office documents, made from the text that this machine extracted.
 
-The signed excerpts from earlier pkn releases may contain hidden parts of the document.
+A record has an excerpt too, but earlier pkn releases could put a document's hidden text into it.
 """
 
 from __future__ import annotations
@@ -21,7 +21,10 @@ _NO_TEXT = Facts(problem=Problem.EMPTY).missing_text
 
 
 def excerpt_here(db: sqlite3.Connection, held: Held) -> str:
-    """Return an item's excerpt: from an office file's extracted text if available, else from the record."""
+    """Return the short preview text to show for an item.
+
+    For an office document, prefer the text that this machine extracted. Otherwise use the record's excerpt.
+    """
     if not isinstance(item := held.record.body, Item):
         return ""
     if (kind := document_of(held.record)) is not None and kind.suffixes[0] in LAID_OUT:

@@ -47,7 +47,7 @@ def _hashes(text: str) -> list[int]:
 
 
 class Fingerprints(Generic[_T]):
-    """Index from text fingerprints to values, searchable by similar text."""
+    """Index that finds near-duplicates of a text. It is built from pairs of (text fingerprint, value)."""
 
     def __init__(self, known: Iterable[tuple[bytes, _T]]) -> None:
         self._texts: list[tuple[int, int, _T]] = []

@@ -166,7 +166,7 @@ def stays_hidden(text: str, sources: Sequence[str], media_type: str | None) -> b
 
 
 def _shifted(insertions: Sequence[Insertion], before: bytes, after: bytes) -> Iterator[Insertion]:
-    """Map the offsets of comments from the text `before` to the text `after`.
+    """Work out where the hidden comments of the text `before` belong in its edited form `after`.
 
     A comment whose line has changed goes below the nearest unchanged line above it.
     """
@@ -194,7 +194,7 @@ def _as_line(comment: bytes) -> bytes:
 
 
 def _read_if_marked(path: Path) -> bytes:
-    """Read a whole file if it contains a comment marker. Otherwise return no bytes."""
+    """Read a whole file if it may have hidden comments (`<!--` or `%%`). Otherwise return empty bytes."""
     try:
         with open_regular(path) as file:
             window = b""

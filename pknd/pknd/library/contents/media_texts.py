@@ -51,7 +51,10 @@ def described(captured: Captured, reader: MediaReader) -> Captured:
 
 
 def keep_text(db: sqlite3.Connection, rowid: int, record: Record, captured: Captured) -> None:
-    """Store the text extracted from a new document, or queue the document for extraction."""
+    """Store the text of a newly published document, such as a PDF, so that it can be searched.
+
+    If the text has not been extracted yet, queue the document for extraction.
+    """
     if document_of(record) is None:
         return
     has_file = captured.data is not None or captured.path is not None

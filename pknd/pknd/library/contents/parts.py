@@ -1,4 +1,4 @@
-"""Random access to an item's large content, for parsers that seek."""
+"""Reading of any byte range of an item's content, so that a parser need not load a whole large file."""
 
 from __future__ import annotations
 
@@ -11,10 +11,10 @@ from pknd.storage.store.store import Store
 
 
 def part_reader(store: Store, payload: Payload) -> Callable[[int, int], bytes]:
-    """Return a blocking `read(offset, count)` function for fully downloaded content. Use it in a thread.
+    """Make a blocking `read(offset, count)` function for an item's content. Use it in a worker thread.
 
-    This function and the returned one raise LookupError if the content is not on this machine.
-    They may also raise BadManifest, BadChunk or OriginalChanged.
+    Both functions raise LookupError unless the content is fully downloaded. They raise BadManifest or
+    BadChunk for damaged content, and OriginalChanged if the file that it was published from has changed.
     """
     files = store.files
     cids = store.read_now(lambda db: chunks(db, payload, files))

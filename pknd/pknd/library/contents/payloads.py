@@ -55,7 +55,7 @@ class PlannedPayload:
 
 
 def same_payload(version: Record) -> PlannedPayload:
-    """Describe the content of a new version that reuses the stored blocks of `version`."""
+    """Plan a new version's content to be the same as that of `version`, without storing it twice."""
     item = version.body
     if not isinstance(item, Item) or item.payload is None:
         raise TypeError(f"a {version.kind} without a content")
@@ -106,7 +106,7 @@ def is_content_of(captured: Captured, payload: Payload, *, traces: bool) -> bool
 
 
 def content_sizes(captured: Captured) -> set[int]:
-    """List the sizes in bytes that a file could have after it is published."""
+    """Return a file's possible published sizes: whole, without camera metadata, without hidden comments."""
     try:
         with opened(captured) as (read, size):
             # Whole, without camera metadata, and without hidden comments.

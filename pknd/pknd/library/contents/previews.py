@@ -41,7 +41,7 @@ _Found = TypeVar("_Found")
 
 
 class Media:
-    """Cached reader of media metadata, document text and thumbnails. It works in one thread."""
+    """Service that extracts and caches media metadata, document text and thumbnails in a worker thread."""
 
     def __init__(self, store: Store, reader: MediaReader) -> None:
         self._store = store

@@ -61,7 +61,10 @@ class ContentReader:
         return await self._fetcher.fetch(held, timeout_s)
 
     async def bring_once(self, held: Held, timeout_s: float) -> bool:
-        """Download an optional text, and tell whether it arrived. Only the first attempt waits."""
+        """Download content that the caller can do without, and tell whether it has arrived.
+
+        Only the first call for a version waits, for up to `timeout_s`. Later calls return at once.
+        """
         if held.record.id in self._waited:
             timeout_s = 0
         elif held.record.author not in self._online():
@@ -136,7 +139,7 @@ class ContentReader:
         return lost
 
     async def _let_go_of_spoiled(self, held: Held) -> bool:
-        """Drop a content's damaged blocks so that they are fetched again. Tell whether it had any."""
+        """Delete an item's damaged blocks so that they are downloaded again. Return True if it had any."""
         files = self._env.store.files
         if not files.spoiled:
             return False

@@ -1,7 +1,7 @@
-"""Tracking of the non-public items that the user saved as files.
+"""Tracking of the non-public items that the user saved to disk as files.
 
-Importing such a file later must not share it with more people. Publishing it as an edit must not silently
-undo other people's changes.
+If the user imports such a file later, pkn must not share it with more people than the item had. If the user
+publishes it as an edit, pkn must not silently undo changes that others made in the meantime.
 """
 
 from __future__ import annotations
@@ -39,7 +39,10 @@ _BUNDLE = b"\xa2\x65roots"
 
 
 def allowed_by(record: Record, me: AuthorId) -> str:
-    """Find the widest group of readers with whom the user may share a copy of an item."""
+    """Return the widest audience to which the user `me` may publish a copy of an item.
+
+    This is the item's own audience. For another author's item outside `public` and circles, it is `private`.
+    """
     audience = record.audience or PUBLIC
     return audience if record.author == me or audience == PUBLIC or name_in(audience) else PRIVATE
 
@@ -76,9 +79,9 @@ async def note_taken(store: Store, taken: Sequence[Record]) -> None:
 
 
 def changed_since_taken(db: sqlite3.Connection, item: Cid, me: AuthorId) -> list[Record]:
-    """List other people's versions of an item that the file last saved by the user does not include.
+    """List the versions of an item that other people wrote since the user last saved it as a file.
 
-    Versions that the user has since built on are left out.
+    Versions on which one of the user's own edits is based are left out.
     """
     if (value := get_setting(db, _TAKEN + item.hex())) is None:
         return []
@@ -90,7 +93,7 @@ def changed_since_taken(db: sqlite3.Connection, item: Cid, me: AuthorId) -> list
 
 
 class SavedFiles:
-    """Index of the non-public contents that pkn saved to files."""
+    """Index that recognises files which the user saved to disk from non-public items."""
 
     def __init__(self, db: sqlite3.Connection) -> None:
         self._exact: dict[str, list[tuple[str, Cid]]] = {}
@@ -103,7 +106,10 @@ class SavedFiles:
         self._texts = Fingerprints(texts)
 
     def limit(self, db: sqlite3.Connection, captured: Captured, source: Source | None) -> str | None:
-        """Find the widest group of readers allowed for a file that pkn once exported. Blocking."""
+        """Return the widest audience for a file that may be a saved copy of a non-public item. Blocking.
+
+        Return None if there is no limit.
+        """
         # A result of None means that there is no limit.
         if captured.text is not None and not self._exact:
             return None

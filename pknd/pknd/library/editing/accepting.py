@@ -204,7 +204,10 @@ class Accepting:
         return replace(published, warnings=(*sent.notes, *published.warnings))
 
     async def _reply(self, one: Suggested, mark: str, version: tuple[Cid, ...]) -> None:
-        """Publish the decision as a reply to the suggestion's readers, even after an audience change."""
+        """Publish "Accepted this change." or "Declined this change." as a reply to a suggested edit.
+
+        The reply goes to the suggestion's readers, even if the item has other readers by now.
+        """
         state = await self._env.store.read(partial(state_of, item=one.record.item_id))
         if version and state.circle is not None and state.circle not in self._publisher.people.circles:
             return  # The text is published, and the user has left the suggestion's circle.

@@ -103,11 +103,14 @@ class Attaching:
         return audience_of_remark(db, held, view)
 
     async def shows_files(self, request: EditRequest) -> bool:
-        """Tell whether an edit might embed a file. Most edits do not, so the caller can skip a store read."""
+        """Tell, without reading the store, whether an edited text might embed a file such as a picture."""
         return request.path is not None or bool(await asyncio.to_thread(embedded_names, request.text or ""))
 
     async def from_disk(self, held: Held, request: EditRequest) -> WithFiles:
-        """Attach the files that the edited text newly embeds. Paths are relative to `request.files_in`."""
+        """Attach the local files that an edit newly embeds, as with `![](plot.png)`.
+
+        Relative paths start at the folder `request.files_in`.
+        """
         folder, text, body = request.files_in, request.text, held.record.body
         if not (folder and isinstance(body, Item) and body.payload and body.payload.type == "text/markdown"):
             return WithFiles(request)

@@ -72,7 +72,7 @@ _CONFLICT_MARK = re.compile(r"^(?:<{7}|={7}|>{7})\r?$", re.MULTILINE)
 
 
 def without_conflict_marks(text: str) -> str:
-    """Remove merge conflict markers from a text or a fragment, keeping both sides of each conflict."""
+    """Remove the `<<<<<<<`, `=======` and `>>>>>>>` lines of merge conflicts, and keep both sides' text."""
     has_marks = "<<<<<<<" in text or ">>>>>>>" in text
     # Git's marks have names, and a text that quotes them keeps all three.
     is_merged = has_marks and any(mark[0] != "=" for mark in _CONFLICT_MARK.findall(text))

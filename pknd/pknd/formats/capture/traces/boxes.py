@@ -66,7 +66,7 @@ def boxes(read: Read, begin: int, end: int) -> Iterator[Box]:
 
 
 def box_changes(read: Read, size: int) -> list[Change]:
-    """List the changes that blank the location and device in an MP4-like video or picture."""
+    """List the edits that erase the GPS location and camera model from an MP4-like video or picture."""
     if read(8, 4) == _RAW:
         raise BadFormat
     if read(4, 4) == _JPEG_XL:

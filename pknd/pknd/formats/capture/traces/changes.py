@@ -53,7 +53,7 @@ def reader_of(data: bytes) -> Read:
 
 
 def joined(pieces: Sequence[Piece], read: Read) -> bytes:
-    """Assemble the pieces of a small file into bytes."""
+    """Build an edited file in memory from ranges of the original, new bytes and runs of zeros."""
     return b"".join(
         read(piece[0], piece[1] - piece[0])
         if isinstance(piece, tuple)
