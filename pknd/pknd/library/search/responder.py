@@ -40,7 +40,7 @@ class Responder:
         self.forwarder = Forwarder(env, people, network)
 
     async def answer(self, connection: PeerConnection, ask: m.Ask) -> AsyncIterator[m.Answers]:
-        """Yield the local hits that the peer may see, then the hits from forwarding its query to other peers.
+        """Yield the local hits that the asking peer may see. Then forward its query, and yield the new hits.
 
         A stranger's query is not forwarded. Otherwise any stranger could send queries to all of the user's
         peers.

@@ -47,11 +47,11 @@ Sources = Mapping[Cid, Collection[DeviceId]]
 
 @dataclass(slots=True)
 class Findings:
-    """State of one running query: the records found so far, with their ranks and passages, by id.
+    """State of one running query: the records found so far, with their ranks and passages, by record id.
 
-    `statistics` are the document statistics for ranking. `sent` has the query and statistics for peers, or is
-    None if nothing can be sent. `understood` is the parsed query with its corrections. `comments` has the
-    matching comments by item. `arriving`: some items were still being received or indexed.
+    `statistics` are the word and document counts for ranking. `sent` is the query and statistics to send to
+    peers, or None if nothing can be sent. `understood` is the parsed query with its spelling corrections.
+    `comments` has the matching comments by item. `arriving` is true if items were being received or indexed.
     """
 
     query: Query
@@ -88,9 +88,9 @@ class Findings:
             self.passages[held.record.id] = passage
 
     def unconfirmed_authors(self, most: int) -> set[AuthorId]:
-        """Return the authors of the hits, among the best `most`, whose phrases are not yet confirmed.
+        """Return the authors of the top `most` hits that are not yet known to match the quoted phrases.
 
-        It runs on the event loop for each answer of a peer.
+        This runs on the event loop each time a peer answers.
         """
         if not (self.query.phrases or self.query.excluded_phrases):
             return set()
@@ -107,7 +107,7 @@ class Findings:
         return self._groups[1]
 
     def groups(self, view: PeopleView, request: QueryRequest) -> list[VariantGroup]:
-        """Recompute the result of `grouped` in the calling thread. `request` is constant within a query."""
+        """Sort, group and cache the hits in this thread. `request` must not change during a query."""
         self._groups = view, self._compared(view, request)
         return self._groups[1]
 
@@ -130,7 +130,7 @@ class Findings:
         return self.variants.grouped(shown, request.limit)
 
     def still_meant(self) -> tuple[Suggestion, ...]:
-        """Return the spelling suggestions for those unknown words that no peer's answer contains either."""
+        """Return the spelling suggestions, except for typed words that occur in a peer's hits."""
         if not self.understood.meant:
             return ()
         typed = {term.word: term.stems - term.local for term in self.query.terms}
@@ -152,7 +152,7 @@ class Shown:
 
 @value_class
 class Presenter:
-    """Builder of the displayed hits for one result of a query. It runs in a database reader thread."""
+    """Builder of the search hits that the user sees. It runs in a database reader thread."""
 
     request: QueryRequest
     findings: Findings

@@ -1,4 +1,4 @@
-"""Retry of a query, without spelling corrections or without quotes, after the peers have answered."""
+"""Second run of a search: without spelling corrections if a peer has the typed word, or without quotes."""
 
 from __future__ import annotations
 
@@ -51,7 +51,10 @@ async def _tried_again(request: QueryRequest, first: QueryResult, ask: _Ask) -> 
 
 
 async def _without_phrases(request: QueryRequest, first: QueryResult, ask: _Ask) -> QueryResult:
-    """Retry a query without its quotes. Return the new hits for a question, only a hint for a bare phrase."""
+    """Retry a search without its quotes, because the `first` result has no hits.
+
+    If the query is little more than the phrase, return only a hint that dropping the quotes finds something.
+    """
     words = split_filters(request.query)[0]
     if not (phrases := parse_query(words, ()).phrases):
         return first

@@ -66,7 +66,7 @@ _Inbox: TypeAlias = asyncio.Queue[tuple[DeviceId, list[PeerHit] | None, bool]]
 
 
 class Queries:
-    """Runner of the user's queries: local search first, then peers. `holders` returns the online devices."""
+    """Runner of the user's searches: on the local index first, then on peers."""
 
     def __init__(
         self,
@@ -215,7 +215,7 @@ class Queries:
         withheld: Mapping[int, Cid],
         limit: int,
     ) -> None:
-        """Add the best local matches to `found`: by the index, by full texts, by comments, and by meaning."""
+        """Add the best local matches to `found`, searching the index, full texts, comments and embeddings."""
         query, statistics, text_of = found.query, found.statistics, found.text_of
         weights = self._config.config.rank_weights
         ranked_for = partial(
@@ -330,7 +330,7 @@ class Queries:
         request: QueryRequest,
         query_id: bytes,
     ) -> AsyncGenerator[tuple[list[PeerHit] | None, bool], None]:
-        """Yield each batch of a peer's hits, and whether more may follow. None means that the peer failed."""
+        """Send a query to a peer. Yield (hits, more may follow) per reply, or (None, False) on failure."""
         connection = self._network.connections.get(device)
         if connection is not None and state.sent is not None:
             everybody = (self._env.keys.device, *self._network.connections)
@@ -388,7 +388,7 @@ class Queries:
         final: bool = False,
         complete: bool = False,
     ) -> QueryResult:
-        """Build the result of a query so far. Pass `shown` if the displayed hits are already built."""
+        """Build a query's result from the hits found so far. `shown` has them ready for display, if given."""
         if shown is None:
             view = self._people.view
             groups = await found.grouped(view, request)

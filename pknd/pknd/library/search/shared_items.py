@@ -72,7 +72,10 @@ class SharedItems:
             await self._env.store.write(work)
 
     def _checked(self, blocks: Sequence[bytes], wanted: frozenset[Cid]) -> list[Arrival]:
-        """Verify `blocks`. Return the device records, then the `wanted` items and any retractions."""
+        """Decode a peer's reply (`blocks`), and drop the records that are invalid or by blocked people.
+
+        Keep only device records (listed first), the `wanted` public items, and retractions.
+        """
         blocked = self._people.view.blocked
         found = []
         for block in blocks:

@@ -1,4 +1,4 @@
-"""Count of the queries that each peer left unanswered (SPEC, Search)."""
+"""Count of the search queries that each peer has left unanswered since its last answer (SPEC, Search)."""
 
 from __future__ import annotations
 
@@ -22,9 +22,10 @@ class Silences:
         del self.counts[device]
 
     def missed(self, device: DeviceId, request: asyncio.Task[None], seconds: float) -> bool:
-        """Count an unanswered query. Return whether its `request` task is left running for another `seconds`.
+        """Count a query that a peer has not answered in time, and wait `seconds` more for a late answer.
 
-        At most one is left running per peer, so that requests to a silent peer do not pile up.
+        Return True if the `request` task is kept running for this, False if the caller must cancel it. At
+        most one is kept per peer, so that requests to a silent peer do not pile up.
         """
         self.counts[device] += 1
         if seconds <= 0 or device in self._awaited:

@@ -1,7 +1,7 @@
-"""Restriction of the document statistics for scoring to items by people within the horizon (SPEC, Search).
+"""Exclusion of strangers' items from the word counts that search ranking uses (SPEC, Search).
 
-Otherwise a stranger could make every word look frequent, and so change the ranking of other people's items. A
-person within the horizon could do the same with summaries of texts that they never supply.
+Otherwise a stranger could make every word look frequent, and so change the ranking of other people's items.
+Summaries whose texts are never supplied are excluded too, since anyone could use them in the same way.
 """
 
 from __future__ import annotations
@@ -29,10 +29,10 @@ LEAST_NEAR = 50
 
 @value_class
 class LeftOut:
-    """Documents excluded from the statistics, and the totals of the remaining ones.
+    """Documents that are excluded from ranking statistics, such as strangers' items.
 
-    `docs` is a mask by document number. `everything` covers all readable documents, `public` the public ones.
-    Each is None if too few documents remain, and then nothing is excluded.
+    `docs[n]` is true if document n is excluded. `everything` and `public` give the count and mean length of
+    all remaining documents and of the public ones. Each is None if too few remain, and then excludes nothing.
     """
 
     docs: NDArray[np.bool_]
@@ -44,7 +44,10 @@ class LeftOut:
         return self.public if public_only else self.everything
 
     def frequency(self, stems: frozenset[int], index: IndexReader, *, public_only: bool) -> int:
-        """Count the remaining documents that have any of `stems`. Cached, since it reads all postings."""
+        """Count the documents that have any of `stems` and are not excluded from ranking statistics.
+
+        The count is cached, because it reads all index entries of the stems.
+        """
         known = self._frequencies.get((stems, public_only))
         if known is not None:
             return known
@@ -56,7 +59,7 @@ class LeftOut:
         return len(docs) - self.count(docs)
 
     def count(self, docs: NDArray[np.uint32]) -> int:
-        """Count how many of `docs` are excluded."""
+        """Count the document numbers in `docs` that are excluded from ranking statistics."""
         return int(self.docs[docs[docs < len(self.docs)]].sum())
 
 
@@ -69,9 +72,10 @@ class Strangers:
     def left_out(
         self, db: sqlite3.Connection, near: Collection[AuthorId], withheld: Collection[int] = frozenset()
     ) -> LeftOut | None:
-        """Return the documents to exclude: those by authors not in `near`, and the `withheld` ones.
+        """Find documents to exclude from ranking statistics: those by authors not in `near` (the horizon).
 
-        `withheld` has the rows whose text no peer supplies. Return None if there are none, or too few others.
+        Also exclude the `withheld` document numbers, whose text no peer supplies. Return None if there is
+        nothing to exclude, or if too few documents would remain.
         """
         # Not by how many documents there are: an edit need not change that.
         now, known = changes(db), self._known
@@ -115,7 +119,7 @@ def _if_enough(others: Totals) -> Totals | None:
 
 
 def _others(whole: Totals, lengths: Sequence[int]) -> Totals:
-    """Return the totals `whole` after removing documents of these `lengths`."""
+    """Recompute the document count and mean length (`whole`) without documents of these `lengths`."""
     documents = whole.documents - len(lengths)
     length = round(whole.mean_length * whole.documents) - sum(lengths)
     return Totals(documents, length / documents if documents else 1.0)

@@ -1,4 +1,4 @@
-"""Texts of stored items, for phrases and passages."""
+"""Loading of item texts, in which search checks quoted phrases and picks the passages to show."""
 
 from __future__ import annotations
 
@@ -28,13 +28,13 @@ here."""
 
 
 class PartialText(str):
-    """Incomplete text: a document's start, or a bookmark without its web page. The rest may have a phrase."""
+    """Incomplete text, such as a long document's start. A phrase that it lacks may still be in the item."""
 
     __slots__ = ()
 
 
 class Texts:
-    """Reader of item texts. `for_peers` omits bookmarks' saved web pages, so that no passage copies them."""
+    """Reader of item texts for search. `for_peers` omits saved web pages, so they are not quoted to peers."""
 
     def __init__(self, files: BlockFiles, *, for_peers: bool = False) -> None:
         self._for_peers = for_peers
@@ -61,7 +61,7 @@ class Texts:
 
 
 def once_read(text_of: TextOf) -> TextOf:
-    """Wrap `text_of` in a cache for one query, which reads a text for its score, phrases and passage."""
+    """Add a cache to the text loader `text_of`, because one search needs the same text several times."""
     known: dict[Cid, str] = {}
     left = REMEMBERED_CHARS
 

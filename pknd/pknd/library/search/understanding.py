@@ -55,9 +55,9 @@ def unknown_words(query: Query, index: IndexReader) -> list[str]:
 
 
 class Meant(NamedTuple):
-    """Spelling suggestion, with the language `lang` of the text in which the suggested word was found.
+    """Spelling suggestion for a query word. `lang` is the language of the text that has the suggested word.
 
-    `fits`: some document has both the suggested word and another word of the query.
+    `fits` is true if some document has both the suggested word and another word of the query.
     """
 
     suggestion: Suggestion
@@ -74,9 +74,10 @@ def suggestions(
     wanted: Filter,
     text_of: TextOf,
 ) -> list[Meant]:
-    """Suggest an indexed word, one letter away, for each of the first unknown `words` of a query.
+    """Suggest spellings for the first few unknown `words` of a query: indexed words one letter away.
 
-    The spelling is taken from a document that passes the filter `wanted`, since two stems may share a hash.
+    The index has only hashes of stems, which may collide. So each suggested word is read from a document that
+    passes the query's filter (`wanted`).
     """
     if not words:
         return []
@@ -107,9 +108,9 @@ def _suggestion(
 
     @cache
     def has_right_word(stem: int, lang: str) -> bool:
-        """Tell whether a candidate word with this stem is in the dictionary of `lang`.
+        """Tell whether any possible correction with this stem is a real word in the dictionary of `lang`.
 
-        Stemmers also cut non-words: `censorate` must not lead to `tensor` by way of `tensorate`.
+        Non-words have stems too: `censorate` must not lead to `tensor` through the non-word `tensorate`.
         """
         return lang in dictionary.LANGUAGES and bool(dictionary.right_words(meant[stem], lang))
 
@@ -138,7 +139,7 @@ def _texts(db: sqlite3.Connection, held: Held, text_of: TextOf) -> Iterator[str]
 
 @value_class
 class Understood:
-    """Parsed query. `meant` has suggestions for unknown words. `query` also matches the `corrected` ones."""
+    """Parsed query, with spelling suggestions (`meant`). Those in `corrected` are applied to `query`."""
 
     query: Query
     parted: Sequence[Parted] = ()
@@ -177,7 +178,7 @@ def understand(
 
 
 def _mistyped(query: Query, meant: Sequence[Meant]) -> tuple[Suggestion, ...]:
-    """Pick the suggestions to apply: those whose typed word is in no dictionary.
+    """Pick the spelling suggestions to apply automatically: those whose typed word is in no dictionary.
 
     The dictionaries are those of English, the query's language and the languages of the suggested words.
     """

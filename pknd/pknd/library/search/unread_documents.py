@@ -1,6 +1,6 @@
 """Reindexing of documents whose text arrived or was removed after indexing (SPEC, On disk, Postings).
 
-Triggers list them in the table `unread_document` (migration 6). Only the difference is written to the index.
+SQL triggers queue these documents in the table `unread_document`. Only changed index entries are written.
 """
 
 from __future__ import annotations
@@ -42,8 +42,8 @@ class Unread:
     """Current state of a document that waits to be reindexed.
 
     `is_whole`: the index has all words of its text. `is_here`: the text is on the disk. `text`: the raw text.
-    `plain`: its postings are in the first releases' format. `extracted`: the text extracted from its `file`.
-    `outdated`: its postings lack the forms of its words.
+    `plain`: its index entries are in the first releases' format. `outdated`: they were made by older rules of
+    text analysis. `extracted`: the text extracted from its file, such as a PDF.
     """
 
     doc: int
@@ -59,16 +59,16 @@ class Unread:
 
     @property
     def file(self) -> Payload | None:
-        """The file that the text is to be extracted from, which may take seconds."""
+        """The document's file, such as a PDF, if text must be extracted from it. That may take seconds."""
         item = self.record.body
         return item.payload if isinstance(item, Item) and self.is_here and document_of(self.record) else None
 
 
 @value_class
 class Change:
-    """Update of a document's postings: a full rewrite (`anew`), or only the terms `added` and `dropped`.
+    """Update of a document's index entries: a full rewrite (`anew`), or the terms `added` and `dropped`.
 
-    `refuted`: the text shows that the record's sketch is false.
+    `refuted` is true if the sketch of words in the record does not match the real text.
     """
 
     document: Unread
@@ -132,7 +132,7 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
 
 
 def changes_of(documents: Sequence[Unread]) -> list[Change]:
-    """Work out the changes of postings. One analysis of each text serves the index and checks the sketch."""
+    """Work out the index update for each document, and check its sketch against its real text."""
     if not documents:
         return []
     claimed = [_believed_sketch(one) for one in documents]
@@ -155,7 +155,10 @@ def _believed_sketch(one: Unread) -> bytes:
 
 
 def _analyse(one: Unread) -> tuple[IndexedText | None, list[int] | None]:
-    """Return a text's stems for the index, and the stems to verify its sketch with (None: no check)."""
+    """Split a document's text into word stems. Return (stems to index, stems to check its sketch against).
+
+    Both are None if there is no text. The second is None if the sketch is not to be checked.
+    """
     item = one.record.body
     source = (one.extracted.text if one.extracted else None) or one.text
     if source is None or not isinstance(item, Item) or item.payload is None:
@@ -226,7 +229,7 @@ def apply(db: sqlite3.Connection, changes: Sequence[Change]) -> None:
 
 
 def _believed(one: Unread) -> Record:
-    """Return the record to index. Drop its sketch if text was extracted from its file: that text counts."""
+    """Return the record to index. Text extracted from its file, such as a PDF, replaces its sketch."""
     return one.record if one.extracted is None else without_sketch(one.record)
 
 

@@ -1,6 +1,6 @@
-"""Score boost for texts with a query's whole email address or code, over texts with only its parts.
+"""Score boost for exact matches of an email address or identifier, such as "bob@example.org" or "v1.2".
 
-Text analysis splits such a code into words on every machine. So the boost is found by reading the texts.
+The index of every machine splits these into separate words. So exact matches are found by reading the texts.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ def with_whole_codes(
     text_of: TextOf,
     ranked: Callable[[Query], list[LocalHit]],
 ) -> list[LocalHit]:
-    """Boost the hits that contain a whole code from the query, such as an email address.
+    """Boost the hits that contain an email address or identifier ("v1.2") exactly as the query has it.
 
-    More such hits are added by searching for the code as a phrase with `ranked`.
+    `ranked` runs a search. It is used to find more such hits, with the identifier as a phrase.
     """
     found = {hit.held.rowid: hit for hit in hits}
     codes = [one for one in dict.fromkeys(_CODE.findall(wanted_text(query.text))) if _NO_WORD.search(one)]

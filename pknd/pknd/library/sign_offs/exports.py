@@ -110,9 +110,9 @@ def _file_name(title: str, ending: str) -> str:
 
 
 def signed_versions(ledger: Ledger, named: set[str]) -> list[Held]:
-    """Find the versions that make up the signed text to export. `named` holds version ids that it must have.
+    """Choose which signed text of an item to export, and return the versions that it is merged from.
 
-    If `named` is empty, choose the latest text that has signatures.
+    These must include the version ids in `named`. If `named` is empty, choose the latest signed text.
     """
     ledger.check_may_see()
     bases = [set(one.base) for one in sorted(ledger.marks(READ) + ledger.approvals, key=age, reverse=True)]

@@ -43,7 +43,7 @@ from pknd.storage.store.records.version_list import number_of
 
 
 class Ledger:
-    """Reader of one item's sign-offs within one transaction. `shown` are the versions that the user sees."""
+    """Reader of one item's sign-offs in one transaction. `shown` has the ids of the displayed versions."""
 
     def __init__(
         self,
@@ -107,7 +107,7 @@ class Ledger:
         return {one for one in self.members if request.asks(one)}
 
     def answers(self, request: Request) -> dict[AuthorId, SignOff]:
-        """Map each person who was asked to read and has signed to their first signature, even ex-members."""
+        """Return the first signature of each person who answered a read request, including former members."""
         found = reversed(self.marks(READ, naming=request.name))
         return {
             who: one
@@ -169,7 +169,10 @@ class Ledger:
         return self._texts[key]
 
     def _is_restated(self, base: Collection[Cid]) -> bool:
-        """Tell whether `base` has the same text as the shown versions, with only merges or moves between."""
+        """Tell whether the signed versions (`base`) have the same text as the displayed versions.
+
+        Only merges or moves may lie between them, no edits.
+        """
         if origins_of(self.db, base) != origins_of(self.db, self._shown):
             return False
         # Any writer can call a version a join, so the words are compared.
@@ -222,7 +225,7 @@ class Ledger:
         return replace(found, asked=len(asked), signed=len(asked) - len(missing), shut_out=shut_out)
 
     def _telling(self, records: Iterable[Record]) -> Signature | None:
-        """Choose the newest signature on the shown text, or else the newest signature on any version."""
+        """Pick the signature to display: the newest on the displayed text, or else the newest of all."""
         found = sorted(map(self.signature, records), key=lambda one: (one.text.is_current, one.time))
         return found[-1] if found else None
 
@@ -293,7 +296,10 @@ def standing_of(
 
 
 def to_read(db: sqlite3.Connection, files: BlockFiles, view: PeopleView) -> ToRead:
-    """List the read requests for the inbox: those the user must sign, or made but a member cannot open."""
+    """List the read requests for the user's inbox.
+
+    These are the requests that the user has yet to sign, and the user's own that a member cannot decrypt.
+    """
     found = []
     for item in asked_items(db):
         ledger, askers = Ledger(db, files, view, item), set[AuthorId]()

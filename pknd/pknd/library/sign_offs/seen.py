@@ -49,7 +49,7 @@ def knows_present(ledger: Ledger, now: int) -> bool:
 
 
 def names_text(ref: str, item: Cid, versions: Collection[Cid]) -> bool:
-    """Tell whether `versions` is a single version and `ref` is its id or id prefix.
+    """Tell whether the typed reference `ref` is the id, or id prefix, of the only version in `versions`.
 
     The item's own id does not count, because it can mean any version.
     """

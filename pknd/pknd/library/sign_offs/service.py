@@ -150,7 +150,10 @@ class SignOffs:
         return ChangesSince(cid_text(state.item), signature, diff, tuple(map(cid_text, state.wording.merged)))
 
     async def to_sign(self, ref: str) -> TextToSign:
-        """Find the text that signing `ref` covers, and tell whether the user read, wrote or named it."""
+        """Find the text that the user would sign with `ref`, and tell whether the user knows that text.
+
+        The user knows it after reading it, writing it, or naming its exact version in `ref`.
+        """
         now = self._env.now()
 
         def work(ledger: Ledger) -> TextToSign:
@@ -163,7 +166,7 @@ class SignOffs:
         return await self._read(ref, work)
 
     async def note_shown(self, ref: str, text: ShownText) -> TextToSign:
-        """Mark the current text as read. Viewing a diff counts only if the user has read its old side."""
+        """Mark an item's current text as read. Seeing a diff counts only if the user read the older text."""
 
         def is_read(ledger: Ledger) -> bool:
             known = [set(map(cid_text, one)) for one in known_texts(ledger)]
@@ -296,7 +299,7 @@ class SignOffs:
         return await self._env.store.read(read)
 
     async def _write(self, ref: str, kind: str, mark: _Mark | Cid) -> SignOffWritten:
-        """Sign and store a sign-off. If `mark` is the id of an identical earlier one, only report it."""
+        """Sign and store the sign-off `mark`. Given an existing sign-off's id, report it as unchanged."""
 
         def told(ledger: Ledger) -> SignOffWritten:
             item, title = cid_text(ledger.state.item), ledger.state.wording.title
@@ -321,7 +324,10 @@ class SignOffs:
     async def _with_people(
         self, written: SignOffWritten, name: Cid, people: Collection[AuthorId]
     ) -> SignOffWritten:
-        """Add to the reply how many people have yet to sign the request `name`, and who cannot decrypt it."""
+        """Add to the reply how many people must still sign a read request, and who cannot decrypt it.
+
+        `name` is the request's id. If `people` is not empty, only they are counted.
+        """
 
         def work(ledger: Ledger) -> SignOffWritten:
             request = next((one for one in ledger.requests if one.name == name), None)
@@ -397,7 +403,10 @@ def _named_version(ledger: Ledger, ref: str) -> list[Cid]:
 
 
 def _base(ledger: Ledger, ref: str, shown: Sequence[str]) -> tuple[Cid, ...]:
-    """Find the versions that the user signs. Raises DomainError if they cannot be signed."""
+    """Find the versions to sign: the ids `shown`, else the version that `ref` names, else the current text.
+
+    Raises DomainError if they cannot be signed.
+    """
     db, held = ledger.db, find_item(ledger.db, ref)
     check_readers(db, ledger.view, ledger.state.item, shown)
     if ledger.circle is None:
@@ -415,7 +424,7 @@ def _base(ledger: Ledger, ref: str, shown: Sequence[str]) -> tuple[Cid, ...]:
 
 
 def _answers(ledger: Ledger, base: Collection[Cid], request: Request) -> bool:
-    """Tell whether signing the `base` versions answers a read request: they are its text or a later one."""
+    """Tell whether signing `base` fulfils a read request: it must be the requested text or a later one."""
     db, asked = ledger.db, request.first.base
     if origins_of(db, base) == origins_of(db, asked):
         return True

@@ -47,8 +47,10 @@ def carried(
     digest: bytes,
     default_lang: str,
 ) -> Captured:
-    """Add the metadata that the user set in pkn, such as an edited title, to a parsed file."""
-    # `came` is the version last published from the file, and `digest` is the file's hash at that time.
+    """Add the metadata that the user set in pkn, such as an edited title, to a parsed file.
+
+    `came` is the version last published from the file, and `digest` is the file's hash at that time.
+    """
     item, latest = came.body, newest.body
     if not isinstance(item, Item) or not isinstance(latest, Item):
         return captured

@@ -34,10 +34,10 @@ _PRIVATE_ITEMS = (
 
 
 def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[str, str]]) -> dict[int, Cid]:
-    """Match files to a circle's existing items. `files` maps a number to a file's folder and name.
+    """Match files to a circle's existing items. Take {key: (folder, file name)}, and return {key: item id}.
 
-    Match by the hash of the imported path (`source`) first, then by the item's folder and name.
-    A match must be unambiguous. Items outside the trash are preferred, and no item matches twice.
+    First look for an item that was imported from the same path, then for one with that folder and name. A
+    match must be unambiguous. Items outside the trash are preferred, and no item matches twice.
     """
     rows = db.execute(_PRIVATE_ITEMS if circle == PRIVATE else _CIRCLE_ITEMS, (circle,)).fetchall()
     if not rows:
@@ -71,7 +71,7 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
 def continued_source(
     db: sqlite3.Connection, state: ItemState, file: SourceFile, captured: Captured
 ) -> Source:
-    """Choose the base version for a file that was matched to an existing item.
+    """Link a newly imported file to an existing item, and choose the version that the file is based on.
 
     The file counts as unchanged if any stored version has the same content.
     """
@@ -89,10 +89,10 @@ def continued_source(
 
 
 def _last_by_owner(state: ItemState, held: list[Record]) -> Record | None:
-    """Find the newest version whose whole history is stored here and was written by the item's owner.
+    """Find the newest version that the item's owner wrote alone, with all earlier versions stored here.
 
-    If the base version contained colleagues' edits, the file would overwrite them.
-    A missing earlier version, as on a new member's machine, could be such an edit.
+    An imported file replaces this version, so it must contain no colleague's edit. A missing earlier version,
+    as on a new member's machine, could be such an edit.
     """
     history = History(held)
     own = {one.id: one for one in held if one.author == state.owner}

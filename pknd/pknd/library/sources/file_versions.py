@@ -54,7 +54,10 @@ def last_from_file(db: sqlite3.Connection, item: Cid) -> Record | None:
 
 
 def with_source_hash(draft: Draft) -> Draft:
-    """Set a circle draft's `source_hash`, the hash of its file's path. Call this once its folder is set."""
+    """Add the hash of its file's path to a draft for a circle, so that other machines can match the file.
+
+    The draft's folder is part of that path, so set the folder first.
+    """
     name = draft.captured.name
     if draft.source is None or not name or name_in(draft.audience) is None:
         return replace(draft, source_hash=None) if draft.source_hash else draft
@@ -66,7 +69,10 @@ def with_source_hash(draft: Draft) -> Draft:
 def lasting_source_hash(
     db: sqlite3.Connection, state: ItemState, came: Record, name: str | None
 ) -> bytes | None:
-    """Return the path hash (`source`) for a file's next version. It survives moving the item in pkn."""
+    """Return the hash of a file's import path, to store in its next version. None outside a circle.
+
+    The hash stays the same when the item is moved in pkn. `came` is the version last published from the file.
+    """
     if state.circle is None or not name:
         return None
     before = body_of(came if body_of(came).source else last_from_file(db, state.item) or came)
@@ -76,7 +82,7 @@ def lasting_source_hash(
 
 
 def _base_before_audience_change(db: sqlite3.Connection, files: BlockFiles, source: Source) -> Cid | None:
-    """Find the version to use as merge base for a file whose item was republished for other readers."""
+    """Find the merge base for a changed file, if a change of audience has replaced its item by a new one."""
     notices = notices_before(db, source.item)
     for one in (one for notice in notices for one in versions(db, notice.record.item_id)):
         stored = stored_text(db, files, one.record)

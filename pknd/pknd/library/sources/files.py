@@ -78,7 +78,7 @@ def _replaced_elsewhere(db: sqlite3.Connection, file: SourceFile) -> Source | No
 
 
 def _has_left(source: Source, path: Path, taken: Collection[Path]) -> bool:
-    """Tell whether a published file may have moved to `path`."""
+    """Tell whether a published file may have moved to `path`. Old paths in `taken` are already matched."""
     if source.path in taken or source.path.is_relative_to(EXPORTS) != path.is_relative_to(EXPORTS):
         return False
     if are_other_entries(source.path, path):

@@ -57,9 +57,11 @@ class Readers:
     people: PeopleView | None = field(default=None, compare=False)
 
     def audience(self, before: str | None) -> tuple[str, str]:
-        """Decide who may read a file. Return that audience and a reason to show the user."""
+        """Decide who may read a file. Return (audience, reason to show the user).
+
+        `before` is the file's previous audience, if any. Readers are added to it only if `widen` is set.
+        """
         found, why = self.wanted(before)
-        # A file gains readers over its previous audience only with `widen`.
         if before is None or self.widen or not widens(before, found, self.people):
             return found, why
         if found == self.stated and widens(found, before, self.people):
@@ -67,9 +69,9 @@ class Readers:
         return before, AS_BEFORE
 
     def wanted(self, before: str | None) -> tuple[str, str]:
-        """Work out which audience the settings and the file's text ask for.
+        """Return the audience that the settings and the file's text ask for, and a reason to show the user.
 
-        Return that audience and a reason to show the user. Raise DomainError for an unknown audience.
+        `before` is the file's previous audience, if any. Raises DomainError for an unknown audience.
         """
         wished = self.asked or self.default
         is_kept = self.keeps and self.stated is None and before is not None
@@ -170,7 +172,10 @@ def _needs_version(
     *,
     traces: bool,
 ) -> bool:
-    """Tell whether an unchanged file needs a new version: for a new name, lost content or camera metadata."""
+    """Tell whether an unchanged file needs a new version anyway.
+
+    It does if it was renamed, if pkn lost its content, or if camera metadata must be added (`traces`).
+    """
     if source.path.name != file.path.name:
         return True
     if came is None or came.record.author != me:
@@ -179,7 +184,6 @@ def _needs_version(
     # A file gives back a missing content, but not one that a later version has replaced.
     if item.payload == body_of(current.record).payload and not is_here(db, came):
         return True
-    # `traces` asks to keep camera metadata.
     return traces and _lacks_traces(item, file.path)
 
 

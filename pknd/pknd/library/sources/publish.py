@@ -127,7 +127,10 @@ def prepare(
     default: str,
     is_attached: bool = False,
 ) -> Unchanged | tuple[ToWrite, Made | None]:
-    """Turn a publish request into a signed version, without storing it. This call blocks."""
+    """Turn a publish request into (draft, signed version), without storing anything. This call blocks.
+
+    The signed version is None if the audience has no encryption key yet. `default` is the default audience.
+    """
     given = replace(
         _with_circles(capture_given(request), publisher.people, request.audience), web_page=web_page
     )
@@ -298,7 +301,7 @@ def _named_by(web_page: WebPage, captured: Captured, default_lang: str) -> Captu
 
 
 def _held_back(given: Given, request: PublishRequest) -> str | None:
-    """Return the reason why a bookmark's URL looks too private to share by default."""
+    """Return why a bookmark's URL looks too private to share by default, or None if it may be shared."""
     if request.audience is not None or given.captured.audience is not None:
         return None
     return IN_PRIVATE_NETWORK if given.web_page.is_private else private_reason(request.url or "")

@@ -71,9 +71,10 @@ class ReturnedItems:
     def caught_up(
         self, db: sqlite3.Connection, source: Source, file: SourceFile, captured: Captured
     ) -> Source:
-        """Match a changed file to a later version that already has the same content; else return `source`.
+        """Link a changed file to a later version of its item that already has the file's new content.
 
-        Such a version came from another machine or a colleague's copy of the file, or predates a restore.
+        Return the old link (`source`) if there is none. Such a version came from another machine or a
+        colleague's copy of the file, or was published before a backup was restored.
         """
         if source.digest == file.digest or source.path != file.path:
             return source
@@ -120,7 +121,7 @@ def may_forget_files(db: sqlite3.Connection) -> bool:
 
 
 def _came_of(record: Record, captured: Captured) -> bool:
-    """Tell whether a version with a file's content also has all the file's metadata. It may have more."""
+    """Tell whether a version could have been imported from a file, judging by metadata such as the tags."""
     item = body_of(record)
     return _says_the_same(record, captured) or (
         item.source is not None and set(captured.tags) <= set(item.tags)

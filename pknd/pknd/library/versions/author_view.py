@@ -31,7 +31,10 @@ def with_hidden(
     in_text: bool,
     slot_of: Callable[[Hashable], Slot[tuple[str, tuple[str, ...]]]],
 ) -> ItemDetail:
-    """Add the user's private `<!-- -->` comments to an item's details. `slot_of` caches the text scan."""
+    """Add the user's private `<!-- -->` comments to an item's details, and to its text if `in_text` is set.
+
+    `slot_of` returns a cache entry, so that the text is not scanned for comments each time.
+    """
     if detail.text is None:
         return detail
     whole = (
@@ -50,7 +53,7 @@ def with_hidden(
 async def own_payload(
     store: Store, contents: ContentReader, ref: str, *, timeout_s: float, first: int, last: int | None
 ) -> PayloadContent:
-    """Read a byte range of an item's content, with the user's hidden comments put back."""
+    """Read the bytes `first:last` of an item's content, including the user's private `<!-- -->` comments."""
     insertions = await store.read(lambda db: insertions_of(db, find_item(db, ref).record))
     if not insertions:
         return await contents.payload(ref, timeout_s=timeout_s, first=first, last=last, saves=True)
@@ -62,7 +65,7 @@ async def own_payload(
 def content_of(
     whole: bytes, media_type: str, name: str | None, first: int, last: int | None
 ) -> PayloadContent:
-    """Wrap the range `first:last` of `whole` as a stream to send to a client."""
+    """Wrap the bytes `whole[first:last]` as a stream to send to a client."""
     first, part = min(first, len(whole)), whole[first:last]
 
     async def chunks() -> AsyncGenerator[bytes, None]:

@@ -17,7 +17,7 @@ from pknd.storage.store.records.removed_devices import removed_devices
 
 
 def is_own(state: ItemState, me: AuthorId) -> bool:
-    """Tell whether the user created an item. For a page, writing the oldest stored version is no proof."""
+    """Tell whether the user created an item. For a wiki page whose owner is unknown, return False."""
     return state.begun_by == me and (state.owner is not None or state.kind != PAGE)
 
 

@@ -19,7 +19,7 @@ from pknd.storage.store.records.version_list import VersionIds, count_versions, 
 
 
 def history_of(db: sqlite3.Connection, held: Held, view: PeopleView, page: int = 0) -> History:
-    """List the stored versions of an item, newest first: one page of them, or all for page 0."""
+    """List the stored versions of an item, newest first. `page` paginates from 1, and 0 lists them all."""
     item = held.record.item_id
     total = count_versions(db, item)
     # The original has the number 1, even if it is missing.

@@ -50,7 +50,10 @@ class ItemText:
 
 
 def read_wording(db: sqlite3.Connection, files: BlockFiles, wording: Wording) -> ItemText | None:
-    """Read and merge the versions that `wording` lists. None if one is not a text, too long, or missing."""
+    """Read the versions in the merge plan `wording`, and merge their texts.
+
+    Return None if a version is missing, too long, or not a text.
+    """
     held = {
         cid: one for cid in versions_in(wording.plan) if (one := get(db, cid)) and merged_type(one.record)
     }
@@ -70,7 +73,10 @@ def current_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> ItemTe
 
 
 def merged_text(db: sqlite3.Connection, files: BlockFiles, held: Held) -> ItemText | None:
-    """Read the item's merged text. None if `held` is not a current version, or is the text's only source."""
+    """Return an item's merged text, to show in place of the version `held`.
+
+    Return None if `held` is to be shown as it is: it is an old version, or nothing is merged with it.
+    """
     state = state_of(db, held.record.item_id)
     is_other = state.is_current(held.record.id) and state.wording.merged != (held.record.id,)
     return read_wording(db, files, state.wording) if is_other else None
@@ -84,7 +90,7 @@ def text_of(db: sqlite3.Connection, files: BlockFiles, wanted: Sequence[Held]) -
 
 
 def wording_for(db: sqlite3.Connection, wanted: Sequence[Held]) -> Wording:
-    """Plan how to merge the `wanted` versions. Read the history only if they differ from the current ones."""
+    """Plan how to merge the `wanted` versions of an item. For its current versions, reuse the stored plan."""
     if len(ids := {one.record.id for one in wanted}) < 2:
         return wording_of(wanted[0].record) if wanted else Wording()
     item = wanted[0].record.item_id
@@ -96,7 +102,7 @@ def wording_for(db: sqlite3.Connection, wanted: Sequence[Held]) -> Wording:
 
 
 def _history(db: sqlite3.Connection, item: Cid, versions: Collection[Cid]) -> History:
-    """Load the history needed to merge `versions`. Read all of it only if the item has erased records."""
+    """Load the item's history as needed to merge `versions`. Load it whole only if records were erased."""
     if not has_drops(db, item):
         recent = recent_history(db, item)
         for cid in versions:

@@ -63,7 +63,10 @@ async def fetch_current(
 async def fetch_versions(
     store: Store, contents: ContentReader, wanted: Sequence[Held], timeout_s: float
 ) -> ItemText | None:
-    """Merge versions in memory, fetching missing texts for at most `timeout_s`."""
+    """Merge the texts of the `wanted` versions, or return None if that fails.
+
+    Missing texts are fetched from peers for at most `timeout_s` seconds.
+    """
     await _fetch(store, contents.bring, lambda db: wording_for(db, wanted), timeout_s)
     return await store.read(lambda db: text_of(db, store.files, wanted))
 
@@ -119,7 +122,10 @@ def joined_links(db: sqlite3.Connection, joined: ItemText) -> tuple[tuple[Linked
 async def joined_payload(
     env: Environment, joined: ItemText, first: int, last: int | None, *, hidden: bool, saves: bool
 ) -> PayloadContent:
-    """Return a byte range of a merged text as a stream."""
+    """Return the bytes `first:last` of a merged text as a stream.
+
+    `hidden` includes the user's private `<!-- -->` comments. Either flag records the text as saved to a file.
+    """
     store, me, data = env.store, env.keys.author, joined.text.encode()
     records = [one.record for one in joined.versions]
     record = next((one for one in records if one.author != me), records[0])

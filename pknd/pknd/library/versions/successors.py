@@ -52,14 +52,17 @@ def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> lis
 
 
 def kind_after(state: ItemState, edited: Record) -> ItemKind:
-    """Decide the next version's kind. Editing an old version never changes whether the item is a page."""
+    """Decide the kind (note, page, ...) of the version that results from editing the version `edited`.
+
+    Editing an old version never changes whether the item is a page.
+    """
     return ItemKind(state.kind if state.kind and PAGE in (state.kind, edited.kind) else edited.kind)
 
 
 def replaced_with(db: sqlite3.Connection, bases: Iterable[Cid]) -> tuple[Cid, ...]:
-    """List the versions that an edit of `bases` replaces.
+    """List the versions that a new version replaces: the edited ones (`bases`) and their ancestors.
 
-    The history is not read, because each base already lists the ancestors that are needed.
+    The whole history is not read, because each edited version already lists the ancestors that are needed.
     """
     held = held_versions(db, list(bases))
     older = held_versions(db, {cid for one in held for cid in one.record.replaces})
@@ -103,7 +106,7 @@ def note_on_others(db: sqlite3.Connection, files: BlockFiles, written: Record) -
 
 
 def notes_on_past(db: sqlite3.Connection, written: Record) -> tuple[str, ...]:
-    """Warn the user that older pkn releases hide co-authors' edits to an item that became a wiki page."""
+    """Return a warning if a note or other item has become a wiki page: older pkn hides co-authors' edits."""
     first = get(db, written.item_id)
     if (
         written.audience != PRIVATE
