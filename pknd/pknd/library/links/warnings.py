@@ -57,7 +57,7 @@ def comment_warnings(db: sqlite3.Connection, view: PeopleView, about: Record, te
 
 
 def _fewer(view: PeopleView, origin: Origin, target: ItemState) -> str | None:
-    """Describe who can read a linked item, if some readers of the link cannot open that item."""
+    """Describe who can read the linked item `target`. Return None if all who see the link can open it."""
     audience, owner = target.audience or PUBLIC, target.begun_by
     writer = origin.owner or origin.author
     if audience == PUBLIC or origin.audience == PRIVATE or (audience, owner) == (origin.audience, writer):

@@ -1,4 +1,4 @@
-"""Peers in live editing: announcements of who is editing, outgoing message queues, and dialling."""
+"""Contact with the peers that edit pages live: "I am editing" announcements, send queues, and connecting."""
 
 from __future__ import annotations
 
@@ -142,7 +142,10 @@ class Colleagues:
             del self._outboxes[connection]
 
     def dial(self, item: Cid, contact: m.Contact) -> None:
-        """Connect to a writer's device. The peer that forwarded its announcement may introduce the two."""
+        """Connect in the background to a device that is editing `item`.
+
+        The peer that told us about that device may help to make the connection.
+        """
         if contact not in self._dialled:
             self._dialled.add(contact)
             friend = self.network.connections.get(

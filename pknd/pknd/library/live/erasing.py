@@ -1,4 +1,7 @@
-"""Deletion of drafts that may contain erased text (SPEC, Live). The user's words go into a private note."""
+"""Deletion of shared drafts that may contain erased text (SPEC, Live).
+
+Text that the user typed there and has not published is first saved as a private note.
+"""
 
 from __future__ import annotations
 

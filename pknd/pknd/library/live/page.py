@@ -1,4 +1,4 @@
-"""The state of a page as its shared drafts need it: versions, erasures, and the right to write."""
+"""The facts about a page that live editing needs: its versions, what was erased, and who may edit it."""
 
 from __future__ import annotations
 
@@ -68,23 +68,26 @@ class Page:
         return None if state.kind == PAGE and is_writer(view, state.circle or "", view.me) else "reader"
 
     def has_erased(self, versions: Collection[Cid], number: int = 0) -> bool:
-        """Tell whether an erasure invalidates a draft based on `versions`.
+        """Tell whether the whole page, or text in one of `versions`, was erased.
 
-        Pass a stored draft's `number` to ask whether it must be deleted. A draft in `spared` need not be.
+        `number` is the id of a stored draft based on `versions`. Return False if it has no erased text.
         """
         if number in self.spared:
             return False
         return not self.state.heads or not self.erased.isdisjoint(versions)
 
     def bases(self, tree: Tree, clock: Clock) -> list[Cid]:
-        """List the versions a draft includes at `clock`: those published from it, and its base versions."""
+        """List the page versions that a shared draft started from, or that were published from it.
+
+        `tree` is the draft's edit history. Versions with edits beyond the vector clock `clock` are left out.
+        """
         made = (
             cid for cid, one in self.made.items() if is_from(one, tree.key) and covers(clock, clock_in(one))
         )
         return [*made, *tree.start.versions]
 
     def is_ahead_of(self, tree: Tree) -> bool:
-        """Tell whether the page has a version that was written outside a draft."""
+        """Tell whether the page has changes that the shared draft `tree` lacks, such as an offline edit."""
         return not set(self.state.wording.merged) <= set(self.bases(tree, tree.clock))
 
 
@@ -129,7 +132,10 @@ def _drops(db: sqlite3.Connection, item: Cid) -> list[Drop]:
 
 
 def remaining_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> str:
-    """Concatenate a page's current text and the text left by its last erasure, with titles and tags."""
+    """Return a page's current text plus its text right after the last erasure, with titles and tags.
+
+    Words found in the result are known not to be erased.
+    """
     left = held_versions(db, [one.about for one in _drops(db, item) if one.about][-1:])
     wordings = (state_of(db, item).wording, *(wording_of(one.record) for one in left if one.record.is_item))
     texts = filter(None, (read_wording(db, files, one) for one in wordings))
@@ -137,9 +143,10 @@ def remaining_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> str:
 
 
 def read_start(db: sqlite3.Connection, files: BlockFiles, page: Page, after: Start | None) -> Start | None:
-    """Build a draft's starting point from the page's text, with a time that supersedes the start `after`.
+    """Build the initial content of a new shared draft from the page's current text.
 
-    Return None if the text is not Markdown, too long or not stored, or if versions in `after` are missing.
+    `after` is the initial content of the draft to replace. The result is dated later, so peers prefer it.
+    Return None if the text is not Markdown, too long or not stored, or if a version it needs is missing.
     """
     now = read_wording(db, files, page.state.wording)
     if now is None or now.media_type != MARKDOWN or len(now.ids) > REPLACES:

@@ -39,7 +39,10 @@ def plan_version(
     request: EditRequest,
     me: AuthorId,
 ) -> tuple[EditRequest, SharedEdit] | Record:
-    """Plan a version with the draft's text at node `head`, or return an identical published version."""
+    """Prepare the edit that publishes a shared draft. `head` is the id of the last change to include.
+
+    If the same title, tags and text are already published, return that version's record instead.
+    """
     tree = draft.tree
     batches = tree.batches(tree.branch(head))
     clock = clock_of(batches)
@@ -79,10 +82,11 @@ def plan_version(
 def plan_join(
     db: sqlite3.Connection, files: BlockFiles, page: Page, own: Cid, me: AuthorId, *, is_new: bool
 ) -> Draft | None:
-    """Prepare a version that merges the current version `own` with a concurrent one from the same draft.
+    """Prepare a merge of the user's version `own` with a concurrent version from the same shared draft.
 
-    An ordinary merge would duplicate the words that both contain. If the other version includes all edits of
-    `own`, its author does the merge instead, unless `own` was just published (`is_new`).
+    An ordinary merge would duplicate the words that both contain. Return None if there is nothing to merge.
+    If the other version has all edits of `own`, its author merges, unless `own` was just published
+    (`is_new`).
     """
     state = page.state
     if own not in state.heads or own not in page.made or state.is_trashed:
@@ -111,7 +115,10 @@ def plan_join(
 
 
 def _joined_text(db: sqlite3.Connection, files: BlockFiles, page: Page, wording: Wording) -> str | None:
-    """Merge two versions from one draft. Return None if a text is missing or the ordinary merge will do."""
+    """Merge the texts of two versions published from one shared draft, without doubling their common edits.
+
+    Return None if a text is missing, the texts differ too much, or the ordinary three-way merge is enough.
+    """
     (older, _), (newer, below) = wording.plan
     clocks = [clock_in(page.made[cid]) for cid in (older, newer)]
     one, other = (read_wording(db, files, Wording(((cid, ()),))) for cid in (older, newer))

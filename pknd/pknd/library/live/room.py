@@ -70,7 +70,10 @@ class Room:
         return [one for one in found if one.writer != self.colleagues.me and one.circle == self.circle]
 
     def _resumed(self, *, resumes: bool) -> StoredDraft | None:
-        """Choose the stored draft to continue, if any. The rest are merged in only if the user agrees."""
+        """Choose the saved draft for the editor to continue, or None. `resumes`: a tab is reconnecting.
+
+        The other saved drafts are set aside, and merged in only if the user agrees.
+        """
         last = next((one for one in reversed(self.drafts) if one.standing is not Standing.EARLIER), None)
         if last is not None and not resumes:
             has_company = any(one.writer.author != self.colleagues.me.author for one in self._others())
@@ -86,7 +89,7 @@ class Room:
         return last
 
     async def run(self) -> None:
-        """React to changes of the page, of permissions and of the other writers, until the room ends."""
+        """Keep the editing session up to date with the page, permissions and other writers, until it ends."""
         env, seen, repeat = self._env, -1, 0.0
         while self.ended is None:
             if (count := env.store.changes.count(*_PAGE_TOPICS)) != seen:
@@ -114,9 +117,10 @@ class Room:
             await self._changed.wait(max(due - env.monotonic(), 0))
 
     async def _read_page(self, *, waits: bool = True) -> bool:
-        """Reload the page's state, and return whether it was applied.
+        """Reload `self.page` from the database. Return False if the reload is put off.
 
-        With `waits`, skip a state that would erase the draft while text that may save it is still to arrive.
+        With `waits`, it is put off while an erasure has arrived but the page's remaining text has not. That
+        text may show that the draft has no erased words, and can be kept.
         """
         store, me, draft = self._env.store, self._env.keys.author, self.current
         page = await store.read(lambda db: read_page(db, store.files, self.item, me))
@@ -126,7 +130,7 @@ class Room:
         return True
 
     def _seek(self) -> None:
-        """Greet the writers who are connected, and dial some of the others."""
+        """Contact the page's other editors: greet those already connected, and connect to a few more."""
         session, connections = self.session, self.colleagues.network.connections
         others = sorted((one.writer for one in self._others()), key=lambda one: one.device)
         for connection in (connections[one.device] for one in others if one.device in connections):
@@ -142,7 +146,7 @@ class Room:
                 self.colleagues.dial(self.item, one)
 
     async def _renew(self) -> None:
-        """Start a draft from the page's text if there is none, or if it is outdated and fully published."""
+        """Start a new shared draft from the page's text, if none exists or the current one is obsolete."""
         tree, store = self.session.tree, self._env.store
         if not self._needs_start():
             return
@@ -231,11 +235,11 @@ class Room:
             self.current.standing = Standing.SHARED
 
     def known(self) -> Clock:
-        """Return the vector clock of the edits that are published or in the current draft's main branch."""
+        """Return a vector clock of all published edits plus the edits applied to the current draft."""
         return joined((self.page.published, self.session.tree.clock if self.session.tree else {}))
 
     def earlier(self) -> list[StoredDraft]:
-        """List the earlier drafts with edits that are neither published nor in the current draft."""
+        """List the page's older drafts with edits that are neither published nor in the current draft."""
         others = [one for one in self.drafts if one is not self.current]
         known = self.known() if others else {}
         found = [one for one in others if not covers(known, one.tree.clock) and not self._is_erased(one)]
@@ -246,7 +250,10 @@ class Room:
         return self.page.has_erased(draft.tree.start.versions, draft.number)
 
     async def save(self, *, touch: bool = False) -> None:
-        """Save the drafts. Delete earlier drafts whose edits are published or in the current one."""
+        """Save the page's drafts to disk, and delete the older ones that are no longer needed.
+
+        With `touch`, update the current draft's timestamp even if it has not changed.
+        """
         # A write goes on when its caller is cancelled, and must be noted then too.
         await asyncio.shield(self._save(touch=touch))
 
@@ -272,7 +279,7 @@ class Room:
             await self._env.store.write(lambda db: delete_drafts(db, numbers))
 
     def end(self, reason: str) -> None:
-        """Leave the session. The drafts stay on disk."""
+        """Leave the live editing session, and tell the browser tabs the `reason`. The drafts stay on disk."""
         if self.ended is not None:
             return
         self.ended = reason

@@ -81,7 +81,7 @@ class Live:
         return page if is_open and read_start(db, self._env.store.files, page, None) else None
 
     def writing(self, item: str) -> tuple[Writer, ...]:
-        """List the people who have an item open in the editor. `Topic.WRITING` tells of changes."""
+        """List the people who have an item open in the editor. Subscribe to `Topic.WRITING` for updates."""
         view = self._people.view
         authors = dict.fromkeys(one.writer.author for one in self.colleagues.writing(parse_cid(item)))
         return tuple(Writer(did_key(one), view.name(one)[0], one == view.me) for one in authors)
@@ -91,7 +91,10 @@ class Live:
 
     @asynccontextmanager
     async def attend(self, ref: str, name: str, *, resumes: bool = False) -> AsyncIterator[Tab]:
-        """Join an item's shared draft as the browser tab `name`. Set `resumes` if the tab is reconnecting."""
+        """Connect a browser tab to an item's shared draft, for the duration of an `async with` block.
+
+        `name` is the tab's id in hex. Set `resumes` if the tab is reconnecting.
+        """
         tab_id = from_hex(name, TAB_BYTES)
         async with self._door:
             room = await self._room(ref, resumes=resumes)
@@ -136,7 +139,10 @@ class Live:
             await room.save(touch=True)
 
     async def publish(self, ref: str, key: str, head: str, request: EditRequest) -> Published:
-        """Publish the text of draft `key` at node `head`. Readers merge it with versions made elsewhere."""
+        """Publish the shared draft with id `key` as a new page version, up to the edit with id `head`.
+
+        If others published versions meanwhile, each reader's machine merges them with this one.
+        """
         store, me = self._env.store, self._env.keys.author
         wanted, at = from_hex(key, NAME_BYTES), from_hex(head, NAME_BYTES)
 
@@ -161,9 +167,10 @@ class Live:
         return published
 
     async def forget(self, ref: str, key: str, tab: str, count: int) -> None:
-        """Delete the closed draft `key`, after a submitted form has taken over its text.
+        """Delete the closed shared draft with id `key`, because the user has submitted its text in a form.
 
-        The form knew the first `count` batches of edits, and those of `tab`. A draft with other edits stays.
+        Keep it if it has edits that the submitting browser tab, `tab`, had not seen. That tab had seen its
+        own edits, and the draft's first `count` batches of edits.
         """
         store, wanted, own = self._env.store, from_hex(key, NAME_BYTES), from_hex(tab, TAB_BYTES)
 
@@ -197,7 +204,7 @@ class Live:
                 self._published[item] = made.record.id, self._env.now()
 
     async def run(self) -> None:
-        """Keep merging concurrent versions from one draft, and deleting published or erased drafts."""
+        """Background loop: merge concurrent versions of a shared draft, and delete obsolete drafts."""
         while True:
             now = self._env.now()
             self._published = {item: one for item, one in self._published.items() if one[1] + _WATCH_MS > now}

@@ -55,15 +55,19 @@ class Tab:
             yield {"type": "ended", "reason": room.ended}
 
     def offer(self, head: str, batches: Sequence[object]) -> None:
-        """Submit batches of edits to follow node `head`. An event returns them, unless other edits won."""
+        """Submit the tab's new edits to the shared draft. `head` is the id of the last edit the tab knows.
+
+        Accepted edits come back through `events`. They may be rejected if another tab's edits came first.
+        """
         if not isinstance(batches, list | tuple) or not 0 < len(batches) <= b.MOST_RUN:
             raise DomainError(ErrorCode.BAD_REQUEST, f"1 to {b.MOST_RUN} batches are expected")
         self._offer(head, [self._batch(one) for one in batches])
 
     def join(self, key: str, head: str, steps: str) -> None:
-        """Submit the editor `steps` that merge the earlier draft `key` into the current draft.
+        """Merge the older draft with id `key` into the current draft, after the edit with id `head`.
 
-        They are sent under the id of each tab's last batch in the earlier draft.
+        `steps` are the changes that the browser computed for the merge. They reuse the ids of the older
+        draft's last edits, so those edits count as merged.
         """
         known = self.room.known()
         for draft in self.room.earlier():
@@ -78,7 +82,7 @@ class Tab:
         self.room.advance()
 
     async def forget(self, key: str) -> None:
-        """Delete this machine's copy of the current draft, or an earlier one."""
+        """Delete this machine's copy of the draft with id `key`. Raises DomainError if others use it."""
         room = self.room
         drafts = {one.tree.head.hex(): one for one in room.earlier()}
         if room.current is not None:

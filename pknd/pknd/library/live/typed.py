@@ -1,6 +1,6 @@
-"""Recovery of typed text from the editing steps of a draft that no editor may open again.
+"""Recovery of the user's typed text from a shared draft that must be deleted after an erasure.
 
-Only the positions in ProseMirror's steps are tracked, so the text has no formatting.
+It replays the edits of the browser's editor (ProseMirror) as plain text, so formatting is lost.
 """
 
 from __future__ import annotations
@@ -28,9 +28,9 @@ _UNTOUCHED: _Cell = "", False
 
 
 def typed_text(tree: Tree, tip: bytes, is_wanted: Callable[[Batch], bool], remaining: str) -> list[str]:
-    """List the passages typed in the batches that `is_wanted` selects, in page order.
+    """Replay a draft's edits up to the one with id `tip`. List the text typed in those that pass `is_wanted`.
 
-    `tip` is the last node of the branch to replay. `remaining` is the page's text after the erasure.
+    `remaining` is the page's text after an erasure. It is used to blank out erased words in pasted passages.
     """
     batches, start = tree.batches(tree.branch(tip)), tree.start
     others = _replayed(batches, lambda one: not is_wanted(one), str)
@@ -38,7 +38,7 @@ def typed_text(tree: Tree, tip: bytes, is_wanted: Callable[[Batch], bool], remai
     erased = foreign - set(_WORD.findall(remaining))
 
     def without_erased(text: str) -> str:
-        """Blank out erased words in text that is mostly by others, as a moved or pasted passage may be."""
+        """Blank out erased words in `text` if at least half its words are by others, as after pasting."""
         words = _WORD.findall(text)
         if 2 * sum(one in foreign for one in words) < len(words):
             return text

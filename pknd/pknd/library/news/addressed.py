@@ -19,7 +19,7 @@ def mentions(held: Held, me: AuthorId) -> bool:
 
 
 def is_new_mention(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
-    """Tell whether a record mentions the user, and no other version of it has notified them already."""
+    """Tell whether a page or comment mentions the user, and no other version of it has notified the user."""
     if not mentions(held, me):
         return False
     if not isinstance(body := held.record.body, Item):
@@ -51,7 +51,7 @@ def is_answer(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
 
 
 def accepted_versions(db: sqlite3.Connection, reply: Held, me: AuthorId) -> list[int]:
-    """List the rowids of the versions in which a reply's author accepted the user's suggested change."""
+    """If `reply` accepts a change that the user suggested, list the rowids of the versions that apply it."""
     body = reply.record.body
     if not isinstance(body, Comment) or body.mark != ACCEPTED or not is_answer(db, reply, me):
         return []
@@ -61,13 +61,16 @@ def accepted_versions(db: sqlite3.Connection, reply: Held, me: AuthorId) -> list
 
 
 def is_accepted_change(db: sqlite3.Connection, version: Held, me: AuthorId) -> bool:
-    """Tell whether a version applies a change that the user suggested, according to an "accepted" reply."""
+    """Tell whether a version applies a change that the user suggested and another person accepted."""
     comments = _comments_with(db, version.record.item_id, "dmark")
     return any(version.rowid in accepted_versions(db, one, me) for one in comments)
 
 
 def _comments_with(db: sqlite3.Connection, item: Cid, field: str) -> list[Held]:
-    """List an item's visible comments that may contain `field`, a CBOR-encoded key. Uses partial indexes."""
+    """List an item's visible comments whose raw bytes contain `field`. A partial index makes this fast.
+
+    `field` is a CBOR-encoded key, such as "dmark" for `mark`. A comment's text can match by chance.
+    """
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind = 'comment' AND +shown"  # noqa: S608
         f" AND instr(block, CAST('{field}' AS BLOB))"

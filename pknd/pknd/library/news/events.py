@@ -41,9 +41,9 @@ class Event(NamedTuple):
 
 
 def event_of(db: sqlite3.Connection, came: Came, me: AuthorId) -> Event | None:
-    """Return the event that a new record means for its item, if any, such as "trashed" or "erased".
+    """Return what a newly stored record did to its item, such as "trashed" or "erased". None if no event.
 
-    The store queues an erasure record (a drop) only if it erased other people's work.
+    An erasure reaches this function only if it erased other people's work.
     """
     if came.kind == DROP:
         return Event(ERASED, came.author)
@@ -67,9 +67,9 @@ def event_of(db: sqlite3.Connection, came: Came, me: AuthorId) -> Event | None:
 
 
 def as_it_is_now(db: sqlite3.Connection, event: str, state: ItemState) -> tuple[str, Cid]:
-    """Update an event's name and item id from the item's current state.
+    """Correct a stored news event by the item's current state. Return the event's name and the item's id.
 
-    One action can write several records, which arrive in any order. An "erasure" may turn out to be a move.
+    For example, "erased" becomes "moved" once the item's copy for another audience has arrived.
     """
     if event in (ERASED, TRASHED) and (new := new_item_of(db, state.item)) is not None:
         return MOVED, new
@@ -77,7 +77,7 @@ def as_it_is_now(db: sqlite3.Connection, event: str, state: ItemState) -> tuple[
 
 
 def _is_late(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
-    """Tell whether a version builds on one that the user erased, instead of on its cleaned replacement."""
+    """Tell whether a version is an edit of text that the user erased, and so may bring that text back."""
     query = "SELECT block FROM record WHERE item = ? AND kind = ? AND +author = ? AND understood"
     drops = [read_drop(decoded(block)) for (block,) in db.execute(query, (version.item_id, DROP, me))]
     if not drops:
@@ -94,9 +94,9 @@ def _is_late(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
 
 
 def _revival(db: sqlite3.Connection, record: Record, state: ItemState, me: AuthorId) -> Event | None:
-    """Return the event for a trashed item that an edit brought back, if the user trashed or edited it.
+    """Return a news event if an edit brought an item back from the trash, and the user trashed or edited it.
 
-    It is reported once, for the last to arrive of the trash record, the trashed versions and the first edit.
+    The records involved arrive in any order. Only the last to arrive gives the event, so it is reported once.
     """
     trash = state.trash
     if record.is_item and _follows_later_edit(db, record, trash.heads):
@@ -118,7 +118,7 @@ def _revival(db: sqlite3.Connection, record: Record, state: ItemState, me: Autho
 
 
 def _follows_later_edit(db: sqlite3.Connection, version: Record, trashed: Sequence[Cid]) -> bool:
-    """Tell whether a version's parent is newer than the `trashed` versions.
+    """Tell whether `version` is based on a version newer than those that were put in the trash (`trashed`).
 
     This recognises most edits of a page that came back from the trash, without loading its history.
     """

@@ -18,7 +18,8 @@ from pknd.storage.store.records.version_list import distinct_versions
 class FolderMove(NamedTuple):
     """One move of an item from folder `old` to folder `new`, made by `record`.
 
-    `below` is set if a whole folder moved: it counts the last parts of the path that lie below that folder.
+    `below` is None if the item moved alone. If a whole folder moved, it is the item's depth below that
+    folder: 1 for an item in /a/b when /a moved.
     """
 
     record: Record
@@ -27,7 +28,7 @@ class FolderMove(NamedTuple):
     below: int | None
 
     def carried(self, folder: str) -> str | None:
-        """Return the new path of `folder` if this move relocated the whole folder, or else None."""
+        """Return the new path of `folder` if it moved together with the item, or else None."""
         if self.below is None:
             return None
         old, new, names = names_in(self.old), names_in(self.new), names_in(folder)

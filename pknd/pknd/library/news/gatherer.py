@@ -67,7 +67,7 @@ _LOOKED_AT_KEPT = 1_000
 
 @dataclass(slots=True, eq=False)
 class Watcher:
-    """Subscriber to a question's new matches. `missed` counts the matches dropped on a full queue."""
+    """Client that streams new matches of a search. `missed` counts the matches lost to a full `queue`."""
 
     question: Question
     queue: asyncio.Queue[WatchMatch] = field(default_factory=lambda: asyncio.Queue(MATCHES_WAITING))
@@ -86,7 +86,10 @@ _Asked: TypeAlias = dict[int | Watcher, Question]
 
 @value_class
 class _Looked:
-    """Result of checking a batch of new records: the last one's number, the news, and watchers' matches."""
+    """Result of checking a batch of new records for news.
+
+    `upto` is the last record's number in arrival order. `told` has the search matches to stream to clients.
+    """
 
     upto: int
     count: int
@@ -96,9 +99,9 @@ class _Looked:
 
 
 class Gatherer:
-    """Background task that checks newly stored records for news, and for matches with saved questions.
+    """Background task that checks newly stored records for news, and for matches with saved searches.
 
-    `may_know` tells whether the user is among the people who know most about a published question.
+    `may_know(db, question)` tells whether the user is likely to know the answer to another person's question.
     """
 
     def __init__(
@@ -233,7 +236,10 @@ class Gatherer:
         return _Looked(upto, len(arrivals), tuple(news), tuple(told), watched)
 
     def _questions(self, db: sqlite3.Connection, watchers: tuple[Watcher, ...]) -> Questions[int | Watcher]:
-        """Collect the saved and watched questions. Reparse only if they or the stored languages changed."""
+        """Return the searches to match new items against: the saved ones, and those that `watchers` stream.
+
+        They are parsed again only if they, or the languages of the stored items, have changed.
+        """
         asked: _Asked = {w.number: _question(w) for w in saved_watches(db)}
         asked.update({watcher: watcher.question for watcher in watchers})
         langs = frozenset(query_languages(db, self._config.config.lang) if asked else ())
@@ -345,7 +351,10 @@ def _is_cutting_of_mine(db: sqlite3.Connection, came: Came, me: AuthorId) -> boo
 
 
 def _took_part(db: sqlite3.Connection, item: Cid, me: AuthorId, *, wrote: bool = False) -> bool:
-    """Tell whether the user wrote a version of an item. Unless `wrote` is set, remarks and the like count."""
+    """Tell whether the user has edited, commented on or otherwise acted on an item.
+
+    With `wrote`, only writing a version counts.
+    """
     query = f"SELECT 1 FROM {distinct_records('?1')} AND author = ?2"  # noqa: S608
     if not wrote:
         query += (

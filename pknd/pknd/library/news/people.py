@@ -57,7 +57,7 @@ def new_friends(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tupl
 
 
 def member_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[MemberChange, ...]:
-    """List the circle membership changes learned, and the invitation links used, after `after` (ms)."""
+    """List who joined or left the user's circles, as learned since the time `after` (ms)."""
     invited = [
         Change(one.circle, view.me, True, one.joined)
         for one in joined_after(db, after)
@@ -71,7 +71,10 @@ def member_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> t
 
 
 def refused_removals(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tuple[RefusedRemoval, ...]:
-    """List the member removals refused after `after` (ms) because the remover had lost admin rights."""
+    """List the attempts to remove circle members that were refused because the remover was no longer admin.
+
+    Only refusals since the time `after` (ms) are listed.
+    """
     new = [one for one in refusals(db) if one.time > after and one.remover not in view.blocked]
     known = noted_circles(db, view.me) if new else {}
     return tuple(
@@ -98,9 +101,9 @@ def role_changes(db: sqlite3.Connection, view: PeopleView, *, after: int) -> tup
 
 
 def _last_role_change(log: ChangeLog, me: AuthorId) -> teams.Change | None:
-    """Find the latest valid `add` change that promotes or demotes the user, or names a role.
+    """Find the latest valid entry in a circle's membership log that sets the user's role, or return None.
 
-    The user's first `add` is skipped, because it is reported as joining the circle.
+    The entry that first added the user is skipped, because it is reported as joining the circle.
     """
     return next(
         (
@@ -114,7 +117,10 @@ def _last_role_change(log: ChangeLog, me: AuthorId) -> teams.Change | None:
 
 
 def _counts_now(team: Team, refusal: Refusal) -> bool:
-    """Tell whether the refused removals have taken effect since, because another member delivered them."""
+    """Tell whether a removal of members, which this machine once refused, has since taken effect.
+
+    That happens when another member delivers the same removal.
+    """
     return all(
         one not in team.people and refusal.remover in removers_of(team.log, one) for one in refusal.people
     )

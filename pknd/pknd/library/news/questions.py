@@ -31,8 +31,8 @@ K = TypeVar("K", bound=Hashable)
 class Question:
     """Search that is matched against each newly stored item.
 
-    `words` is the query without its filters, and `wanted` holds the filters. Only records with an arrival
-    number above `after` can match.
+    `words` is the query without its filters, and `wanted` holds the filters. Records are numbered as they
+    arrive, and only those with a number above `after` can match.
     """
 
     words: str
@@ -85,9 +85,10 @@ class Questions(Generic[K]):
         doubted: bool,
         text_of: TextOf,
     ) -> dict[K, bool]:
-        """Find the questions that a new item matches. Map each to whether its phrases were confirmed.
+        """Find the saved or streamed searches that the new item `held` matches, and return them by key.
 
-        `seq` is the item's arrival number. `now` returns the time to use for a question's filters.
+        A value is False if the search has a quoted phrase that could not be checked, for lack of the full
+        text. `seq` is the item's number in arrival order. `now(key)` gives the time for a search's filters.
         """
         record = held.record
         item = record.body

@@ -21,7 +21,7 @@ from pknd.storage.store.records.version_list import VersionIds
 
 @value_class
 class ToldRemark:
-    """The fields of `NewsLine` that describe a remark."""
+    """Details of a comment, rating or share, to be shown in one line of the user's news."""
 
     kind: str = ""
     comment: Comment | None = None
@@ -59,6 +59,6 @@ def told_remark(db: sqlite3.Connection, held: Held, about: Sequence[Held], view:
 
 
 def _in_words(held: Held, text: str, view: PeopleView) -> Comment:
-    """Present a rating or share as a comment, for clients that understand only comments."""
+    """Present a rating or share as a comment that says `text`, for clients that understand only comments."""
     record = held.record
     return Comment(cid_text(record.id), *named(view, record.author), record.time, text)

@@ -96,14 +96,17 @@ class NewsFeed:
         self._unread = UnreadList()
 
     async def news(self, *, limit: int, bundled: bool, circle: str | None = None, seen: bool = False) -> News:
-        """List the unread news, without marking them as seen. With `seen`, list the news already seen."""
+        """List the unread news, without marking them as read. With `seen`, list the read news instead.
+
+        With `bundled`, many similar entries share one line.
+        """
         if seen:
             return await self._history(limit, bundled, circle)
         await self._gatherer.caught_up(seconds=_PATIENCE_SECONDS)
         return replace(await self._told(limit, bundled, circle, after=0), to_read=await self.to_read(circle))
 
     async def to_read(self, circle: str | None = None) -> tuple[ReadRequest, ...]:
-        """List the requests that the user read and sign an item. They stay in the inbox until signed."""
+        """List the items that the user is asked to read and sign. Each stays in the inbox until signed."""
         found = () if self._to_read is None else (await self._to_read()).requests
         name = None if circle is None else name_in(self._audience(circle) or "") or ""
         return tuple(one for one in found if name in (None, one.circle))
@@ -123,7 +126,7 @@ class NewsFeed:
         return await self._env.store.read(work)
 
     async def unread(self, *, bundled: bool = True) -> int:
-        """Count the unread inbox entries. With `bundled`, many of one kind by one person count once."""
+        """Count the unread inbox entries. With `bundled`, many similar entries by one person count as one."""
 
         def work(db: sqlite3.Connection) -> int:
             sizes = self._unread.read(db, self._env.now()).sizes
@@ -168,7 +171,7 @@ class NewsFeed:
                 yield news
 
     async def seen(self, upto: int, circle: str | None = None) -> Seen:
-        """Mark the news up to this number as seen."""
+        """Mark the news as read, through entry number `upto`. With `circle`, mark only that circle's news."""
         now, audience = self._env.now(), self._audience(circle)
 
         def work(db: sqlite3.Connection) -> Seen:
@@ -330,7 +333,10 @@ class NewsFeed:
 
 
 def _grouped(found: list[Unseen], bundled: bool) -> list[tuple[Unseen, int]]:
-    """Group news into display lines. Return each line's newest entry and its number of entries."""
+    """Group news entries into display lines. Return each line's newest entry and its number of entries.
+
+    With `bundled`, many similar entries share a line, such as a bulk import by one person.
+    """
     by_seq, above = {one.piece.seq: one for one in found}, BUNDLE_ABOVE if bundled else None
     told = lines_of([one.piece for one in found], limit=len(found), bundle_above=above)
     return [(by_seq[line.newest.seq], line.count) for line in told.lines]
@@ -344,7 +350,7 @@ def _released_reason(piece: NewsPiece) -> NewsReason:
 
 
 def _latest(news: News, before: int) -> int:
-    """Return the time of the latest news about people, or `before` if there is none."""
+    """Return the time of the latest news about people, such as a new member. `before` is the default."""
     times = [*(one.time for one in news.trusting), *(one.time for one in news.joined)]
     times += [*(one.time for one in news.members), *(one.time for one in news.refused)]
     times += [one.time for one in news.roles]
@@ -401,7 +407,10 @@ def _line(
 
 
 def _since(db: sqlite3.Connection, held: Held, number: int | None) -> int | None:
-    """Return the version number to diff against. Files and very long texts get no diff, so return None."""
+    """Return the version number for a news entry's diff: `number`, capped at the last version but one.
+
+    Return None if there is no diff to show, as for binary files and very long texts.
+    """
     if not number or not isinstance(item := held.record.body, Item):
         return None
     if item.payload is not None and (not is_text(item.payload) or item.payload.size > SHOWN_TEXT_BYTES):

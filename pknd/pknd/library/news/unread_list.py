@@ -1,4 +1,4 @@
-"""Cache of the unread news. Every view shows their count, so only the news of changed items are reloaded."""
+"""Cache of the unread news, whose count every web page shows. Only news of changed items are reloaded."""
 
 from __future__ import annotations
 
@@ -18,9 +18,10 @@ _ARRANGEMENTS = 16
 
 
 class Unread:
-    """Snapshot of the unread news at change number `change`, valid from `since` until before `until` (ms).
+    """Snapshot of the unread news. It is valid from `since` until just before `until` (ms).
 
-    `sizes` holds the number of inbox entries in each group.
+    `change` is the database's change counter when the snapshot was taken. `sizes` counts the inbox entries in
+    each group of similar entries.
     """
 
     def __init__(
@@ -56,7 +57,10 @@ class Unread:
         after: int = 0,
         personal: bool = False,
     ) -> tuple[Told, int]:
-        """Group the news that pass the filters into display lines. Also return how many news passed."""
+        """Arrange the unread news in display lines. Also return the number of entries that pass the filters.
+
+        `after` skips the entries up to that number. `personal` keeps only inbox entries, such as mentions.
+        """
         pieces = [
             one.piece
             for seq, one in self.by_seq.items()

@@ -35,10 +35,10 @@ from pknd.storage.store.records.version_list import number_of
 
 @value_class
 class Concern:
-    """Effect of a new record on the user's watched pages and folders.
+    """Effect of a new record on the pages and folders that the user watches.
 
-    `is_watched` says whether its item is watched. `move` names the event if the record is a move to report.
-    `since` is the number of the version that the record changes, or 0 if it is the first version.
+    `is_watched`: the record's item is watched. `move`: the news event, such as "moved-in", if the item moved.
+    `since`: the number of the version before this edit, or 0 for a new item.
     """
 
     is_watched: bool = False
@@ -50,7 +50,10 @@ NO_CONCERN = Concern()
 
 
 class WatchedChanges:
-    """The user's watches during one check of new records. `save` stores those whose folder moved."""
+    """Checks a batch of new records against the pages and folders that the user watches.
+
+    If a watched folder has moved, `save` stores a watch for its new path.
+    """
 
     def __init__(self, db: sqlite3.Connection, me: AuthorId) -> None:
         self._me = me
@@ -90,7 +93,10 @@ class WatchedChanges:
                 remove_watched(db, old.key)
 
     def _counts(self, target: Target, held: Held) -> bool:
-        """Tell whether a watch on `target` predates a record. A new device gets old records as new."""
+        """Tell whether the user was already watching `target` when the record `held` appeared.
+
+        Without this check, a new device would report all the old records that it receives as news.
+        """
         row = self._rows.get(target)
         return row is not None and (held.received if row.is_local else held.record.time) >= row.made
 
@@ -100,7 +106,11 @@ class WatchedChanges:
     def _event(
         self, moves: list[FolderMove], page: bool, before: list[Target], inside: list[Target]
     ) -> str | None:
-        """Return the news event for the first of `moves`. Moving along with a watched folder is not news."""
+        """Return "moved-in", "moved-out" or "refiled" for an item's move, or None if the move is not news.
+
+        `before` and `inside` are the watched folders that contain the item before and after its `moves`.
+        `page` says that the item itself is watched. Moving together with a watched folder is not news.
+        """
         first = moves[0]
         if first.old == moves[-1].new:
             return None
@@ -124,13 +134,16 @@ class WatchedChanges:
 
 
 def page_targets(db: sqlite3.Connection, state: ItemState) -> Iterator[Target]:
-    """Yield the watch targets for an item: its id, and its former ids from before audience changes."""
+    """Yield every id under which the user may be watching an item. A change of audience gives it a new id."""
     yield Target(state.item)
     yield from (Target(old) for old in state.was if state.item in later_items(db, old))
 
 
 def folder_targets(state: ItemState, path: str, me: AuthorId) -> list[Target]:
-    """List the watch targets for `path` and its ancestors, in the trees of the item's circle and owner."""
+    """List the folders whose watchers hear of an item in folder `path`: that folder and all above it.
+
+    Each is listed for the item's circle and for its owner, because both have a folder tree.
+    """
     trees = [state.circle] if state.circle else []
     if state.begun_by is not None and not (state.circle and state.begun_by == me):
         trees.append(did_key(state.begun_by))

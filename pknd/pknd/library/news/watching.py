@@ -51,7 +51,7 @@ class Watching:
         self._people = people
 
     async def run(self) -> None:
-        """End watches in circles that the user leaves, and update those whose folder changes circle."""
+        """Background loop: end watches in circles the user left, and follow folders to other circles."""
         store = self._env.store
         changed = store.changes.wakeup(Topic.PEOPLE, Topic.STATES, Topic.REMOVALS)
 
@@ -130,7 +130,7 @@ class Watching:
         return await self._env.store.read(work)
 
     def _outdated(self, db: sqlite3.Connection) -> list[tuple[WatchedRow, Target | None]]:
-        """List the watches to remove, each with the folder to watch instead, or None."""
+        """List the obsolete watches, each with its folder's new location, or None if the watch just ends."""
         view, found = self._people.view, list[tuple[WatchedRow, Target | None]]()
         rows = watched_rows(db)
         # A new or restored machine does not know all circles yet, so only a noted departure counts.
@@ -147,10 +147,10 @@ class Watching:
 
 
 def _in_other_circle(db: sqlite3.Connection, view: PeopleView, row: WatchedRow) -> Target | None:
-    """Find where an emptied, watched folder went: a folder of the same name in another circle.
+    """If a watched folder is now empty, find the folder in another circle that its items moved to, or None.
 
-    Only items whose audience changed since the watch began are searched. The name is the only clue, because
-    the old items are deleted together with their paths.
+    It must have the same name, and an item whose audience changed since the watch began. The name is the only
+    clue, because such a move deletes the old items together with their paths.
     """
     old = row.target
     if old.path == TOP or has_items(db, old):
@@ -197,9 +197,9 @@ def _rows_for(db: sqlite3.Connection, target: Target) -> list[WatchedRow]:
 
 
 def _make_room(db: sqlite3.Connection, view: PeopleView, now: int) -> None:
-    """Make room at the watch limit, by removing watches of missing pages and folders. Raises DomainError.
+    """If the user has the maximum number of watches, remove those of missing pages and folders.
 
-    Such watches are kept until then, because a missing page may still arrive.
+    They are not removed sooner, because a missing page may still arrive. Raises DomainError if still full.
     """
     if len(rows := watched_rows(db)) < MOST_WATCHED:
         return

@@ -31,7 +31,7 @@ _MOST_NOTES = 10_000
 
 @value_class
 class Attachment:
-    """Plan for what happens to an attached file when its note is deleted."""
+    """Plan for an attached file whose note is being deleted: delete it, keep it, or narrow its audience."""
 
     held: Held
     item: Item
@@ -120,7 +120,7 @@ def _narrowed(audience: str, showing: Collection[str], people: PeopleView) -> st
 def _shown_by(
     db: sqlite3.Connection, note: list[Record], but: Collection[Cid]
 ) -> Iterator[tuple[Held, Item]]:
-    """Yield the attachments of all versions of a note. Skip the ids in `but`."""
+    """Yield the files attached to a note, given its versions in `note`. Skip files whose id is in `but`."""
     targets: dict[Cid, str] = {}
     for record in note:
         if isinstance(body := record.body, Item) and body.payload is not None:
@@ -162,5 +162,8 @@ def _came_with(db: sqlite3.Connection, file: Cid, item: Item, note: Cid) -> bool
 
 
 def _counts(note: Record, audience: str, people: PeopleView) -> bool:
-    """Tell whether a note that embeds a file is a reason to keep that file."""
+    """Tell whether `note`, which embeds a file shared with `audience`, keeps that file from being deleted.
+
+    The user's own notes do, and so do other people's notes in the file's circle.
+    """
     return note.author == people.me or (note.audience == audience and name_in(audience) is not None)

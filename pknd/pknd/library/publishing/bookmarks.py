@@ -48,7 +48,10 @@ def address_title(url: str) -> str:
 def own_bookmark(
     db: sqlite3.Connection, me: AuthorId, url: str, *, kind: str, audience: str | None
 ) -> Held | None:
-    """Find the user's newest bookmark of a URL, preferring one for `audience`."""
+    """Find the user's newest bookmark of a URL, preferring one that is shared with `audience`.
+
+    Items of `kind` that have this URL count as bookmarks too.
+    """
     rows = db.execute(
         # Most records are told apart by their bytes, without being decoded.
         "SELECT rowid FROM record WHERE author = ? AND kind IN (?, ?) AND head AND shown AND instr(block, ?)"  # noqa: S608
@@ -89,7 +92,7 @@ def note_of(db: sqlite3.Connection, files: BlockFiles, item: Item) -> str:
 
 
 def carried_bookmark(before: Held, item: Item, note: str, *, is_new: bool) -> Captured:
-    """Build the next version of a bookmark with the given note."""
+    """Build a bookmark's next version: the title, tags and URL of version `before`, with the text `note`."""
     return replace(
         bookmark(item.url or "", note, item.title),
         kind=ItemKind(before.record.kind),

@@ -24,13 +24,16 @@ def time_after(now: int, earlier: Iterable[int]) -> int:
 
 
 def version_time(db: sqlite3.Connection, state: ItemState, replaces: Collection[Cid], now: int) -> int:
-    """Choose a new version's timestamp, later than the item's concurrent versions and its last move."""
+    """Choose a new version's timestamp: after the item's last move, and after any concurrent version."""
     others = (time_of(db, cid) or 0 for cid in state.heads if cid not in replaces)
     return time_after(now, [*others, state.position.time])
 
 
 def with_lasting(body: Item, state: ItemState, time: int) -> Item:
-    """Copy the item's folder, owner, former names and such into a new version, for peers without old ones."""
+    """Copy an item's lasting fields, such as folder, owner and former names, into its new version `body`.
+
+    Each version repeats them, because a peer may not have the older versions.
+    """
     position, own_names = state.position, names_of(body)
     path = body.path or position.path
     rank = body.rank or (position.rank if path == position.path else None)

@@ -140,7 +140,7 @@ class Made:
 
 @value_class
 class RecordDraft:
-    """Unsigned record without content, such as a `drop` (erasure). It will be dated later than `after`."""
+    """Unsigned record without text or file, such as an erasure. Its timestamp will be later than `after`."""
 
     kind: str
     audience: str | None
@@ -258,7 +258,7 @@ class Publisher:
         return Made(record, wire, plan, draft, analysed.sketch, hidden)
 
     async def sign(self, drafts: Sequence[RecordDraft]) -> list[Arrival]:
-        """Sign records without storing them. `write` can then store them in one transaction with versions."""
+        """Sign records without storing them, so the caller can pass them to `write` with other changes."""
         epochs = {
             name: await self.epoch(name) for name in {one.audience or PUBLIC for one in drafts} - {PUBLIC}
         }
@@ -420,9 +420,9 @@ class Publisher:
         return TeamWriter(db, self._env, audience).key()
 
     def _completed(self, body: Item, draft: Draft) -> tuple[Item, int, str | None]:
-        """Fill in the body's fields that depend on stored data, such as link targets, in at most one read.
+        """Fill in the fields of a new version that need a database read, such as its link targets.
 
-        Also return the version's timestamp, and a new text if a link in it may have to be rewritten.
+        Return the body, the version's timestamp, and the text with updated links (None if the text stays).
         """
         hrefs, item, now = hrefs_of(draft.captured), draft.item, self._env.now()
         body = replace(
@@ -465,7 +465,7 @@ class Publisher:
         return read(lambda db: linked(db, first))[0] if hrefs else first, now, None
 
     def _opened(self, body: Item, draft: Draft, kind_before: str) -> Item:
-        """Make this device the one that accepts friends' edits, when an item becomes a page for `trusted`."""
+        """When an item becomes a page for trusted people to edit, let this device accept their edits."""
         opens = (draft.captured.kind, draft.audience) == (
             ItemKind.PAGE,
             TRUSTED,

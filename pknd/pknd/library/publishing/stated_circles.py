@@ -38,7 +38,10 @@ def with_circle(captured: Captured, view: PeopleView, asked: str | None) -> Capt
 
 
 def _doubt(view: PeopleView, stated: str, audience: str) -> tuple[str, str] | None:
-    """Check whether the audience name in a note could mislead the user. If so, return a reason and advice."""
+    """Check whether `audience: NAME` in a note could send the note to people whom the user did not mean.
+
+    `stated` is NAME, and `audience` is what it resolves to. Return (reason, advice), or None if it is safe.
+    """
     # A name may mislead if someone other than the user chose it.
     if (person := only_member(audience)) is not None:
         name = _unconfirmed_petname(view, person)

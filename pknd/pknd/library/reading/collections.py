@@ -50,7 +50,7 @@ _MOST_KNOWN = 256
 
 @value_class
 class Level:
-    """Listing of one folder: one page of its items and subfolders, in their order."""
+    """Items and subfolders directly in one folder, in display order. `has_more` says the list was cut off."""
 
     path: str
     label: str
@@ -76,7 +76,7 @@ class Branch:
 
 @value_class
 class TeamTree:
-    """Names of a circle and its sections. `read_only` names the circles in which the user is a reader."""
+    """Names of a circle and its restricted sections. `read_only` names all circles the user may only read."""
 
     name: str
     sections: tuple[str, ...]
@@ -93,7 +93,7 @@ class Collections:
         self._known: tuple[object, _Levels] = None, {}
 
     def stamp(self) -> int:
-        """Return a number that grows with every change of any tree."""
+        """Return a counter that grows whenever a folder tree may have changed, to invalidate caches."""
         return self._env.store.changes.count(*_TREE_TOPICS)
 
     def circle_names(self) -> list[str]:
@@ -135,8 +135,8 @@ class Collections:
     async def tree(self, request: TreeRequest) -> Tree:
         """List the items and subfolders of a folder, down to the requested depth.
 
-        The user's own tree includes the items they created in circles. The browser lists those under each
-        circle.
+        The user's own tree includes items they created in circles. The web interface shows those only under
+        the circle.
         """
         top = checked_folder(request.folder)
         above = len(names_in(top))
@@ -237,7 +237,7 @@ class Collections:
         )
 
     async def move(self, request: MoveRequest) -> AsyncGenerator[Progress | MoveSummary, None]:
-        """Move, reorder or retitle an item or a folder. In a folder, only items the user may edit move."""
+        """Move, reorder or retitle an item or a folder. Items that the user may not edit are left behind."""
         store, view, now = self._env.store, self._publisher.people, self._env.now()
         plan = await store.read(lambda db: plan_move(db, view, request, now))
         notes = [*plan.notes, *await set_folders(store, self._publisher, plan.folders)]
@@ -267,7 +267,7 @@ class Collections:
         )
 
     def _known_levels(self) -> _Levels:
-        """Return the cache of folder listings, cleared on any change. Every browser view needs some."""
+        """Return the cache of folder listings, after emptying it if it is stale. Every web page uses it."""
         stamp = self.stamp(), self._env.now() // _KNOWN_MS
         if stamp != self._known[0] or len(self._known[1]) > _MOST_KNOWN:
             self._known = stamp, {}
