@@ -193,7 +193,10 @@ class Items:
     async def edit(
         self, ref: str, request: EditRequest, *, is_suggested: bool = False, shared: SharedEdit | None = None
     ) -> Published:
-        """Publish an edit as the item's next version. An edit that needs approval goes to the author."""
+        """Publish an edit as the item's next version, or send it to the item's owner as a suggestion.
+
+        It is sent if the request says so, or if only the owner's machine may publish edits to this page.
+        """
         change = WithFiles(request)
         if request.files_in and await self.attaching.shows_files(request):
             named = await self._env.store.read(lambda db: find_record(db, ref))
@@ -343,9 +346,10 @@ class Items:
         related: bool = False,
         page: int = 1,
     ) -> ItemDetail:
-        """Return an item's details. `page` selects a page of comments and backlinks (see `ShowOptions`).
+        """Return an item's details for display. With `fetch`, ask peers for a missing text.
 
-        `related` adds similar items, which takes an extra search.
+        `hidden` includes the user's `<!-- -->` comments. `related` adds similar items, by an extra search.
+        Comments and backlinks are paginated: `page` 1 has the newest 50, and 0 has all comments.
         """
         began = self._env.monotonic()
         held, joined = await fetch_shown(self._env.store, self.contents, ref, timeout_s if fetch else 0)
@@ -363,7 +367,7 @@ class Items:
         return await self._described(held, joined, hidden=hidden, related=related, page=page)
 
     async def show_versions(self, versions: Sequence[str], *, timeout_s: float) -> ItemDetail:
-        """Return an item's details with the merged text of `versions`, the ids from an `ItemDetail.shown`."""
+        """Return an item's details as of the given version ids. The texts of several versions are merged."""
         store = self._env.store
         held = await store.read(lambda db: held_versions(db, [parse_cid(one) for one in versions]))
         if not held or len(held) < len(versions):
@@ -503,7 +507,10 @@ class Items:
         *,
         unchanged: bool = False,
     ) -> Published:
-        """Build the API reply that describes a newly published record, with warnings for the user."""
+        """Build the API reply for a newly published record, with warnings for the user.
+
+        `said` gives the caller's own warnings. `unchanged` means that no new version was needed.
+        """
         item, audience = record.body, record.audience or PUBLIC
         connections = Connections(self.memo, self._env.store.changes, self._people.view)
 

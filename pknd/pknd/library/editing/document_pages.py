@@ -58,7 +58,7 @@ _FETCH_SECONDS = 30.0
 
 @value_class
 class Converted:
-    """Result of converting a file into a page. If `record` is None, the caller publishes it unconverted."""
+    """Result of converting a file into a page. `record` is the page's version, or None if not converted."""
 
     record: Record | None = None
     notes: tuple[str, ...] = ()
@@ -66,7 +66,7 @@ class Converted:
 
 
 class DocumentPages:
-    """Service that previews documents, and publishes them as pages with pictures and original attached."""
+    """Service that previews documents and converts them into pages, with pictures and original attached."""
 
     def __init__(
         self,
@@ -89,7 +89,10 @@ class DocumentPages:
         return await self._media.picture(await self._env.store.read(lambda db: find_item(db, ref)), number)
 
     async def from_disk(self, request: PublishRequest, default: str) -> Converted:
-        """Publish the request's file as a page, if a page is requested or the file became one before."""
+        """Convert the file at `request.path` into a page and publish it. `default` is the default audience.
+
+        Do nothing unless the request asks for a page, or an earlier publish converted the same file.
+        """
         store, publisher, people = self._env.store, self._publisher, self._publisher.people
         if request.path is None or request.text is not None or request.url is not None:
             return Converted()
@@ -133,14 +136,17 @@ class DocumentPages:
         )
 
     def _may_convert(self, audience: str | None, *, is_own: bool) -> bool:
-        """Tell whether the user may publish a page for exactly the same audience as a file."""
+        """Tell whether the user may convert a file that is shared with `audience` into a page.
+
+        In a circle, any writer may. Elsewhere only the file's author may (`is_own`).
+        """
         people = self._publisher.people
         return not only_reads(people, audience) if audience in people.circles else is_own
 
     async def from_item(self, ref: str, linked: Mapping[str, str]) -> Converted:
-        """Convert a stored file into a page with the same audience, or return the page made from it earlier.
+        """Publish the stored file `ref` as a page for the same readers, or reuse one made from it before.
 
-        `linked` maps each link in the file to the id of its target item.
+        `linked` maps each link in the file to the id of the item that the link points to.
         """
         held = await self._env.store.read(lambda db: find_item(db, ref))
         record, item = held.record, body_of(held.record)
@@ -177,7 +183,10 @@ class DocumentPages:
     async def _publish(
         self, draft: Draft, page: Page, original: Path, known: Mapping[str, Cid]
     ) -> tuple[Record, tuple[str, ...]]:
-        """Publish a page, and attach its pictures and original file. Skip the files with an id in `known`."""
+        """Publish a page with its pictures and original file attached. Return its record and any warnings.
+
+        `known` maps file names to existing items. The page links to these instead of uploading them again.
+        """
         uploads: dict[str, Upload] = {}
         notes: list[str] = []
         with TemporaryDirectory(prefix="pkn-upload-") as folder:
@@ -203,7 +212,10 @@ class DocumentPages:
 
 
 def _pictures_before(db: sqlite3.Connection, draft: Draft, page: Page) -> dict[str, Cid]:
-    """Find the page's pictures that the replaced versions already embed. Equal names mean equal content."""
+    """Map file name to item id for each picture of `page` that an earlier version has already uploaded.
+
+    The earlier versions are those that `draft` replaces. Pictures with equal names have equal content.
+    """
     before = (held.record for one in draft.replaces if (held := get(db, one)))
     linked = (held.record for one in before for cid in linked_ids(db, one) if (held := get(db, cid)))
     return {quote(name): one.item_id for one in linked if (name := body_of(one).name or "") in page.pictures}

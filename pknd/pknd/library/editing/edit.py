@@ -1,4 +1,4 @@
-"""Content of an edited item: the request's changes applied to the previous version."""
+"""Building of an item's new text, title and tags from an edit request and the previous version."""
 
 from __future__ import annotations
 
@@ -41,9 +41,9 @@ from pknd.storage.store.store import Store
 def edited(
     store: Store, held: Held, item: Item, request: EditRequest, view: PeopleView, before: str | None = None
 ) -> Captured:
-    """Apply an edit request to a version, and return the content for the next one. Blocking.
+    """Apply an edit request to the version `held`, and return the new text, title and tags. Blocking.
 
-    `before` is the text that was edited, if the caller has read it.
+    `before` is the text before the edit. Passing it saves reading it from the store.
     Raises DomainError if the file cannot be read, or the edit would change the audience or the type.
     """
     written = request.path is not None or request.text is not None
@@ -92,7 +92,7 @@ def edited(
 
 
 def _overruled(held: Held, captured: Captured, request: EditRequest) -> tuple[str, ...]:
-    """Warn about front matter fields in the text that the request's or the item's values override."""
+    """Warn about front matter fields that the edit ignores, such as `title:` if the request sets another."""
     if request.text is None or captured.media_type == "text/html":
         return ()
     differs = {
@@ -105,7 +105,7 @@ def _overruled(held: Held, captured: Captured, request: EditRequest) -> tuple[st
 
 
 def _undone(store: Store, held: Held, request: EditRequest, view: PeopleView) -> tuple[str, ...]:
-    """Warn if the edit may undo changes that others made after the user saved the item as a file."""
+    """Warn if the user downloaded the item as a file, and this edit overwrites others' changes since then."""
     if request.shown or request.base or request.restore or (request.path is None and request.text is None):
         return ()
     item = held.record.item_id
@@ -117,12 +117,15 @@ def _undone(store: Store, held: Held, request: EditRequest, view: PeopleView) ->
 
 
 def links_after(item: Item, request: EditRequest) -> tuple[Cid, ...]:
-    """Choose which of an item's links to keep after an edit."""
+    """Return the ids of the linked items that carry over to the edited version.
+
+    All carry over if the text is unchanged. Otherwise only an excerpt's link to its source does.
+    """
     return item.links if request.path is None and request.text is None else origin_of(item)
 
 
 def origin_of(item: Item) -> tuple[Cid, ...]:
-    """Find the id of the item that an excerpt was taken from."""
+    """Return the id of an excerpt's source item as a 1-tuple, or () if `item` is not an excerpt."""
     return () if item.derived_from is None else item.links[:1]
 
 
@@ -162,7 +165,7 @@ def _is_headed(store: Store, item: Item, text: str | None) -> bool:
 
 
 def _unchanged(store: Store, held: Held, item: Item, me: AuthorId) -> Captured:
-    """Load a version's existing content, for an edit that changes only title or tags."""
+    """Load the stored content of the version `held`, for an edit that changes only the title or tags."""
     payload, files = item.payload, store.files
     if payload is not None and not is_text(payload):
         # It may be a large file, so do not read it. The next version reuses its blocks.

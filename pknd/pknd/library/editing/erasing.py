@@ -1,7 +1,7 @@
-"""Writing of the records that trash (`place`) or erase (`drop`) a circle's items.
+"""Deletion of a circle's items, by signing and storing the records that tell all members to delete them.
 
-`erasing_plans` and `erasing_words` decide what to delete. Each item's records are stored in one transaction.
-See SPEC, Pages, Trash and erasure.
+A `place` record moves an item to the trash. A `drop` record erases versions or remarks for good.
+All records for one item are stored in one transaction (SPEC, Pages, Trash and erasure).
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ class Erasing:
         self._publisher = publisher
 
     async def item(self, item: Cid) -> Record:
-        """Erase all versions and remarks of an item, as an admin. Its attachments stay."""
+        """Erase all versions and remarks of an item, as an admin. Attached files are not erased."""
         written = await self.write(await self._store.read(lambda db: erase_item(db, state_of(db, item))))
         await self._store.erase_traces()
         return written
@@ -38,7 +38,10 @@ class Erasing:
     async def write(
         self, plan: Erasure, along: Callable[[sqlite3.Connection], object] | None = None
     ) -> Record:
-        """Write the records of a deletion plan, and return the last. `along` runs in the same transaction."""
+        """Carry out a deletion plan by signing and storing its records. Return the last record.
+
+        `along` is a callback for further database changes, which runs in the same transaction.
+        """
         publisher, made = self._publisher, list[Made]()
         if plan.version is not None:
             draft = await asyncio.to_thread(plan.version, self._store)

@@ -53,9 +53,9 @@ class Act(StrEnum):
 
 @value_class
 class Erasure:
-    """Plan for deleting an item, or some of its versions and remarks (`dropped`).
+    """Plan for trashing or erasing an item, or parts of it. `dropped` lists the records to erase.
 
-    `version` drafts a new version that remains afterwards. Without it, `about` names an existing one.
+    The item's text survives in a new version, built by `version`, or in the existing one with the id `about`.
     """
 
     state: ItemState
@@ -69,7 +69,7 @@ class Erasure:
 
     @property
     def lost(self) -> list[Record]:
-        """The records to delete, except for current versions whose text is copied into the new version."""
+        """The records whose content is lost: all erased ones, except versions copied into the new version."""
         taken = () if self.version is None or self.is_whole else self.state.readable
         return [one for one in self.dropped if one.id not in taken]
 
@@ -107,7 +107,10 @@ def lacks_versions(db: sqlite3.Connection, item: Cid) -> bool:
 def plan_deletion(
     db: sqlite3.Connection, held: Held, state: ItemState, view: PeopleView, how: RetractOptions
 ) -> Erasure | None:
-    """Plan how to delete an item or a remark. Return None if the caller should retract it instead."""
+    """Plan how to delete `held`, an item or a remark in a circle, such as by trashing or erasing it.
+
+    Return None if an ordinary retraction applies, as for an item that only the user wrote.
+    """
     in_circle, erases_others = state.circle in view.circles, how.others and is_admin(state, view)
     if held.record.kind in ABOUT_KINDS:
         if how.trash:
@@ -161,9 +164,9 @@ def erase_version(db: sqlite3.Connection, version: Record, state: ItemState, vie
 
 
 def with_survivor(db: sqlite3.Connection, plan: Erasure, view: PeopleView) -> Erasure:
-    """Add to a deletion plan the version that will remain.
+    """Extend a deletion plan so that the item's current text survives the deletion.
 
-    A merged text is first saved as a new version, because the deletion may remove its merge base.
+    A text merged from concurrent versions is saved as a new version, since their ancestor may get deleted.
     """
     state = plan.state
     if len(state.wording.merged) < 2:
@@ -174,7 +177,7 @@ def with_survivor(db: sqlite3.Connection, plan: Erasure, view: PeopleView) -> Er
 def rewritten(
     db: sqlite3.Connection, state: ItemState, view: PeopleView, request: EditRequest
 ) -> Callable[[Store], Draft]:
-    """Return a function that drafts a new version from the item's current text, with `request` applied."""
+    """Prepare an edit of the item's current text. Return a function that builds the new version's draft."""
     lead = None if state.lead is None else get(db, state.lead)
     if lead is None:
         raise DomainError(ErrorCode.CONFLICT, "the item has no current version")
@@ -199,7 +202,7 @@ def rewritten(
 
 
 def remarks_in(db: sqlite3.Connection, state: ItemState) -> list[Record]:
-    """List the stored remarks on an item whose audience is the item's circle, with all their versions."""
+    """List the remarks on an item that were shared with the item's circle, including their old versions."""
     query = f"SELECT {COLUMNS} FROM record WHERE item = ? AND {REMARKS} AND +audience = ?"  # noqa: S608
     return [held_of_row(row).record for row in db.execute(query, (state.item, state.circle))]
 
@@ -265,7 +268,10 @@ def _trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleView) 
 
 
 def _take_back(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Erasure | None:
-    """Plan to erase the user's versions of another's item. Unlike a retraction, this allows later edits."""
+    """Plan to erase the versions that the user wrote of another person's item. Return None if there are none.
+
+    Unlike a retraction, this lets the user edit the item again later.
+    """
     versions = _versions(db, state)
     own = tuple(one for one in versions if one.author == view.me)
     if own and len(own) == len(versions) and dropped_versions(db, state.item):

@@ -17,9 +17,9 @@ _MOST_PLACES = 1000
 
 
 def quoting(remarks: Iterable[Record], typed: str, texts: Iterable[str]) -> Iterator[Record]:
-    """Yield the comments whose quoted passage, with its context, contains all or part of the words `typed`.
+    """Yield the comments whose quote reveals any part of `typed`, the words that an admin is erasing.
 
-    A part counts if the quote begins or ends inside an occurrence of the words in one of `texts`.
+    `texts` are the item's versions with these words. They show whether a quote starts or ends inside them.
     """
     quotes = [(one, one.body.quote) for one in remarks if isinstance(one.body, Comment) and one.body.quote]
     if not quotes:
@@ -35,9 +35,9 @@ def quoting(remarks: Iterable[Record], typed: str, texts: Iterable[str]) -> Iter
 
 
 def _places(text: str, forms: Iterable[str]) -> Iterator[str]:
-    """Yield each occurrence in `text` of the erased words (`forms`), with a little context on both sides.
+    """Yield a snippet of `text` around each occurrence of the erased words. `forms` are their spellings.
 
-    The context is shorter than `_END_CHARS`, so a quote's end found in the result must overlap the words.
+    A snippet adds under `_END_CHARS` characters a side, so any match of that length overlaps the words.
     """
     reach = _END_CHARS - _LEAST_CHARS
     for form in forms:

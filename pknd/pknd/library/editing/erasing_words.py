@@ -78,14 +78,17 @@ class Words:
 
 @value_class
 class Finding:
-    """Result of searching one item for words to erase: a plan if any, and why some occurrences may remain."""
+    """Result of searching one item for the words that an admin wants to erase.
+
+    `plan` is None if nothing can be erased. `problem` tells the user why some occurrences may remain.
+    """
 
     plan: Erasure | None = None
     problem: str | None = None
 
 
 def circle_items(db: sqlite3.Connection, circle: str) -> list[Cid]:
-    """List all items of a circle, also those in the trash and those that have moved."""
+    """List the ids of all items of a circle, including trashed items and those moved to another audience."""
     query = "SELECT item FROM item_state WHERE circle = ?"
     return [item for (item,) in db.execute(query, (circle,))]
 
@@ -108,7 +111,10 @@ def note_on_folders(db: sqlite3.Connection, circle: str, words: Words) -> list[s
 def find_words(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, words: Words, view: PeopleView
 ) -> Finding:
-    """Plan to erase an item's versions and remarks that contain the words, and to redact its current text."""
+    """Search one item for the words that an admin wants to erase, and plan their removal.
+
+    Versions and remarks with the words are erased. The current text gets "[erased]" in their place.
+    """
     held = [
         one
         for one in records_of(db, state.item)
@@ -160,9 +166,10 @@ def _clean_version(
     view: PeopleView,
     beside: dict[Cid, str],
 ) -> Callable[[Store], Draft]:
-    """Return a function that drafts the item's current text with the words redacted.
+    """Return a function that drafts a new version of the item, with "[erased]" in place of `words`.
 
-    `beside` has the texts of unmerged concurrent versions being erased. Their extra lines are appended.
+    `beside` has the texts of unmerged concurrent versions that will be erased too.
+    Lines that only those texts have are appended to the new version, so that they are not lost.
     """
     now = read_wording(db, files, state.wording)
     text = None
@@ -189,7 +196,7 @@ def _clean_version(
 
 
 def _linked_by_words(db: sqlite3.Connection, now: ItemText, words: Words) -> dict[str, str]:
-    """Map each link that contains the erased words to its target's id. Redacting would break these links."""
+    """Find the links in the current text that erasing `words` would break. Map each to its target's id."""
     return {
         href.removeprefix("[[").removesuffix("]]"): cid_text(item)
         for one in (now.versions if now.media_type == "text/markdown" else ())

@@ -56,7 +56,10 @@ async def merge_with_edits(env: Environment, publisher: Publisher, version: Cid)
 def _across_audience_change(
     db: sqlite3.Connection, files: BlockFiles, new: Held, heads: list[Held]
 ) -> ItemText | None:
-    """Merge a source file's edits with those made in pkn, after an audience change gave the item a new id."""
+    """Merge `new`, a re-imported file, with the edits made in pkn, if the item's audience changed in between.
+
+    That change gave the item a new id, and the merge base has the old id. Return None if no merge results.
+    """
     # The item got other readers, and so a new id. The merge's base is a version under the old id.
     earlier = {one.record.item_id for one in notices_before(db, new.record.item_id)}
     came = next((get(db, cid) for cid in new.record.replaces), None)

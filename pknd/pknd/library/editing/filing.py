@@ -1,6 +1,6 @@
-"""Writing of the `place` records that move items, and set a folder's title or rank (sort key).
+"""Moving of items between folders, and saving of folder titles and sort order.
 
-They neither write nor reveal an item's text.
+Each change is published as a `place` record, which neither changes nor reveals an item's text.
 """
 
 from __future__ import annotations
@@ -34,9 +34,9 @@ _AHEAD = "its last change is dated ahead of this machine's clock; check the cloc
 
 @dataclass(slots=True)
 class Filing:
-    """Pending changes to the positions of items and folders, and to folder titles, not yet written.
+    """Unsaved changes to a folder tree: new folders for items, new sort order, and new folder titles.
 
-    The keys of `folders` are (tree, path). A tree is the folder hierarchy of a circle or of the user.
+    Each circle has a tree, and so has the user. `folders` is keyed by (tree id, folder path).
     """
 
     items: dict[Cid, Placement] = field(default_factory=dict)
@@ -67,7 +67,7 @@ def obstacle(state: ItemState, view: PeopleView) -> str | None:
 def file_items(
     store: Store, publisher: Publisher, folders: Mapping[Cid, str]
 ) -> AsyncGenerator[Progress | UnmovedItem, None]:
-    """Move each item into the folder that `folders` gives for it, with no explicit position there."""
+    """Move items into folders, in the default sort order. `folders` maps each item's id to a folder path."""
     return place_items(
         store, publisher, {item: Placement(path=checked_folder(path)) for item, path in folders.items()}
     )

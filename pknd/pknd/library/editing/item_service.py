@@ -15,7 +15,7 @@ from pknd.library.publishing.publisher import Draft
 
 
 class ItemService(Protocol):
-    """The methods of the item service that merges and audience changes call."""
+    """The part of the `Items` service that is needed to merge versions and to change an item's audience."""
 
     contents: ContentReader
     attaching: Attaching

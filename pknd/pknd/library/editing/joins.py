@@ -1,6 +1,7 @@
-"""Automatic publishing of joins: versions that store the merged text of concurrent versions (heads).
+"""Background task that publishes the merged text of concurrent edits as a new version, called a join.
 
-Circle members who cannot read the merge bases need them (SPEC, Pages, Merging).
+Normally each reader merges the edits locally, which needs their common ancestor version.
+A circle member without access to the old versions needs the join instead (SPEC, Pages, Merging).
 """
 
 from __future__ import annotations
@@ -99,7 +100,10 @@ class Joins:
         self._due = due
 
     def _turn(self, db: sqlite3.Connection, state: ItemState, limits: _Limits) -> int | None:
-        """Return this machine's turn, from 0, to publish an item's merged text. None if it should not."""
+        """Return this machine's place in the queue of authors who may publish an item's merged text.
+
+        0 means at once. Return None if no member needs the merged version, or the user may not publish it.
+        """
         merged, keys = state.wording.merged, self._env.keys
         if len(merged) < 2 or state.is_trashed or not set(merged) <= set(state.heads):
             return None

@@ -39,7 +39,7 @@ _MARKDOWN = "text/markdown"
 
 @value_class
 class Merging:
-    """The versions that one merge combines, with their common bases."""
+    """The versions that one merge combines, and their common ancestors."""
 
     held: Held  # a version of the item that gets the result
     own: tuple[Held, ...]  # the versions of that item to merge
@@ -66,7 +66,10 @@ class Merging:
 
 
 def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], view: PeopleView) -> Merging:
-    """Find the versions that a merge into an item will combine."""
+    """Plan to merge the versions or excerpts `others` into the item `ref`.
+
+    If `others` is empty, merge all the item's current versions.
+    """
     held = find_item(db, ref)
     item = held.record.item_id
     state = state_of(db, item)
@@ -109,9 +112,9 @@ def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], view: Pe
 def discarded_by(
     db: sqlite3.Connection, files: BlockFiles, ref: str, request: MergeRequest, me: AuthorId
 ) -> tuple[Sequence[str], Sequence[str]]:
-    """Detect a manual merge that keeps the current text unchanged, and so discards the unmerged versions.
+    """Detect a merge request that keeps the current text as it is, and so discards the conflicting versions.
 
-    Return the references of the kept and of the discarded versions. Both are empty for any other merge.
+    Return the references of (kept versions, discarded versions). Both are empty for any other merge.
     """
     if request.text is None or request.title is not None:
         return (), ()
@@ -129,7 +132,10 @@ def discarded_by(
 def merged_draft(
     db: sqlite3.Connection, merging: Merging, text: str, title: str | None, texts: Callable[[Cid], str | None]
 ) -> tuple[Draft, tuple[str, ...]]:
-    """Draft the version that holds a merged `text`. Also return a warning if the titles conflicted."""
+    """Draft a new version with the merged `text`. Also return a warning if the versions' titles conflict.
+
+    `title` overrides the merged title. `texts` looks up a version's text by its id.
+    """
     own = sorted(merging.own, key=lambda one: (one.record.time, one.record.id))
     bodies = [one.record.body for one in own if isinstance(one.record.body, Item)]
     newest, record = bodies[-1], own[-1].record

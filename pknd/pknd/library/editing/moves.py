@@ -28,7 +28,7 @@ from pknd.storage.store.records.trees import Child, Entry, TreeReader, in_order,
 
 @dataclass(slots=True)
 class Move(Filing):
-    """Planned changes of one move. Items in `moving` change folder; others change only their position."""
+    """Planned move of an item or a folder. `moving` has the ids of the items that change folder."""
 
     to: str = TOP
     moving: set[Cid] = field(default_factory=set)
@@ -115,9 +115,9 @@ class _Planner:
             self._note_circles(old)
 
     def _rename(self, reader: TreeReader, old: str, new: str) -> None:
-        """Plan a folder's rename: move its items, keeping their order.
+        """Plan to rename the folder `old` to `new` by moving all its items, keeping their order.
 
-        The folder's title and position are copied in each tree (a circle's or the user's) with a moved item.
+        The folder keeps its title and position, in the user's folder tree and in each affected circle's.
         """
         move, carried, staying = self.move, set[tuple[str, str]](), set[str]()
 
@@ -158,7 +158,10 @@ class _Planner:
                 move.set_folder(tree, target, title=setting.title, rank=setting.rank)
 
     def _position(self, reader: TreeReader, parent: str, moved: Key, former: Key | None = None) -> None:
-        """Sort `moved` first, or next to the requested neighbour. `former` is a renamed folder's old path."""
+        """Plan where `moved` sorts in the folder `parent`: first, or beside the entry that the user named.
+
+        `moved` is an item id or a folder path. `former` is that folder's path before the move.
+        """
         children, neighbour = reader.children(parent), self._neighbour
         front = next((one.key for one in children if isinstance(one, Entry) and one.is_front), None)
         if moved == front:
@@ -184,7 +187,7 @@ class _Planner:
         neighbour, view = self._neighbour, self._view
 
         def is_shared(key: Key) -> bool:
-            """Tell whether reordering an item in the user's own tree also reorders it in a circle's tree."""
+            """Tell whether `key` is a circle's item in the user's own tree. Both trees share its sort key."""
             if isinstance(key, str) or reader.tree != OWN_TREE:
                 return False
             return state_of(self._db, key).circle is not None
@@ -215,9 +218,10 @@ class _Planner:
     def _follow_by_name(
         self, parent: str, children: Sequence[Child], order: Sequence[Key], moved: Key
     ) -> None:
-        """Put an item after an unranked neighbour that the user may not move, by leaving it unranked too.
+        """Clear the sort key of `moved`, so that the default order puts it after the entry the user named.
 
-        Ranked items sort before unranked ones. Raises DomainError if the default order does not fit.
+        This is for an entry that has no sort key and that the user may not move. Such entries sort last.
+        Raises DomainError if the default order differs from the wanted `order`.
         """
         listed = set(order) - {moved}
         others = [one for one in children if one.key in listed]
@@ -235,7 +239,7 @@ class _Planner:
         )
 
     def _note_circles(self, path: str) -> None:
-        """Warn a user who may have meant a circle's folder of the same name."""
+        """Warn that only the user's own folder changed, if a circle also has a folder at `path`."""
         circles = (one for one in self._view.circles if self._reader(one).has(path))
         if names := sorted(audience_label(self._view, one) for one in circles):
             self.move.notes.append(
@@ -243,7 +247,10 @@ class _Planner:
             )
 
     def _reader_for(self, state: ItemState) -> TreeReader:
-        """Choose the folder tree to position an item in: its circle's, unless the neighbour is elsewhere."""
+        """Choose the folder tree in which to reorder an item: a circle's tree or a person's.
+
+        A circle's item defaults to the circle's, unless the user puts their own item beside one outside it.
+        """
         neighbour = self._neighbour
         if self._audience is not None:
             return self._reader(self._audience)

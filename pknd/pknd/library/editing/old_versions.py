@@ -96,7 +96,10 @@ class OldVersions:
         ]
 
     async def _drop_before(self, notice: Held) -> tuple[Record, ...]:
-        """Delete the user's old versions of a moved item. The "This has moved" notice stays."""
+        """Delete and return the user's versions that remain under an item's old id after an audience change.
+
+        `notice` is the "This has moved" version that points to the new id. It is kept.
+        """
         item, me = notice.record.item_id, self._env.keys.author
         found, state = await self._env.store.read(lambda db: (versions(db, item), state_of(db, item)))
         own = tuple(one.record for one in reversed(found) if one.record.author == me and one != notice)
@@ -105,7 +108,7 @@ class OldVersions:
         return own
 
     async def alerts(self) -> list[Alert]:
-        """Warn about items whose author-only comments an earlier pkn release sent to readers."""
+        """Warn about items that an older pkn release shared with their hidden `<!-- -->` comments left in."""
         store, found = self._env.store, dict[Cid, str]()
         own = "SELECT rowid FROM record WHERE author = ? AND audience IS NOT ? AND kind IN "
         own += f"({ITEM_KIND_LIST})"
@@ -127,7 +130,10 @@ class OldVersions:
         return alerts
 
     def _plan(self, db: sqlite3.Connection, ref: str) -> tuple[Erasure, Held, list[Held]]:
-        """Plan to delete the user's old versions. Also return the current version and others' versions."""
+        """Plan to delete the user's old versions of the item `ref`.
+
+        Return (the plan, the current version, the versions by other authors).
+        """
         item, view = find_item(db, ref).record.item_id, self._publisher.people
         found, state = versions(db, item), state_of(db, item)
         others = [one for one in found if one.record.author != view.me]

@@ -11,9 +11,9 @@ from pknd.storage.store.records.states import current_version
 
 
 def place_draft(db: sqlite3.Connection, state: ItemState, placement: Placement) -> RecordDraft:
-    """Draft a `place` record that moves or trashes an item.
+    """Draft a `place` record, which moves an item to a folder, or into or out of the trash.
 
-    The record is dated after the folder or trash setting that it overrides, and expires with the item.
+    The newest such change wins, so the record is dated after the previous one. It expires with the item.
     """
     head = current_version(db, state.item)
     return RecordDraft(

@@ -28,7 +28,7 @@ from pknd.storage.store.records.lookup import Held
 
 @value_class
 class SharedEdit:
-    """Details of an edit typed in a shared draft: the versions it includes, and its co-writers."""
+    """Extra data for publishing a shared draft: the versions that it builds on, and the people who typed."""
 
     bases: tuple[Cid, ...]
     writers: tuple[AuthorId, ...]
@@ -39,7 +39,11 @@ class SharedEdit:
 
 @value_class
 class EditPlan:
-    """Input for writing an edit. `held` is its newest base version; `item` and `text` merge all its bases."""
+    """Data needed to publish an edit.
+
+    `held` is the newest version that the edit builds on. `item` and `text` are the content before the edit,
+    merged if the edit builds on several concurrent versions.
+    """
 
     held: Held
     item: Item
@@ -59,7 +63,7 @@ def plan_edit(
     view: PeopleView,
     shared: SharedEdit | None = None,
 ) -> EditPlan:
-    """Plan an edit of the version that the user named.
+    """Plan an edit of the version `named`: find the text that it starts from, and the versions it replaces.
 
     Raises:
         DomainError: there is no such version, restoring it changes nothing, or the user may not edit it.
@@ -129,9 +133,10 @@ def _rebased(
     state: ItemState,
     me: AuthorId,
 ) -> tuple[EditRequest, ItemText]:
-    """Rebase an edit of the text `then` onto the current text. Return the request and its new base.
+    """Merge an edit with the changes that arrived while the user was editing. `then` is the text they opened.
 
-    On a conflict, return both unchanged. The edit becomes a concurrent version, and readers see both.
+    Return the updated request and the current text. On a conflict, return `request` and `then` unchanged.
+    The edit then becomes a concurrent version, and readers see both wordings.
     """
     if then.ids == state.wording.merged or request.path is not None:
         return request, then

@@ -21,10 +21,10 @@ def new_ranks(
     moved: Container[Key],
     may_rank: Callable[[Key], bool],
 ) -> dict[Key, str] | None:
-    """Compute the ranks (sort keys) that put the `moved` keys at their positions in `order`.
+    """Compute new sort keys (ranks) so that a folder's entries sort as in `order`. Return the changed ranks.
 
-    Unranked keys before them get ranks too, or they would sort last. `may_rank` tells which keys may change.
-    Return None if neighbours that may not change leave no room.
+    `moved` are the entries that the user moved. Unranked entries sort last, so those before them get a rank.
+    `may_rank` tells whether an entry's rank may change. Return None if no rank fits between two fixed ones.
     """
     now = {key: None if key in moved else ranks.get(key) for key in order}
     last = max((at for at, key in enumerate(order) if key in moved), default=-1)
@@ -52,7 +52,7 @@ def new_ranks(
 def ranks_between(low: str | None, high: str | None, count: int) -> list[str]:
     """Return `count` short sort keys, evenly spaced between `low` and `high`, or [] if they do not fit.
 
-    Keys are read as base-36 fractions.
+    A key is the digits of a base-36 fraction, so "i" is 0.5. A bound of None means no limit on that side.
     """
     for width in range(1, RANK_BYTES + 1):
         first = _number(low or "", width)

@@ -22,8 +22,9 @@ from pknd.storage.store.contents.files import BlockFiles
 def restated(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, me: AuthorId, discarded: Collection[Cid] = ()
 ) -> Draft | None:
-    """Draft a version with the item's current merged text. It also replaces the versions in `discarded`.
+    """Draft a version that saves the merged text of an item's concurrent versions, exactly as readers see it.
 
+    `discarded` are further versions to supersede, without keeping their changes.
     Return None if the item is not a text, or if publishing would alter the text.
     """
     now = read_wording(db, files, state.wording)

@@ -119,7 +119,7 @@ class Editing:
         )
 
     async def discard(self, ref: str, others: Sequence[str]) -> Published:
-        """Discard the unmerged concurrent versions `others`, by replacing them with the current text."""
+        """Discard an item's conflicting versions `others`, by republishing its current text."""
         store, view = self._env.store, self._people.view
 
         def plan(db: sqlite3.Connection) -> Draft | tuple[Held, EditRequest]:
@@ -193,7 +193,7 @@ class Editing:
     async def _planned(
         self, ref: str, others: tuple[str, ...], timeout_s: float
     ) -> tuple[Merging, VersionTexts, tuple[str, ...]]:
-        """Find the versions to merge. Return them, their texts, and their ids in the form that users type."""
+        """Plan to merge `others` into the item `ref`. Return the plan, version texts and references."""
         merging = await self._env.store.read(lambda db: plan_merge(db, ref, others, self._people.view))
         texts = VersionTexts(self._env, self._items.contents, timeout_s)
         for one in merging.versions:
@@ -230,7 +230,10 @@ def _check_new(merging: Merging, texts: VersionTexts) -> None:
 
 
 async def _add_left_out(texts: VersionTexts, cutting: Held, origin: Cid | None) -> None:
-    """Expand an edited excerpt to a full text by adding the rest of the original."""
+    """Replace an edited excerpt's entry in `texts` by the whole source text, with the excerpt's edits in it.
+
+    `cutting` is the excerpt, and `origin` is the id of the version that it was taken from.
+    """
     # Otherwise a merge would take the lines outside the excerpt as deleted.
     if origin is not None:
         await texts.look_for(origin)

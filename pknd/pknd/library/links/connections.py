@@ -31,7 +31,7 @@ _LINK_CHARS = 500
 
 @value_class
 class Outgoing:
-    """An item's outgoing links, in the form of the `ItemDetail` fields of the same names."""
+    """A text's outgoing links: the linked items, the target of each link, and links to missing pages."""
 
     links: tuple[str, ...]
     linked: tuple[Linked, ...]
@@ -41,7 +41,7 @@ class Outgoing:
 
 @value_class
 class Incoming:
-    """One page of an item's backlinks, their total `count`, and its cuttings (excerpts) by known people."""
+    """One page of an item's backlinks, their total `count`, and excerpts of the item by non-strangers."""
 
     backlinks: tuple[Reference, ...]
     count: int
@@ -49,19 +49,22 @@ class Incoming:
 
 
 class Connections:
-    """Cached link lookups for one request. Create it before taking the database snapshot that it reads."""
+    """Cached lookup of items' links and backlinks, for use during one API request.
+
+    Create it before the database read begins, or it could cache outdated results as current.
+    """
 
     def __init__(self, memo: Memo, changes: Changes, view: PeopleView) -> None:
         self._memo, self._since, self._view = memo, memo.clears, view
         self._stamp = changes.count(*_TOPICS)
 
     def scan(self, text: str) -> tuple[str, ...]:
-        """List a text's links. The cached result stays valid when other items change."""
+        """List the links in a text, as written. The result is cached by the text alone."""
         slot: Slot[tuple[str, ...]] = self._memo.slot(("links", text), since=self._since)
         return slot.keep(links_of(text), 2 * len(text)) if slot.value is None else slot.value
 
     def targets(self, db: sqlite3.Connection, record: Record, text: str | None) -> dict[str, Cid]:
-        """Map each link in a text to its item. The result is cached for the save's warnings and next view."""
+        """Map each link in a record's text to the id of its target item. The result is cached."""
         slot: Slot[dict[str, Cid]] = self._slot("targets", record.id, text is None)
         if slot.value is not None:
             return slot.value

@@ -47,7 +47,10 @@ class Embeds:
         self._count = self._chars = 0
 
     async def gather(self, text: Text, around: tuple[tuple[str, str], ...] = ()) -> Text:
-        """Load the notes that a text embeds. The text's HTML gets a placeholder for each note."""
+        """Load the notes that a text embeds by `![[Note]]`, and put a placeholder for each into its HTML.
+
+        `around` lists the (item id, heading) of the enclosing embeds, to stop cycles and deep nesting.
+        """
         if "<img" not in text.html:
             return text
         around = (*around, (text.item, text.part))

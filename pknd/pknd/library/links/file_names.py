@@ -163,7 +163,10 @@ class Names:
         return None
 
     def _by_any_name(self, name: str, place: str, *, only: bool) -> int | None:
-        """Search all folders for a file with this name or alias."""
+        """Search all folders for a file with this name or alias, and return its number in the index.
+
+        `place` is the path of the file that contains the link.
+        """
         # With `only`, a name that matches several files finds nothing.
         if "/" in name:
             for base in (posixpath.dirname(place), *self._roots):

@@ -110,7 +110,7 @@ class Names:
 def mentions_in(
     view: PeopleView, text: str | None, keys: Collection[AuthorId], audience: str | None
 ) -> tuple[Mention, ...]:
-    """Work out which person each `@Name` in a received text means."""
+    """Work out which person each `@Name` in a received text means. `keys` are the candidates' public keys."""
     if not (keys and text):
         return ()
     # The only candidates are `keys`: the people whom the sender listed as mentioned.

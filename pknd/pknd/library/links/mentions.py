@@ -93,7 +93,10 @@ def with_mentions(body: Item, captured: Captured, audience: str, view: PeopleVie
 
 
 def with_known_mentions(db: sqlite3.Connection, body: Item, item: Cid, me: AuthorId) -> Item:
-    """Keep only the mentions of the user, the item's writers and commenters, and people mentioned earlier."""
+    """Drop mentions of people not yet involved in the item, in a text that others wrote.
+
+    Involved are the user, the item's writers and commenters, and people whom an earlier version mentions.
+    """
     # For text that others wrote: matching any other `@Name` would show them whom the user trusts.
     known = {me}
     for row in db.execute(f"SELECT {COLUMNS} FROM record WHERE item = ? AND shown", (item,)):  # noqa: S608

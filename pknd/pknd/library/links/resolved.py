@@ -112,7 +112,7 @@ class Links:
 
 
 def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[Linked, ...], dict[str, str]]:
-    """Describe the items that a text links to. Also return a map from each link to its item's id."""
+    """Return the title and type of each item that a text links to, and a map from link to item id."""
     linked, targets = described_targets(db, targets_in(db, record, text), linked_ids(db, record))
     return tuple(one for one in linked if one.id != cid_text(record.item_id)), targets
 
@@ -120,9 +120,9 @@ def links_in(db: sqlite3.Connection, record: Record, text: str) -> tuple[tuple[L
 def described_targets(
     db: sqlite3.Connection, targets: Mapping[str, Cid], others: Sequence[Cid] = ()
 ) -> tuple[tuple[Linked, ...], dict[str, str]]:
-    """Look up the title and type of each linked item. Also return a map from each link to its item's id.
+    """Look up the title and type of the items in `targets` (link to item id) and `others` (more item ids).
 
-    An item in the trash is in the map, but has no description.
+    Also return `targets` without the items that are not stored. Trashed items stay in it, but get no title.
     """
     items = current_items(db, dict.fromkeys((*others, *targets.values())))
     linked = tuple(

@@ -1,6 +1,7 @@
-"""Links to a title that now belongs to a different page (SPEC, Records, Links by name).
+"""Handling of `[[Budget]]` links after that page was renamed and another page took the title "Budget".
 
 An existing link keeps its target through edits. A newly typed link leads to the page that has the title now.
+See SPEC, Records, Links by name.
 """
 
 from __future__ import annotations
@@ -30,10 +31,11 @@ def renew_links(
     origin: Origin,
     before: Sequence[Cid],
 ) -> tuple[dict[str, bytes], str]:
-    """Drop the old target of each newly typed link whose title now belongs to another page.
+    """Make a newly typed `[[Budget]]` lead to the page now titled so, not to one that had the title before.
 
-    `kept` holds the targets from the versions `before`. Return the remaining targets and the text to publish.
-    Identical links share one target, so a new link gets a label in that text if an identical old link stays.
+    `kept` maps links to their targets in the earlier versions `before`. Return it without the outdated ones,
+    and the text to publish. Identical links share one target. So if an old `[[Budget]]` stays in the text,
+    the new one is rewritten as `[[Budget|Budget]]`.
     """
     titles, targets = Titles(db, origin, friends=True), dict(kept)
     reused = [
@@ -61,9 +63,10 @@ def _lines_with(href: str, text: str) -> dict[int, str]:
 
 
 def _new_lines(href: str, lines: Mapping[int, str], old: Counter[str]) -> list[int]:
-    """Return the numbers of the `lines` that are new, rather than copies or edits of the `old` lines.
+    """Return the numbers of the lines in which the link `href` was newly typed.
 
-    A line counts as an edit if it keeps at least half of an old line's words, apart from the link.
+    `lines` and `old` are the lines with that link after and before the edit.
+    A line is not new if it keeps at least half of an old line's words, apart from the link.
     """
     changed = []
     for at, line in lines.items():
@@ -86,7 +89,7 @@ def _words(href: str, line: str) -> set[str]:
 
 
 def _respelled(text: str, href: str, numbers: Iterable[int], origin: Origin) -> str:
-    """Respell a link in the given lines, so that it displays the same but can have its own target."""
+    """Rewrite `[[A]]` as `[[A|A]]` in the lines `numbers`. It looks the same, but can have its own target."""
     lines, inside = text.split("\n"), href[2:-2]
     name, bar, label = inside.partition("|")
     name = name.rstrip("\\")

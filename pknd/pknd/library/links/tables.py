@@ -91,7 +91,10 @@ def missing_in(
 def draft_targets(
     db: sqlite3.Connection, hrefs: Sequence[str], origin: Origin, stated: Targets
 ) -> tuple[dict[str, Cid], tuple[str, ...]]:
-    """Find the items that an unsaved text links to. Also return the links to pages that do not exist."""
+    """Resolve an unsaved text's links. Return a map from link to item id, and the links to missing pages.
+
+    `stated` has the targets that are already known. Links without one are looked up by title.
+    """
     titles, found, missing = Titles(db, origin, friends=True), {}, []
     for href in hrefs:
         if _is_id(target := stated.get(href, NOWHERE)):
@@ -124,7 +127,11 @@ def with_titles(
     is_import: bool,
     is_by_others: bool,
 ) -> Targets:
-    """Look up links such as `[[Budget]]` by title, and add the items found to `targets`."""
+    """Look up links such as `[[Budget]]` by title, and return `targets` with the items found added.
+
+    With `is_import`, only wiki links are looked up. If others wrote the text (`is_by_others`), only the
+    titles are stored, since a match would tell those people which items this machine holds.
+    """
     found = dict(targets)
     titles = Titles(db, origin, friends=True)
     has_uploads = any((item := named_item(href)) and get(db, item) is None for href in hrefs)
@@ -149,7 +156,7 @@ def with_titles(
 
 
 def lacks_targets(db: sqlite3.Connection, record: Record, wanted: Targets) -> bool:
-    """Tell whether a published text's links need updating to lead to the items in `wanted`."""
+    """Tell whether a published version needs a link update. `wanted` maps each link to its correct item."""
     table = _table(db, record)
     doubted = [
         href
@@ -171,10 +178,10 @@ def next_targets(
     *,
     is_read: bool = True,
 ) -> Targets:
-    """Decide which item each link in a text's new version leads to. `before` are the earlier versions.
+    """Decide which item each link in a new version leads to. `before` are the ids of the replaced versions.
 
-    With `is_read`, the text was read from the file at `path`, and all links are looked up among the files
-    around it. Otherwise only new links are.
+    A link keeps its earlier target, or is resolved as a file link from `path`, the text's file on disk.
+    The file link takes priority if the text was just read from that file (`is_read`).
     """
     found: dict[str, bytes] = {href: item for href in hrefs if (item := named_item(href))}
 
@@ -199,7 +206,10 @@ def next_targets(
 def _kept_targets(
     db: sqlite3.Connection, record: Record, hrefs: Sequence[str], rest: Sequence[str], *, guesses: bool
 ) -> dict[str, bytes]:
-    """Find the targets that the earlier version `record` has for `rest`, the links still unresolved."""
+    """Return the targets that the links `rest` had in the earlier version `record`, so an edit keeps them.
+
+    `hrefs` are all links of the new text. `guesses` also matches by name those that `record`'s table lacks.
+    """
     # Entries stay also where this machine does not hold their items.
     table = _table(db, record)
     kept = {href: table[key] for href in rest if (key := link_key(href)) in table}
@@ -244,7 +254,10 @@ def with_targets(body: Item, targets: Targets, item: Cid | None) -> Item:
 
 
 def handle_of(db: sqlite3.Connection, item: Cid) -> bytes | None:
-    """Return an item's handle: a random id by which notes can link to the item before it is published."""
+    """Return an item's handle, or None if it has none.
+
+    A handle is a random id that lets notes link to an item before the item is published and gets its real id.
+    """
     first = (
         "SELECT handle FROM record LEFT JOIN handle ON handle.record = record.rowid WHERE id = ? AND shown"
     )
@@ -361,7 +374,10 @@ def _page_links(hrefs: Sequence[str]) -> tuple[str, ...]:
 
 
 def _goes_by_name(db: sqlite3.Connection, href: str, item: Cid | None, stated: bytes | None) -> bool:
-    """Tell whether a link should be resolved by searching for its title."""
+    """Tell whether to look a link up by its title, because it has no target yet or its target was deleted.
+
+    `item` is the item already found for the link, and `stated` is the target stored in the version.
+    """
     target = item or stated or NOWHERE
     if target != NOWHERE and is_open(target):
         return True

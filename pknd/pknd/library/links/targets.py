@@ -71,7 +71,10 @@ def named_item(href: str) -> Cid | None:
 
 
 class PublishedNames:
-    """Index that resolves links among the published files around `path`, such as one Obsidian vault."""
+    """Index for resolving links between the user's published files on disk.
+
+    It covers the notes folder that contains `path`, such as an Obsidian vault or an imported folder.
+    """
 
     def __init__(self, db: sqlite3.Connection, path: Path) -> None:
         roots = widest([*roots_of(db, path), vault_of(path) or path.parent])

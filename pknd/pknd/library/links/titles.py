@@ -63,7 +63,7 @@ class Origin:
     owner: AuthorId | None = None  # The person who created the item.
 
     def may_name(self, audience: str) -> bool:
-        """Tell whether this text may reveal the id of an item that has the given audience."""
+        """Tell whether the text may store a link by id to an item that is shared with `audience`."""
         # A shared text must not reveal the id of a private item, or of another circle's item.
         return self.audience in (PRIVATE, audience) or (audience != PRIVATE and name_in(audience) is None)
 
@@ -145,7 +145,7 @@ class Titles:
         return min((one for one in found if self._fits(one, key)), key=self._rank, default=None)
 
     def formerly_called(self, hashed: bytes) -> Namesake | None:
-        """Find the best match for a name of which only the hash is known."""
+        """Find an item by the hash of its present or former title. Versions list old titles as hashes."""
         rivals = self._db.execute(
             "SELECT title FROM item_state WHERE live AND NOT attached"
             " AND (circle = :circle OR owner IN (:author, :owner))",
@@ -199,7 +199,10 @@ class Titles:
             yield present
 
     def _present(self, one: Namesake) -> Namesake | None:
-        """Update a match with no current version to its item's new id. Return None if the item is gone."""
+        """Follow a matched item to the new id that it got when its audience changed.
+
+        An item without a new id is returned unchanged if it is in the trash. Otherwise return None.
+        """
         # An item gets a new id when its audience changes.
         head = "SELECT item, coalesce(audience, 'public') FROM record WHERE item = ? AND head"
         new = self._db.execute(head, (new_item_of(self._db, one.item),)).fetchone()
