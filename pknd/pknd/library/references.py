@@ -47,7 +47,7 @@ def find_item(db: sqlite3.Connection, typed: str) -> Held:
 
 
 def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> Held:
-    """Find the record that the user means by a typed id, link or title. Raises DomainError if none fits."""
+    """Find a version or comment by a typed id, link or title. Raises DomainError if none fits."""
     try:
         # An item gets a new id when its audience changes. With `follow`, the old id finds the new item.
         return _by_id(db, without_address(typed), follow=follow)
@@ -63,7 +63,10 @@ def find_record(db: sqlite3.Connection, typed: str, *, follow: bool = True) -> H
 
 
 def exact_ref(version: Record) -> str:
-    """Return a reference to exactly this version. A first version's bare id would mean the newest version."""
+    """Return an id that names exactly this version, for use in commands and links.
+
+    A first version gets a suffix, since its id is also the item's id, which means the newest version.
+    """
     return cid_text(version.id) + (FIRST_VERSION if version.item is None else "")
 
 
@@ -230,7 +233,7 @@ def _new_item(db: sqlite3.Connection, found: list[Cid], low: bytes, high: bytes)
 
 
 def _without_first(db: sqlite3.Connection, low: bytes, high: bytes) -> Held | None:
-    """Find the only item whose id lies between `low` and `high`."""
+    """Return the current version of the item with an id from `low` to `high`; None unless just one fits."""
     # This works even if the item's first version is gone.
     items = db.execute(
         "SELECT DISTINCT item FROM record WHERE item >= ? AND item <= ? LIMIT 2", (low, high)

@@ -12,17 +12,17 @@ from pknd.storage.store.store import Store
 
 
 class ReadMarks:
-    """Store of the last two texts that the user read of each item. Deleting a version deletes its marks.
+    """Store of the last two versions of each item that the user read, to show "what changed" since then.
 
-    A text is identified by its version ids, as in `ItemDetail.shown`. Two texts are kept, since the user
-    opens the current page before asking what changed.
+    Two are kept, since the user opens the current page before asking what changed. Each entry is a list of
+    version ids, because one text may merge several versions. Deleting a version deletes its entries.
     """
 
     def __init__(self, store: Store) -> None:
         self._store = store
 
     async def note(self, item: str, shown: Sequence[str]) -> bool:
-        """Record that the user reads the versions `shown`. Return whether they last read other ones."""
+        """Record that the user reads the versions `shown`. Return True if they last read different ones."""
         texts = await self._store.read(lambda db: read_texts(db, item))
         if texts[:1] == [list(shown)]:
             return False
@@ -34,7 +34,7 @@ class ReadMarks:
         return bool(texts)
 
     async def before(self, item: str, shown: Sequence[str]) -> tuple[str, ...]:
-        """Return the version ids of the text that the user read before `shown`, if any."""
+        """Return the ids of the versions that the user read before the versions `shown`, or () if none."""
         texts = await self._store.read(lambda db: read_texts(db, item))
         return next((tuple(one) for one in texts if one != list(shown)), ())
 

@@ -57,10 +57,9 @@ def changes_in(
     skip: int,
     limit: int,
 ) -> Changes:
-    """List the last change of each item in `collection` (circle ids, or one owner), the newest first.
+    """List each item's last change, newest first. `collection` is the ids of some circles, or of one owner.
 
-    With `since`, list instead other people's changes received after that time, however long ago they were
-    made.
+    If the time `since` is given, list only changes by other people that arrived on this machine after it.
     """
     values: list[object]
     if isinstance(collection, bytes):
@@ -119,7 +118,10 @@ def _records(
 def _told(
     db: sqlite3.Connection, view: PeopleView, state: ItemState, new: Sequence[Record], old: Sequence[Record]
 ) -> Change | None:
-    """Summarise an item's `new` records as one change, or None. `old` has the record before them, if any."""
+    """Summarise an item's `new` records as one change, such as "edited". Return None if nothing changed.
+
+    `old` has the record just before `new`, if any. It tells which folder the item was in.
+    """
     folder = state.path or TOP
     was_in = next(filter(None, map(_folder, old)), folder)
     moves = [one for one in new if was_in != folder and _folder(one) == folder]
@@ -158,7 +160,7 @@ def _folder(record: Record) -> str | None:
 
 
 def _is_edit(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a record is a real edit, not a version with which an older pkn only moved the item."""
+    """Tell whether a record is an edit. Older releases also wrote a version for a move, which is no edit."""
     if not isinstance(new := record.body, Item):
         return False
     before = get(db, record.replaces[0]) if record.replaces else None

@@ -64,7 +64,7 @@ class Marks(NamedTuple):
 
 @dataclass(slots=True)
 class _Kept:
-    """Saved state of the shelf. It has only ids and times, so that no erased text remains in it."""
+    """The user's saved favourites, viewed pages and visit times. Holds no titles, which may be erased."""
 
     favourites: list[Cid] = field(default_factory=list)
     viewed: list[Cid] = field(default_factory=list)
@@ -73,7 +73,10 @@ class _Kept:
 
 
 class Shelf:
-    """Service for favourites, page views and visits, which stay local, and pins, which are circle records."""
+    """Service for a circle's pinned pages, and for the user's favourites and recently viewed pages.
+
+    Pins are shared with the circle's members. Favourites and views stay on this machine.
+    """
 
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
@@ -107,7 +110,10 @@ class Shelf:
         self._changed.set()
 
     async def visit(self, circle: str, *, is_seen: bool) -> int | None:
-        """Return when the previous visit to a circle's home page ended, if any. `is_seen` records a view."""
+        """Return when the user's previous visit to a circle's home page ended, or None if there was none.
+
+        If `is_seen`, also record that the user views that page now.
+        """
         kept, now = await self._loaded(), self._env.now()
         audience = find_circle(self._publisher.people, circle).id
         before, latest = kept.visits.get(audience, (0, 0))
@@ -166,7 +172,7 @@ class Shelf:
         return sorted(found, key=lambda one: one.title.casefold())
 
     async def pin(self, ref: str, *, wanted: bool, among: str = PINS) -> list[str]:
-        """Pin or unpin a page for its whole circle. Return an error message in the list if that failed.
+        """Pin a page for its whole circle, or unpin it if not `wanted`. Return error messages, [] on success.
 
         With `among=TEMPLATES`, mark or unmark the page as a template instead.
         """

@@ -35,7 +35,7 @@ class Holders:
 
 
 def online_holders(network: Network, me: DeviceId) -> Holders:
-    """Collect the ids of the connected devices, which may be able to serve their owners' items."""
+    """Collect the ids of the connected devices by owner, to tell whose items can be fetched now."""
     online: dict[AuthorId, tuple[str, ...]] = {}
     for device, link in network.connections.items():
         online[link.peer.author] = (*online.get(link.peer.author, ()), device.hex())

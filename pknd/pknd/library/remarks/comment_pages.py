@@ -1,4 +1,4 @@
-"""Pagination of an item's comments. Each page also gets the comments needed to complete its threads."""
+"""Pagination of an item's comments. A page also includes replies and parents, to keep threads whole."""
 
 from __future__ import annotations
 
@@ -27,7 +27,10 @@ _MOST_ADDED = 2 * PAGE_LENGTH
 
 @value_class
 class CommentPage:
-    """One page of `comments`, oldest first, with the total `count` and all pages' `accepted` suggestions."""
+    """One page of an item's `comments`, oldest first. `count` is the number of comments on all pages.
+
+    `accepted` has the suggested edits that were accepted, also from all pages.
+    """
 
     comments: tuple[Held, ...]
     count: int
@@ -98,7 +101,7 @@ def _replies(listed: CommentList, comments: list[Held]) -> list[Held]:
 def _open_threads(
     db: sqlite3.Connection, listed: CommentList, view: PeopleView, known: set[int]
 ) -> list[Held]:
-    """Select older unresolved comments that quote a passage. These are shown next to the text."""
+    """Select unresolved comments that quote a passage, to show beside the text. Skip the row ids `known`."""
     older = (one for one in listed.with_quotes(_MOST_ADDED + PAGE_LENGTH) if one.rowid not in known)
     still_open = (one for one in older if not is_resolved(thread_marks(db, one.record, view)))
     return list(islice(still_open, PAGE_LENGTH))

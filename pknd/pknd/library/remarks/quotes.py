@@ -28,9 +28,9 @@ _IDLE_SECONDS = 60.0
 
 
 class Quotes:
-    """Service that matches the quotes in comments against an item's rendered text.
+    """Service that finds the passages quoted by comments in an item's rendered text.
 
-    `describe` loads the text of the given versions, without the user's hidden `<!-- -->` comments.
+    `describe` is a callback that loads an item's text by version ids, without the user's `<!-- -->` comments.
     """
 
     def __init__(self, describe: Callable[[Sequence[str]], Awaitable[ItemDetail]]) -> None:
@@ -70,9 +70,10 @@ class Quotes:
         return await asyncio.to_thread(work)
 
     async def placed(self, item: ItemDetail, since: int) -> ItemDetail:
-        """Mark each comment's quote as present, changed or gone in the item's text.
+        """Return the item with each comment's quote marked as present, changed or gone in its text.
 
-        `since` is the value of `memo.clears` from before the item was read.
+        `since` is how often the cache had been cleared (`memo.clears`) before the item was loaded. It keeps
+        text that was erased meanwhile out of the cache.
         """
         if not any(one.quote for one in item.comments) or (text := await self._passages(item, since)) is None:
             return item
@@ -118,7 +119,10 @@ class Quotes:
 
 
 def with_words(quote: Quote, words: str | None, item: ItemDetail) -> Quote:
-    """Mark a quote as present, changed or gone, given the matching `words` in the item's current text."""
+    """Mark a comment's quote as present, changed or gone in the item's current text.
+
+    `words` is the passage of that text that matches the quote, or empty if none was found.
+    """
     if not words:
         return quote if item.text_state is TextState.CUT or item.document_cut else replace(quote, state=GONE)
     if squeezed(words) == squeezed(quote.exact):

@@ -54,8 +54,8 @@ def first_of_thread(db: sqlite3.Connection, comment: Cid) -> Record:
 
 
 def followed(marks: list[Record]) -> tuple[Cid, ...]:
-    """Return the ids of a thread's latest resolve or reopen marks.
+    """Return the ids of the latest "resolved" or "reopened" replies among a comment thread's `marks`.
 
-    A new mark lists them as its predecessors, so it wins even if clocks are wrong.
+    The next such reply lists these ids as its predecessors, so it overrides them even if clocks are wrong.
     """
     return tuple(sorted(one.id for one in last_marks(marks)[: limits.REPLACES]))

@@ -24,7 +24,7 @@ _WRITING_MS = 12 * 3600 * 1000
 
 
 class ReadersChangedError(DomainError):
-    """Refusal of a remark that was written for an item's earlier readers."""
+    """Error that a remark was not sent, because the item's audience changed after the user opened it."""
 
     def __init__(self, code: ErrorCode, item: Cid, readers: str) -> None:
         self.item = cid_text(item)
@@ -49,7 +49,7 @@ def check_readers(
 ) -> None:
     """Raise ReadersChangedError if an item's audience has changed since the user read the versions `shown`.
 
-    Older clients send no versions. The check then uses `typed`, the item reference that the user entered.
+    Older clients leave `shown` empty. The check then goes by `typed`, the id or title that the user entered.
     """
     state = state_of(db, present_id(db, item))
     seen = [cid for one in shown if (cid := named_item(f"pkn:{one}"))]
@@ -74,9 +74,9 @@ def _has_any(db: sqlite3.Connection, item: Cid, versions: Sequence[Cid]) -> bool
 
 
 def _names(db: sqlite3.Connection, typed: str, item: Cid) -> bool:
-    """Tell whether `typed` is the id of this item or one of its records.
+    """Tell whether the user's input `typed` is the id, or an id prefix, of `item` or one of its records.
 
-    A title or a former id does not count: it could also mean the item from before the audience change.
+    An item gets a new id when its audience changes, so a match shows that the user means the new audience.
     """
     start = "bafyrei" + split_version(typed)[0].lower().removeprefix("pkn:").removeprefix("bafyrei")
     rows = db.execute("SELECT ?1 UNION ALL SELECT id FROM record WHERE item = ?1", (item,)).fetchall()
@@ -84,7 +84,7 @@ def _names(db: sqlite3.Connection, typed: str, item: Cid) -> bool:
 
 
 def _just_widened(db: sqlite3.Connection, view: PeopleView, item: Cid, now: int) -> bool:
-    """Tell whether another person has given an item more readers while an editor may have been open."""
+    """Tell whether another person widened an item's audience recently, maybe as the user wrote a remark."""
     audience = state_of(db, item).audience or PUBLIC
     earlier = [state_of(db, old) for old in earlier_items(db, item)]
     # A retracted item has no audience left. An item that was never held had no reader on this machine.

@@ -80,7 +80,7 @@ class Remarks:
         self._clock_warning = clock_warning
 
     async def comment(self, ref: str, request: CommentRequest) -> Remark:
-        """Post a comment on an item, or a reply. `request.mark` can resolve or reopen a thread."""
+        """Post a comment or reply on the item `ref`. It can give a verdict, or resolve or reopen a thread."""
         text = request.text if request.mark is None else _with_mark(request.text, request.mark)
         text = checked_text(without_petnames(self._people.view, text), "comment")
 
@@ -349,7 +349,7 @@ class Remarks:
         return replace(told, warnings=(*told.warnings, *warnings))
 
     async def _take_back(self, held: Held, own: Sequence[Held], nothing: str) -> Remark:
-        """Delete the given comments, ratings or shares of the user."""
+        """Retract the user's remarks `own` on an item. If there are none, fail with the message `nothing`."""
         if not own:
             raise DomainError(ErrorCode.CONFLICT, nothing)
         names = {name_of(one.record): one.record.audience for one in own}
@@ -405,7 +405,10 @@ def _with_mark(text: str, mark: str) -> str:
 
 
 def _versions_read(db: sqlite3.Connection, held: Held, named: Sequence[str]) -> list[str]:
-    """Return the ids of the versions that a quote was taken from: `named` if all are stored, else `held`."""
+    """Return the ids of the versions that the user was reading when quoting a passage.
+
+    These are the ids `named` in the request, if all are stored versions of the item, else the id of `held`.
+    """
     found = held_versions(db, [cid for one in named if (cid := named_item(f"pkn:{one}"))])
     own = [one for one in found if one.record.is_item and one.record.item_id == held.record.item_id]
     return [cid_text(one.record.id) for one in (own if own and len(own) == len(named) else [held])]

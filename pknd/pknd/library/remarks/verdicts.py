@@ -124,9 +124,10 @@ def _read_as_one(db: sqlite3.Connection, held: Held) -> list[Cid]:
 def base_of_mark(
     db: sqlite3.Connection, held: Held, about: Cid, mark: str, named: Sequence[str], me: AuthorId
 ) -> tuple[Cid, ...]:
-    """Find the records that a verdict such as "solved" is about. Raises DomainError if it is not allowed.
+    """Return the ids of the records that a new verdict applies to. Raises DomainError if it is not allowed.
 
-    "Solved" is about an answer. "Still true" and "out of date" are about the versions that the user read.
+    `mark` is the verdict. "Solved" applies to the answer with the id `about`. "Still true" and "out of date"
+    apply to the versions that the user read, whose ids are in `named`.
     """
     is_question, answer = held.record.kind == "question", None if about == held.record.id else get(db, about)
     if mark == SOLVED:

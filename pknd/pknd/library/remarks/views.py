@@ -86,9 +86,9 @@ def comments_of(
 def with_marks(
     db: sqlite3.Connection, detail: ItemDetail, shown: Sequence[Held], view: PeopleView
 ) -> ItemDetail:
-    """Add an item's `@Name` mentions and its verdicts, such as "out of date", to the item's description.
+    """Return an item's `detail` with its `@Name` mentions and its verdicts, such as "out of date", added.
 
-    If the user can accept suggestions, also add those still pending from before the item's audience changed.
+    If the user may accept suggested edits, also add the undecided ones from before an audience change.
     """
     state = state_of(db, shown[0].record.item_id)
     if state.was and governs(state, view):

@@ -1,7 +1,7 @@
-"""Search in comments and answers. A match is shown below its item, and can make it a hit (SPEC, Search).
+"""Search in comments and answers (SPEC, Search).
 
-Comments are searched only locally, and only for the user. A peer's query never matches a comment, since the
-peer may not be allowed to read it.
+An item is found if one of its comments matches, and the comment is shown below it in the results.
+A peer's query never searches comments, since the peer may not be allowed to read them.
 """
 
 from __future__ import annotations
@@ -51,10 +51,10 @@ _Row: TypeAlias = tuple[int, bytes, bytes, int, int | None, str | None]
 
 @value_class
 class ScoredComment:
-    """Matching comment, with the text score that it gives its item.
+    """Comment that matches a query, with the `score` that it gives the item that it is on.
 
-    `share` is the weight of its author, already included in `score`. `whole`: it has all words of the query.
-    `introducer` is the trusted person who connects the user to the author, or None if none is needed.
+    `share` is the factor for trust in its author, already included in `score`. `whole` is True if it has all
+    query words. `introducer` is the trusted person through whom the user knows the author, if not directly.
     """
 
     rowid: int
@@ -80,9 +80,9 @@ def with_commented(
     text_of: TextOf,
     rank_weights: Weights = DEFAULT_WEIGHTS,
 ) -> tuple[list[LocalHit], CommentsFound]:
-    """Add the items that match only through a comment, and raise a hit's score if its comment scores higher.
+    """Merge matches in comments into `hits`. An item is added, or rescored if its comment scores higher.
 
-    Also return all comments that have a word of the query. These are not yet checked for phrases.
+    Return the new hits, and each item's comments that have a query word (quoted phrases are not checked).
     """
     scores = matching_comments(index, query, statistics) if len(query.terms) <= _MOST_TERMS else None
     if not scores:
@@ -123,7 +123,7 @@ def _found_comments(
     view: PeopleView,
     rank_weights: Weights,
 ) -> CommentsFound:
-    """Group the scored comments by item. Keep only those by the user, within the horizon or in circles."""
+    """Group matching comments by item. Drop strangers' comments, unless written in the user's circles."""
     found: dict[Cid, list[ScoredComment]] = defaultdict(list)
     for rowid, by, item, time, expires, audience in _rows(db, scores, view):
         author = AuthorId(by)
@@ -140,7 +140,7 @@ def _found_comments(
 
 
 def _bringing_up(found: CommentsFound, hits: Sequence[LocalHit]) -> list[tuple[Cid, ScoredComment]]:
-    """List the items found through comments, best first, each with its best comment that has all words."""
+    """List the items with a comment that has all query words, as (item id, best such comment), best first."""
     known = {hit.held.record.item_id for hit in hits}
     new = Counter(
         behind

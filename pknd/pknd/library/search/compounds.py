@@ -60,9 +60,10 @@ def joined(db: sqlite3.Connection, index: IndexReader, query: Query, langs: Coll
 
 @value_class
 class Parted:
-    """Query `word` that the documents `docs` write as two words, which have these `stems`.
+    """Query `word` that some documents write as two words: "windtunnel" as "wind tunnel".
 
-    A verb with a particle ("log in") has only one stem, and is matched by the regular expression `written`.
+    `docs` are those documents, and `stems` the stems of the two words. A verb with a particle ("log in") has
+    only one stem, so the regular expression `written` finds it instead.
     """
 
     word: str
@@ -79,7 +80,10 @@ def parted(
     unknown: Collection[str],
     text_of: TextOf,
 ) -> list[Parted]:
-    """Find query words that some texts write as two. In a long query, try only the `unknown` words."""
+    """Find query words that stored texts write as two words, so that "windtunnel" finds "wind tunnel".
+
+    In a long query, only the `unknown` words are tried, which are those that the index lacks.
+    """
     words = [term.word for term in query.unquoted if len(query.terms) <= MOST_WORDS or term.word in unknown]
     starts = [
         (word, at, word_stems(word[:at], langs))
@@ -126,7 +130,11 @@ def with_parted(
     statistics: Statistics,
     ranked: Callable[..., list[LocalHit]],
 ) -> list[LocalHit]:
-    """Add documents that write a query word as two words. `ranked` is the `local_query` that found `hits`."""
+    """Add to `hits` the documents that write a query word as two: "wind tunnel" for "windtunnel".
+
+    `words` lists these words and documents. `ranked` ranks (document, score) pairs the way `hits` were
+    ranked.
+    """
     if not words:
         return hits
     added = ranked(scored=_scored_as_joined(db, words, query, statistics))
@@ -136,7 +144,10 @@ def with_parted(
 def _scored_as_joined(
     db: sqlite3.Connection, words: Sequence[Parted], query: Query, statistics: Statistics
 ) -> Iterator[tuple[int, float]]:
-    """Score documents that split a query word as if they wrote it as one. Skip any with an excluded word."""
+    """Yield (document, score), scoring "wind tunnel" in a text as if it were the query's "windtunnel".
+
+    Documents with a word that the query excludes are skipped.
+    """
     excluded = frozenset(stem for term in query.excluded for stem in term.stems)
     for doc in {doc for one in words for doc in one.docs}:
         held = get_row(db, doc)
@@ -162,7 +173,7 @@ def _scored_as_joined(
 
 
 def with_parts(query: Query, words: Sequence[Parted], statistics: Statistics) -> tuple[Query, Statistics]:
-    """Add the parts of split compounds to the query, so that passages show and highlight them."""
+    """Add "wind" and "tunnel" to a query for "windtunnel", so that passages show and highlight them."""
     parts = tuple(Term(one.word, frozenset([stem])) for one in words for stem in one.stems)
     frequencies = tuple(len(one.docs) for one in words for _ in one.stems)
     return (

@@ -127,7 +127,10 @@ class Discovering:
         *,
         private: bool = True,
     ) -> tuple[list[RankedExpert], dict[Cid, Held]]:
-        """Rank the writers of matching items, and also return those items by id. Questions do not count."""
+        """Rank people by the matching items that they wrote, not counting questions that they asked.
+
+        Return the ranking and those items by id. `question` is the query's embedding, for search by meaning.
+        """
         hits = self._matches(db, understood, question, view, MATCHES)
         known = [
             hit

@@ -31,9 +31,9 @@ _TIME_SHARE = 0.6
 
 
 class Forwarder:
-    """Forwarder of queries. Each query is forwarded once, within the budget that came with it.
+    """Service that passes a peer's query on to other peers, once, within its limits on hops, peers and bytes.
 
-    Only public records are passed on. Sealed ones are given only to a member's own device.
+    Only public hits are sent back to the asker. Sealed records are never relayed.
     """
 
     def __init__(
@@ -49,7 +49,10 @@ class Forwarder:
         self._passed_on: OrderedDict[Cid, tuple[bytes, bytes]] = OrderedDict()
 
     def passed_on(self, cid: Cid) -> tuple[bytes, bytes] | None:
-        """Return a recently forwarded record and its author's `device` record, both encoded, or None."""
+        """Return a hit of a recently forwarded query, for the asker to fetch, or None if it is not cached.
+
+        The result is the encoded record, and the encoded record that ties its signing device to its author.
+        """
         return self._passed_on.get(cid)
 
     async def forward(self, connection: PeerConnection, ask: m.Ask) -> tuple[list[m.AnswerHit], int]:

@@ -39,9 +39,9 @@ def scored_by_texts(
     text_of: TextOf,
     doubted: Collection[AuthorId] = (),
 ) -> list[LocalHit]:
-    """Return `hits` with the first ones rescored by their full texts. `hits` must be sorted best first.
+    """Rescore the top `hits` by their full texts instead of their summaries. `hits` must be best first.
 
-    Items by `doubted` authors, whose sketches are not trusted, keep their score from title and tags.
+    `doubted` are authors caught publishing a false sketch. Their items are not rescored.
     """
     left = MOST_BYTES
     found = []

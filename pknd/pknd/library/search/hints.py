@@ -36,9 +36,9 @@ def hint_for(query: Query, *, found: bool) -> str:
 
 
 def is_poor(query: Query, hits: Sequence[Hit]) -> bool:
-    """Tell whether a query has no hits, or is a question and no passage has more than half of its words.
+    """Tell whether a query's results are poor. A query with a quoted phrase never counts as poor.
 
-    A query with a phrase never counts as poor.
+    Poor means no hits or, for a long query, no hit whose passage has more than half of the query's words.
     """
     if query.phrases or not (hits and is_question(query.text)):
         return not (hits or query.phrases)

@@ -35,7 +35,7 @@ def passage_of(
 def _matching_tokens(
     db: sqlite3.Connection, held: Held, item: Item, text: str, query: Query
 ) -> set[str] | None:
-    """Find the tokens of a text that have a stem of the query. Return None without a usable term vector."""
+    """Return the words of `text` that match a query word by stem. Return None if the index cannot tell."""
     vector = None if has_page(held.record) else vector_of(db, held)
     if vector is None:
         return None

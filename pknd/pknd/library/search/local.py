@@ -53,10 +53,10 @@ _MOST_TEXTS = 1000
 
 @value_class
 class LocalHit:
-    """Match from the local index.
+    """Item that matches a query in the local index.
 
-    `confirmed`: the query's phrases were found in the text, title or excerpt, not just their separate words
-    in the summary. `rank` is only the text score if the search had no trust distances.
+    `confirmed` is False if the query's quoted phrases could not be checked, as when the text is missing.
+    `rank` includes trust, age and ratings for the user's own query, but not for a peer's.
     """
 
     held: Held
@@ -72,9 +72,9 @@ def statistics_of(
     index: IndexReader | None = None,
     left_out: LeftOut | None = None,
 ) -> Statistics:
-    """Return the document statistics that rank the user's results: of all readable items except `left_out`.
+    """Count the documents, and those with each query word, to rank the user's own search results.
 
-    They reveal what sealed items are about, so they never leave this machine. Peers get `told_statistics`.
+    `left_out` are documents not to count. The counts cover sealed items, so they must never go to peers.
     """
     return _statistics(db, query, index, left_out, public_only=False)
 
@@ -85,7 +85,10 @@ def told_statistics(
     index: IndexReader | None = None,
     left_out: LeftOut | None = None,
 ) -> Statistics:
-    """Return rounded statistics of public items only. They go to peers, which rank their answers by them."""
+    """Count the public documents, and those with each query word, to send to peers along with a query.
+
+    Peers rank their answers by these counts, which are rounded. `left_out` are documents not to count.
+    """
     return _statistics(db, query, index, left_out, public_only=True).as_told()
 
 
@@ -124,10 +127,10 @@ def search(
     admit: Admit | None = None,
     withheld: Mapping[int, Cid] = NONE_WITHHELD,
 ) -> list[LocalHit]:
-    """Return the best matches by text score, to answer a peer's query. Phrases and exclusions are applied.
+    """Search the local index for a peer's query. Return the best hits by text score, with passages.
 
-    `admit` tells which items the peer may see. None admits all. `withheld` has the ids, by row, of documents
-    whose text their author's device could not supply. These are ranked at half their score.
+    `admit` tells whether the peer may see an item (default: all). `withheld` maps row numbers to the ids of
+    items whose author failed to supply the text. Those items are ranked at half their score.
     """
     hits: list[LocalHit] = []
     behind = 0
@@ -159,12 +162,12 @@ def local_query(
     withheld: Mapping[int, Cid] = NONE_WITHHELD,
     scored: Iterable[tuple[int, float]] | None = None,
 ) -> list[LocalHit]:
-    """Return the best matches for the user, sorted by final rank at the time `wanted.now`, without passages.
+    """Search the local index for the user. Return the exact best `limit` hits by rank, without passages.
 
-    `distances` and `weights` are the user's trust in each author (`pkn_protocol.trust.graph`). `rank_weights`
-    weighs the factors of the rank. `withheld` is as in `search`. `scored`, if given, has (document, text
-    score) pairs to rank instead of the index's matches.
-    The result is exact: documents are examined by falling text score until none can outrank the last hit.
+    The rank combines text score, trust, ratings, and age at `wanted.now`, as weighted by `rank_weights`.
+    `distances` gives the steps of trust from the user to each author, and `weights` the strength of that
+    trust. `withheld` maps row numbers to the ids of items that rank lower, as their author failed to supply
+    the text. `scored`, if given, has (document, text score) pairs to rank instead of searching the index.
     """
     weights = {} if weights is None else weights
     ratings = (
@@ -202,9 +205,9 @@ def local_query(
 
 
 class _Best:
-    """Heap of the best `limit` hits so far, with checks of whether another document could still enter it.
+    """Heap of the best `limit` hits so far. It tells early which documents cannot get in, to skip them.
 
-    `standing` returns the factor for author and age by which a record's text score is multiplied.
+    `standing` is a function that gives a database row's rank factor for trust in the author and for age.
     """
 
     def __init__(
@@ -222,13 +225,16 @@ class _Best:
         return len(self._held) < self._limit or score * self._rated >= self._held[0][0]
 
     def may_take(self, doc: int, score: float) -> bool:
-        """Tell whether `doc` could enter the best hits, allowing for a rating boost if it may be rated."""
+        """Tell whether a document with this text score could rank among the best hits, ratings included."""
         if len(self._held) < self._limit or score * self._unrated >= self._held[0][0]:
             return True
         return self.reaches(score) and self.ratings.may_have(doc)
 
     def may_take_row(self, row: Row, score: float) -> bool:
-        """Check like `may_take`, but also by author and age. This avoids decoding hundreds of old notes."""
+        """Tell whether a row could rank among the best hits, given its text score, author and age.
+
+        This check avoids decoding hundreds of old notes.
+        """
         if len(self._held) < self._limit or not self._unrated:
             return True
         return self.may_take(row[0], score) and self.may_take(
@@ -258,7 +264,10 @@ def rank_of(
     *,
     asked_in_vain: bool,
 ) -> Rank:
-    """Compute a hit's rank from its text score, the user's trust in its author, its age and its ratings."""
+    """Compute a hit's rank from its text score, the user's trust in its author, its age and its ratings.
+
+    `asked_in_vain` means that the author was asked for the text and did not supply it. This lowers the rank.
+    """
     record = hit.held.record
     return rank(
         hit.text_score,
@@ -276,9 +285,9 @@ def rank_of(
 
 
 def is_claim(db: sqlite3.Connection, held: Held, distances: Mapping[AuthorId, int]) -> bool:
-    """Tell whether a record is a stranger's summary that claims a long text, which is not stored locally.
+    """Tell whether an item may be spam: a stranger's sketch lists many words, with no local text to check.
 
-    Always False for a user who trusts nobody, since that user has only strangers' summaries to go by.
+    Always False for a user who trusts nobody, since all other authors are strangers to that user.
     """
     record = held.record
     return (
@@ -290,8 +299,10 @@ def is_claim(db: sqlite3.Connection, held: Held, distances: Mapping[AuthorId, in
 
 
 def is_withheld(db: sqlite3.Connection, held: Held, withheld: Mapping[int, Cid]) -> bool:
-    """Tell whether an item is in `withheld` and still lacks its text. Ids are compared, as rows are
-    reused."""
+    """Tell whether an item's text is still missing after its author failed to supply it.
+
+    `withheld` maps the row numbers of such items to their ids. The id is checked too, as rows are reused.
+    """
     return withheld.get(held.rowid) == held.record.id and not is_complete(db, held.rowid)
 
 
@@ -305,7 +316,10 @@ def _matches(
     admit: Admit | None = None,
     best: _Best | None = None,
 ) -> Iterator[LocalHit]:
-    """Yield hits by falling text score, without passages. Skip any that cannot enter `best`, if given."""
+    """Turn (document, text score) `matches`, best first, into hits that pass the filters and quoted phrases.
+
+    If `best`, the top hits so far, is given, skip documents that cannot rank among them.
+    """
     ordered = iter(matches)
     needs_text = bool(query.phrases or query.excluded_phrases)
     texts_read = 0
@@ -338,7 +352,10 @@ def _matches(
 
 
 def phrase_verdict(item: Item, text: str | None, query: Query) -> bool | None:
-    """Tell whether an item has all phrases and no excluded one. Return None if more text is needed."""
+    """Tell whether an item has all of a query's quoted phrases, and none of its excluded phrases.
+
+    Return None if that cannot be decided, because `text` is missing or incomplete.
+    """
     fields = [item.title, item.excerpt, *([] if text is None else [text])]
     if any(has_any_phrase(field, query.excluded_phrases) for field in fields):
         return False

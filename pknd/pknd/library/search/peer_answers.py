@@ -30,10 +30,11 @@ from pknd.storage.store.sources.web_pages import counted_web_page
 
 @value_class
 class _Match:
-    """Peer's hit that may be shown, with its text score and the other factors of its rank.
+    """Hit from a peer that may be shown to the user, with the inputs for its rank. `text` is its text score.
 
-    `claim`: it is a stranger's summary of a long text that is not stored locally. `withheld`: the author does
-    not have the text. `confirmed`: the locally available text has all phrases of the query.
+    `claim` is True for possible spam: a stranger's sketch of many words, with no local text to check.
+    `withheld` is True if the author failed to supply the text. `confirmed` is True if the query's quoted
+    phrases were checked on this machine.
     """
 
     held: Held
@@ -58,7 +59,7 @@ class PeerAnswers:
         self._withheld = withheld
 
     async def scored(self, state: Findings, found: Sequence[PeerHit]) -> dict[Cid, float]:
-        """Score a peer's hits, add those that may be shown to `state`, and return their scores."""
+        """Score a peer's hits and add those that may be shown to the results `state`. Return scores by id."""
         new = {one.record.id: one.record for one in found if one.record.id not in state.held}
         view, now, weights = self._people.view, self._env.now(), self._config.config.rank_weights
         # In a thread: each sketch is decoded, and texts are read from the disk.
@@ -128,7 +129,10 @@ class PeerAnswers:
 
 
 def _stems_here(db: sqlite3.Connection, one: Held, state: Findings) -> Sketch | None:
-    """Return all stems of an item's text, if it is stored locally. They are scored instead of the summary."""
+    """Build a sketch of all word stems in an item's text, or return None if the text is large or not stored.
+
+    The item is then scored by this sketch instead of the one that its author published.
+    """
     item = one.record.body
     if not one.rowid or not isinstance(item, Item) or item.payload is None or item.payload.size > TEXT_BYTES:
         return None
@@ -137,7 +141,7 @@ def _stems_here(db: sqlite3.Connection, one: Held, state: Findings) -> Sketch | 
 
 
 def _verdict(db: sqlite3.Connection, one: Held, state: Findings) -> bool | None:
-    """Check the query's phrases against the locally available text of an item. See `phrase_verdict`."""
+    """Tell whether an item has the query's quoted phrases and no excluded one; None if text is missing."""
     query, item = state.query, one.record.body
     if not (query.phrases or query.excluded_phrases):
         return True
@@ -147,5 +151,5 @@ def _verdict(db: sqlite3.Connection, one: Held, state: Findings) -> bool | None:
 
 
 def _passing(record: Record, now: int) -> Held:
-    """Wrap a record that a peer sent, and that is not stored, as a `Held` with row 0."""
+    """Wrap a record from a peer's answer so that it can be ranked like a stored one. Its row number is 0."""
     return Held(0, record, now, head=True, shown=True, scope=PUBLIC_SCOPE)

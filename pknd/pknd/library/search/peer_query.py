@@ -31,10 +31,10 @@ _SEEN_PERSON = b"pkn query seen 1"
 
 @value_class
 class PeerHit:
-    """Verified record from a peer's answer, with the passage that the peer chose.
+    """Record from a peer's answer to a query, with a verified signature and the passage that the peer chose.
 
-    `confirmed`: the peer says that the text has the query's phrases. `device_block` is the encoded `device`
-    record that ties the signing device to the author. It is empty if the record is already stored locally.
+    `confirmed` is True if the peer says that the text has the query's quoted phrases. `device_block` is the
+    encoded proof that the signing device belongs to the author. It is empty if `record` is already stored.
     """
 
     record: Record
@@ -80,12 +80,15 @@ def ask_message(
 
 
 def seen_hash(device: DeviceId, query_id: bytes) -> bytes:
-    """Hash a device for the list of asked devices. Only peers that know the device recognise it."""
+    """Hash a device id for a query's list of devices already asked, which prevents asking them again.
+
+    Only a peer that already knows the id can recognise the hash.
+    """
     return blake2b(device, digest_size=8, key=query_id, person=_SEEN_PERSON).digest()
 
 
 def query_of(ask: m.Ask) -> tuple[Query, Statistics]:
-    """Read the query and the statistics in a peer's message."""
+    """Extract from a peer's search request the query, and the word frequencies by which to rank the hits."""
     terms = tuple(Term(term.word, heard(term.stems)) for term in ask.terms)
     excluded = tuple(Term(term.word, frozenset(term.stems)) for term in ask.excluded)
     frequencies = tuple(term.frequency for term in ask.terms)

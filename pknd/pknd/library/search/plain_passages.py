@@ -26,7 +26,7 @@ def plain_passage(
 ) -> Passage | None:
     """Find the passage of an item's text or excerpt that best matches a query, and remove its markup.
 
-    See `best_passage` for `weights` and `matching`.
+    `weights` has the weight of each query word. `matching` has the text's words that match one, if known.
     """
     lang = item.lang or ""
     if text == item.excerpt and item.payload is not None and item.payload.type == MARKDOWN:
@@ -48,9 +48,10 @@ def plain_passage(
 
 
 def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Passage | None:
-    """Make a passage that begins at the last offset in `starts`, with the query's words highlighted.
+    """Cut a passage for a search result out of `text`, around a given sentence, and highlight query words.
 
-    The passage stops at the next heading. If that leaves room, it begins at an earlier offset in `starts`.
+    `starts` are the offsets of consecutive sentences. The last of them is always shown, and earlier ones if
+    there is room. The passage stops at the next heading.
     """
     start, form = starts[-1], plain_form(item)
     end = start + PASSAGE_CHARS + _AFTER_CHARS

@@ -69,7 +69,7 @@ def wanted_by(
 
 
 def admits(wanted: Filter, record: Record) -> bool:
-    """Tell whether a record that is not held passes the filters of a query."""
+    """Tell whether a record from a peer's answer passes a query's filters, such as author, tag or folder."""
     item = record.body
     if not isinstance(item, Item) or not record.understood:
         return False
@@ -118,9 +118,10 @@ def _moment(text: str | None, now: int) -> int | None:
 
 
 def _is_replaced(db: sqlite3.Connection, record: Record) -> bool:
-    """Tell whether a newer version exists by the same author or, for a page, by a person known to the user.
+    """Tell whether a newer stored version replaces `record`.
 
-    A version lists only its direct predecessors, so timestamps are compared as well.
+    The newer version must be by the same author or, for a page, by anyone whom the user knows. A version
+    lists only its direct predecessors, so the same author's timestamps are compared as well.
     """
     row = db.execute(
         "SELECT 1 FROM replaced JOIN record ON record.rowid = replaced.record"

@@ -26,10 +26,10 @@ _MOST_LISTED = 2000
 
 
 class Ratings:
-    """Reader of ratings for one query, within one database snapshot.
+    """Lookup of items' ratings, to rank the hits of one query. Use it within one database snapshot.
 
-    `distances` and `weights` are the user's trust in each person (`pkn_protocol.trust.graph`). `now` is in
-    ms.
+    `distances` gives the steps of trust from the user to each person, and `weights` how much each person's
+    rating counts. `now` is in ms.
     """
 
     def __init__(
@@ -71,7 +71,7 @@ class Ratings:
         ]
 
     def look_at(self, docs: Collection[int]) -> None:
-        """Set the documents that `may_have` will be called for next, to look them up in one batch."""
+        """Set the documents that will be checked for ratings next, so that one lookup covers them all."""
         self._looked_at, self._have = docs, None
 
     def may_have(self, doc: int) -> bool:

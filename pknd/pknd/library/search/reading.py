@@ -41,7 +41,7 @@ _AT_ONCE_CHARS = 256 * 1024
 
 @value_class
 class ReadComment:
-    """Analysed comment: its id, and its index terms, which refer to it by its record's row number."""
+    """Comment that is ready to be added to the search index: its id, and the word stems of its text."""
 
     id: Cid
     terms: IndexedTerms
@@ -90,7 +90,8 @@ def _is_due(db: sqlite3.Connection, one: ReadComment) -> bool:
 class TextReader:
     """Background indexer of texts, a few at a time. Queries meanwhile use the words already in the index.
 
-    `found_out` is awaited when a text proves its sketch false. All sketches of that author are then ignored.
+    If a text does not match the sketch that its author published, all that author's sketches are ignored from
+    then on, and the callback `found_out` is awaited.
     """
 
     def __init__(
@@ -151,7 +152,10 @@ class TextReader:
     def _write(
         self, comments: Sequence[ReadComment], changes: Sequence[Change], db: sqlite3.Connection
     ) -> list[Record]:
-        """Index a batch. Return the records with false sketches whose authors are doubted from now on."""
+        """Index a batch of comments and texts. Return the records that newly expose a dishonest author.
+
+        Such a record's sketch does not match its text. All sketches by its author are ignored from now on.
+        """
         put_comments(db, comments)
         if changes:
             apply(db, changes)

@@ -70,7 +70,10 @@ def _end(text: str, start: int) -> int:
 
 
 def first_passage(sentences: Sequence[Sentence], unchanged: Container[int] = ()) -> Sequence[Sentence]:
-    """Return the first passage's sentences. It ends when full, at a heading, or at an `unchanged` offset."""
+    """Return the leading sentences that form one passage to embed. It ends at a size limit or a heading.
+
+    It also ends at an offset in `unchanged`, where a passage begins whose old embedding can be reused.
+    """
     size = 0
     for count, one in enumerate(sentences):
         if size >= (_LEAST_SECTION_CHARS if one.opens_section or one.start in unchanged else PASSAGE_CHARS):
@@ -81,10 +84,10 @@ def first_passage(sentences: Sequence[Sentence], unchanged: Container[int] = ())
 
 @dataclass(slots=True)
 class _Document:
-    """Document being embedded. `left` has the sentences still to embed.
+    """Document whose embedding is in progress. `left` has the sentences still to embed.
 
-    `vectors` and `sentences` are the results so far, in their stored form. `unchanged` has reusable passages
-    of an earlier version, by their offsets in this text.
+    `vectors` has the encoded vectors made so far, and `sentences` the encoded data of their sentences.
+    `unchanged` maps text offsets to passages already embedded for an earlier version.
     """
 
     waiting: Waiting
@@ -149,7 +152,10 @@ def _text_of(db: sqlite3.Connection, store: Store, held: Held, item: Item) -> st
 
 
 def _take_over(db: sqlite3.Connection, store: Store, new: _Document, width: int) -> None:
-    """Reuse an earlier version's vectors for unchanged text. The title must match: passages include it."""
+    """Copy into `new` the vectors of the text that is unchanged since an earlier version.
+
+    Nothing is copied if the title changed, since each passage is embedded together with the title.
+    """
     row, vectors, sentences = embeddings.former_of(db, new.waiting.doc) or (0, b"", b"")
     held = get_row(db, row)
     if held is None or not isinstance(old := held.record.body, Item) or old.title != new.title:
@@ -165,7 +171,7 @@ def _take_over(db: sqlite3.Connection, store: Store, new: _Document, width: int)
 
 
 async def _embed_passages(model: Model, documents: Sequence[_Document]) -> None:
-    """Embed the next passage of each document. Only the model knows how many sentences fit."""
+    """Embed the next passage of each document. Sentences that do not fit the model wait for the next call."""
     texts = [[one.title, *(its.text for its in first_passage(one.left, one.unchanged))] for one in documents]
     for one, found in zip(documents, await model.embed(texts), strict=True):
         signs = np.packbits(found.sentences > found.sentences.mean(axis=0), axis=1)

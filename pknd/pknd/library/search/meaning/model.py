@@ -61,7 +61,7 @@ class Model:
         return await asyncio.wrap_future(self._thread.submit(self._embedder.embed, texts))
 
     async def question(self, text: str) -> Question:
-        """Embed a query. After one TimeoutError, later calls raise it at once until the worker catches up."""
+        """Embed a query. Raises TimeoutError if the model is too slow, or still busy after a timeout."""
         if self._backlog is not None and not self._backlog.done():
             raise TimeoutError
         answer = asyncio.wrap_future(self._thread.submit(self._embedder.embed, [["", text]]))

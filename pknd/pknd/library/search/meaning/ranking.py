@@ -41,8 +41,9 @@ _MOST_OF_QUERY = 2 / 3
 
 @value_class
 class Calibration:
-    """Baselines of a model. `decoy` is its mean vector for nonsense text.
+    """Measurements of an embedding model, used to tell real matches from chance similarity.
 
+    `decoy` is the mean vector of nonsense texts. A hit should be closer to the query than this vector is.
     `floor` is the minimum cosine similarity for a hit that has no word of the query.
     """
 
@@ -52,9 +53,10 @@ class Calibration:
 
 
 class Question:
-    """Embedding of a query's `text`, with methods to rank hits by it. If `text` is None, it embeds an item.
+    """Embedding `vector` of a search query, with methods to rank hits by their similarity to it.
 
-    `parts` has each hit's keyword score and meaning score.
+    `text` is the query, or None in a search for items similar to a given item.
+    `parts` maps each hit's id to its (keyword score, meaning score).
     """
 
     def __init__(self, text: str | None, vector: Floats, index: VectorIndex, model: Calibration) -> None:
@@ -83,8 +85,7 @@ class Question:
     ) -> list[LocalHit]:
         """Extend the keyword `hits` by up to `limit` items nearest in meaning, and rank all by both scores.
 
-        Items by `doubted` authors are not added. Their sketches were false, so their excerpts may be false
-        too.
+        `doubted` are authors caught publishing a false sketch. Their items are not added.
         """
         self._cosines, self.parts, self._blend = {}, {}, None
         known = {hit.held.rowid for hit in hits}
@@ -113,7 +114,7 @@ class Question:
         return sorted(ranked, key=lambda hit: -hit.rank.score)
 
     def text_score(self, db: sqlite3.Connection, held: Held, words: float) -> float:
-        """Blend an item's keyword score `words` with its meaning score, on the scale set by `blended`."""
+        """Combine an item's keyword score `words` with its score for meaning. Call `blended` first."""
         if self._blend is None:
             return words
         self._measure(db, [held.rowid])
@@ -132,7 +133,10 @@ class Question:
     def passage(
         self, db: sqlite3.Connection, held: Held, query: Query, by_words: Passage | None, text_of: TextOf
     ) -> Passage | None:
-        """Return the passage nearest in meaning, unless the keyword passage `by_words` is clearly right."""
+        """Choose the passage to show for a hit: the one nearest in meaning, or the keyword match `by_words`.
+
+        `by_words` wins if the query is short or has a quoted phrase, or if it has most of the query's words.
+        """
         if by_words is not None:
             marked = {by_words.text[start:end].casefold() for start, end in by_words.marks}
             if query.phrases or not self._is_long or len(marked) >= _MOST_OF_QUERY * len(query.terms):
@@ -143,7 +147,10 @@ class Question:
         return passage_at(without_heading(text, item.title), starts, item, query) or by_words
 
     def _up_to_best_sentence(self, db: sqlite3.Connection, doc: int) -> list[int]:
-        """Return the offsets of the sentences in the best matching passage, up to its best sentence."""
+        """Find the sentence nearest in meaning to the query, within the document's nearest passage.
+
+        Return the text offsets of that passage's sentences, from the first up to and including this one.
+        """
         vectors, width = self._index.of(db, [doc]).get(doc), self._index.width
         if vectors is None or len(vectors) < 2:
             return []
@@ -153,7 +160,10 @@ class Question:
         return list(map(int, rows["start"][: best + 1]))
 
     def _lift_nearest(self, hits: list[LocalHit]) -> None:
-        """Lift the hit nearest in meaning to position `SURE_PLACE` by text score. Trust still applies."""
+        """Raise the text score of the hit nearest in meaning, so that it reaches place 3 (`SURE_PLACE`).
+
+        Low trust in its author can still rank it lower.
+        """
         hits.sort(key=lambda hit: -hit.rank.score)
         place = max(range(len(hits)), key=lambda at: self._cosines.get(hits[at].held.rowid, -1.0))
         if place >= SURE_PLACE:

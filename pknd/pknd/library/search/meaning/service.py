@@ -29,7 +29,7 @@ _ROOM_SHARE = 0.98
 
 
 class Meaning:
-    """Service for search by meaning. `has_room` is `Retention.has_room`, which checks for free disk space."""
+    """Service for search by meaning. The callback `has_room` tells whether enough disk space is free."""
 
     def __init__(
         self, store: Store, config: ConfigFile, has_room: Callable[[int, float], Awaitable[bool]]
@@ -75,7 +75,11 @@ class Meaning:
         return self._session
 
     async def question(self, query: str) -> tuple[Question | None, str]:
-        """Embed a query without its filters and exclusions. Also return an error message, or ""."""
+        """Embed a query's words, leaving out filters such as `tag:x` and excluded words.
+
+        Return (embedding, ""), or (None, reason) if the model cannot. Return (None, "") if search by meaning
+        is off or does not apply to the query.
+        """
         if self._session is None or len(query) > MOST_CHARS:
             return None, ""
         try:

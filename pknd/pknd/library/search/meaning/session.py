@@ -80,7 +80,7 @@ class Session:
             return str(error)
 
     async def _is_back_soon(self) -> bool:
-        """Tell whether a previously used model is just loading and will be ready soon, as after a restart."""
+        """Tell whether the model will be ready soon, since it is only being reloaded, as after a restart."""
         if self._settled.is_set() or (self.download is not None and self.download.received):
             return False
         return await self._store.read(embeddings.model_of) is not None

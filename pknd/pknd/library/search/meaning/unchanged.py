@@ -13,7 +13,10 @@ from pknd.library.search.meaning.vectors import sentence_type
 
 @value_class
 class Embedded:
-    """A passage's packed vector, and a row of sign bits (one per dimension) for each of its sentences."""
+    """Embedding of one passage: its `vector` as bytes, and in `signs` a coarse vector for each sentence.
+
+    A coarse vector has one bit per dimension.
+    """
 
     vector: bytes
     signs: NDArray[np.uint8]
@@ -26,9 +29,10 @@ def unchanged_passages(
     width: int,
     new: Sequence[tuple[int, str]],
 ) -> dict[int, Embedded]:
-    """Find the embedded passages of the `old` text that recur in `new`, and return them by offset in `new`.
+    """Find the passages that are the same in the `old` and `new` text. Map new offsets to their embeddings.
 
-    Both texts are lists of (offset, sentence). `vectors` and `sentences` are the stored embeddings of `old`.
+    Both texts are lists of (offset, sentence). `vectors` and `sentences` are the stored embeddings of the old
+    passages and sentences. `width` is the number of dimensions of a vector.
     """
     rows = np.frombuffer(sentences, sentence_type(width))
     if rows["start"].tolist() != [start for start, _ in old]:

@@ -36,7 +36,10 @@ def unit(vectors: Floats) -> Floats:
 
 
 def sentence_type(width: int) -> np.dtype[Any]:
-    """Return the dtype of a stored sentence. `signs` marks the dimensions above its passage's mean."""
+    """Return the NumPy dtype of a stored sentence: its offset, its passage's number, and a coarse vector.
+
+    That vector has `width` bits. A bit is set where the sentence's embedding exceeds the passage's mean.
+    """
     return np.dtype([("start", "<u4"), ("vector", "<u2"), ("signs", "u1", (-(-width // 8),))])
 
 
