@@ -77,7 +77,10 @@ def as_it_is_now(db: sqlite3.Connection, event: str, state: ItemState) -> tuple[
 
 
 def _is_late(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
-    """Tell whether a version is an edit of text that the user erased, and so may bring that text back."""
+    """Tell whether a version is an edit of text that the user erased, and so may bring that text back.
+
+    An edit that also follows the cleaned version does not count.
+    """
     query = "SELECT block FROM record WHERE item = ? AND kind = ? AND +author = ? AND understood"
     drops = [read_drop(decoded(block)) for (block,) in db.execute(query, (version.item_id, DROP, me))]
     if not drops:

@@ -119,7 +119,7 @@ def _last_role_change(log: ChangeLog, me: AuthorId) -> teams.Change | None:
 def _counts_now(team: Team, refusal: Refusal) -> bool:
     """Tell whether a removal of members, which this machine once refused, has since taken effect.
 
-    That happens when another member delivers the same removal.
+    That happens when a witness, who is a recent member other than the remover, delivers the same removal.
     """
     return all(
         one not in team.people and refusal.remover in removers_of(team.log, one) for one in refusal.people

@@ -37,7 +37,7 @@ from pknd.storage.store.records.version_list import number_of
 class Concern:
     """Effect of a new record on the pages and folders that the user watches.
 
-    `is_watched`: the record's item is watched. `move`: the news event, such as "moved-in", if the item moved.
+    `is_watched`: the record's item is watched. `move`: the event, such as "moved-in", if a move is news.
     `since`: the number of the version before this edit, or 0 for a new item.
     """
 
@@ -142,7 +142,8 @@ def page_targets(db: sqlite3.Connection, state: ItemState) -> Iterator[Target]:
 def folder_targets(state: ItemState, path: str, me: AuthorId) -> list[Target]:
     """List the folders whose watchers hear of an item in folder `path`: that folder and all above it.
 
-    Each is listed for the item's circle and for its owner, because both have a folder tree.
+    Each is listed for the tree of the item's circle and for that of the person who began it. An item that the
+    user began in a circle is listed only for the circle.
     """
     trees = [state.circle] if state.circle else []
     if state.begun_by is not None and not (state.circle and state.begun_by == me):

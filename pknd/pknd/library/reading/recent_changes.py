@@ -60,6 +60,7 @@ def changes_in(
     """List each item's last change, newest first. `collection` is the ids of some circles, or of one owner.
 
     If the time `since` is given, list only changes by other people that arrived on this machine after it.
+    They count however long ago they were made.
     """
     values: list[object]
     if isinstance(collection, bytes):

@@ -1,7 +1,8 @@
 """Search in comments and answers (SPEC, Search).
 
 An item is found if one of its comments matches, and the comment is shown below it in the results.
-A peer's query never searches comments, since the peer may not be allowed to read them.
+Only comments on this machine are searched. A peer's query never searches them, since the peer may not be
+allowed to read them.
 """
 
 from __future__ import annotations
@@ -54,7 +55,8 @@ class ScoredComment:
     """Comment that matches a query, with the `score` that it gives the item that it is on.
 
     `share` is the factor for trust in its author, already included in `score`. `whole` is True if it has all
-    query words. `introducer` is the trusted person through whom the user knows the author, if not directly.
+    query words. `introducer` is the trusted person through whom the user knows the author. A trusted author
+    is their own introducer. It is None for the user's own comments and for those in the user's circles.
     """
 
     rowid: int
@@ -140,7 +142,10 @@ def _found_comments(
 
 
 def _bringing_up(found: CommentsFound, hits: Sequence[LocalHit]) -> list[tuple[Cid, ScoredComment]]:
-    """List the items with a comment that has all query words, as (item id, best such comment), best first."""
+    """List the items with a comment that has all query words, as (item id, best such comment), best first.
+
+    A comment with an `introducer` counts only if `may_bring_up` allows it. That keeps spam out.
+    """
     known = {hit.held.record.item_id for hit in hits}
     new = Counter(
         behind

@@ -24,8 +24,8 @@ from pknd.storage.environment import Environment
 MOST_PASSED_ON = 2000
 """Maximum number of forwarded records kept in memory for the asking peer to fetch: about 2 MiB."""
 _PATIENCE_S = 0.8 * FORWARDED_MS / 1000
-"""Time to wait for further peers once one has answered. Their answers go to the asker in one message, so
-waiting past the asker's deadline would lose them all."""
+"""Deadline for further peers once one has answered, counted from the start of forwarding. Their answers go to
+the asker in one message, so waiting past the asker's deadline would lose them all."""
 _TIME_SHARE = 0.6
 """Share of the asker's timeout that is given to the peers to which the query is forwarded."""
 

@@ -69,7 +69,7 @@ def wanted_by(
 
 
 def admits(wanted: Filter, record: Record) -> bool:
-    """Tell whether a record from a peer's answer passes a query's filters, such as author, tag or folder."""
+    """Tell whether a record passes a query's filters, such as author or tag. It need not be stored."""
     item = record.body
     if not isinstance(item, Item) or not record.understood:
         return False
@@ -121,7 +121,7 @@ def _is_replaced(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether a newer stored version replaces `record`.
 
     The newer version must be by the same author or, for a page, by anyone whom the user knows. A version
-    lists only its direct predecessors, so the same author's timestamps are compared as well.
+    lists only the nearest versions before it, so the same author's timestamps are compared as well.
     """
     row = db.execute(
         "SELECT 1 FROM replaced JOIN record ON record.rowid = replaced.record"

@@ -85,7 +85,8 @@ class Question:
     ) -> list[LocalHit]:
         """Extend the keyword `hits` by up to `limit` items nearest in meaning, and rank all by both scores.
 
-        `doubted` are authors caught publishing a false sketch. Their items are not added.
+        `doubted` are authors caught publishing a false sketch. Their items are not added, since their
+        excerpts may be false too.
         """
         self._cosines, self.parts, self._blend = {}, {}, None
         known = {hit.held.rowid for hit in hits}
