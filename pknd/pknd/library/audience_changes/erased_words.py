@@ -178,7 +178,10 @@ class ErasedWords:
         return record.by == self._device and not any(one and self._is_same(one, record) for one in seen)
 
     def _is_same(self, one: Record, other: Record) -> bool:
-        """Tell whether two versions have the same title and text, including hidden comments."""
+        """Tell whether two versions have the same title and text, including hidden comments.
+
+        That happens when two machines follow the same folder.
+        """
         return (
             self._text(one.id) is not None
             and self._lines(one) == self._lines(other)

@@ -36,7 +36,10 @@ class RepeatedAudienceChanges:
         self._failures: list[Alert] = []
 
     async def alerts(self) -> list[Alert]:
-        """Return an alert for each private item that could not be recreated after a backup was restored."""
+        """Return an alert for each private item that could not be recreated after a backup was restored.
+
+        Only failures since the daemon started are known.
+        """
         return self._failures
 
     async def run(self, caught_up: Callable[[float], Awaitable[None]]) -> None:

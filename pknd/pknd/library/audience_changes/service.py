@@ -184,7 +184,7 @@ class ItemReaders:
         return record, notes
 
     async def _erase(self, plan: AudienceChangePlan) -> None:
-        """Erase the original of an item that an admin moved to another circle, with its attachments.
+        """Erase the original of an item that an admin moved to another circle, and files only it embeds.
 
         Its versions and comments are first saved in a private note. The item is erased last, so that a retry
         after an interruption still finds the attachments.

@@ -13,7 +13,7 @@ from pknd.storage.store.store import Store
 def part_reader(store: Store, payload: Payload) -> Callable[[int, int], bytes]:
     """Make a blocking `read(offset, count)` function for an item's content. Use it in a worker thread.
 
-    Both functions raise LookupError unless the content is fully downloaded. They raise BadManifest or
+    Both functions raise LookupError if a block that they need is not downloaded. They raise BadManifest or
     BadChunk for damaged content, and OriginalChanged if the file that it was published from has changed.
     """
     files = store.files

@@ -58,7 +58,10 @@ _FETCH_SECONDS = 30.0
 
 @value_class
 class Converted:
-    """Result of converting a file into a page. `record` is the page's version, or None if not converted."""
+    """Result of converting a file into a page.
+
+    `record` is the page's version. If it is None, the caller publishes the file as it is.
+    """
 
     record: Record | None = None
     notes: tuple[str, ...] = ()

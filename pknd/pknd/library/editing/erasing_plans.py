@@ -55,7 +55,8 @@ class Act(StrEnum):
 class Erasure:
     """Plan for trashing or erasing an item, or parts of it. `dropped` lists the records to erase.
 
-    The item's text survives in a new version, built by `version`, or in the existing one with the id `about`.
+    `version` builds a new version that stays, which is only a placeholder if the whole item is erased.
+    Otherwise `about` may name an existing version that stays.
     """
 
     state: ItemState

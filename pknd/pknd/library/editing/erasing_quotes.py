@@ -17,9 +17,10 @@ _MOST_PLACES = 1000
 
 
 def quoting(remarks: Iterable[Record], typed: str, texts: Iterable[str]) -> Iterator[Record]:
-    """Yield the comments whose quote reveals any part of `typed`, the words that an admin is erasing.
+    """Yield the comments whose quote or its context reveals `typed`, the words that an admin is erasing.
 
     `texts` are the item's versions with these words. They show whether a quote starts or ends inside them.
+    Such a quote counts too, if it has at least `_LEAST_CHARS` characters of the words.
     """
     quotes = [(one, one.body.quote) for one in remarks if isinstance(one.body, Comment) and one.body.quote]
     if not quotes:

@@ -28,7 +28,7 @@ from pknd.storage.store.records.trees import Child, Entry, TreeReader, in_order,
 
 @dataclass(slots=True)
 class Move(Filing):
-    """Planned move of an item or a folder. `moving` has the ids of the items that change folder."""
+    """Planned move of an item or a folder. The `moving` items change folder, the others only their rank."""
 
     to: str = TOP
     moving: set[Cid] = field(default_factory=set)

@@ -67,6 +67,7 @@ def _new_lines(href: str, lines: Mapping[int, str], old: Counter[str]) -> list[i
 
     `lines` and `old` are the lines with that link after and before the edit.
     A line is not new if it keeps at least half of an old line's words, apart from the link.
+    Each old line counts for only one line, so a second copy of it is new.
     """
     changed = []
     for at, line in lines.items():

@@ -129,8 +129,8 @@ def with_titles(
 ) -> Targets:
     """Look up links such as `[[Budget]]` by title, and return `targets` with the items found added.
 
-    With `is_import`, only wiki links are looked up. If others wrote the text (`is_by_others`), only the
-    titles are stored, since a match would tell those people which items this machine holds.
+    With `is_import`, only wiki links are looked up. If others wrote the text (`is_by_others`), only hashes of
+    the titles are stored, since a match would tell those people which items this machine holds.
     """
     found = dict(targets)
     titles = Titles(db, origin, friends=True)

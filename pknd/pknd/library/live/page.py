@@ -146,7 +146,7 @@ def read_start(db: sqlite3.Connection, files: BlockFiles, page: Page, after: Sta
     """Build the initial content of a new shared draft from the page's current text.
 
     `after` is the initial content of the draft to replace. The result is dated later, so peers prefer it.
-    Return None if the text is not Markdown, too long or not stored, or if a version it needs is missing.
+    Return None if the text is not Markdown, too long or not stored, or if this machine lags behind `after`.
     """
     now = read_wording(db, files, page.state.wording)
     if now is None or now.media_type != MARKDOWN or len(now.ids) > REPLACES:

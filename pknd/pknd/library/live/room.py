@@ -146,7 +146,10 @@ class Room:
                 self.colleagues.dial(self.item, one)
 
     async def _renew(self) -> None:
-        """Start a new shared draft from the page's text, if none exists or the current one is obsolete."""
+        """Start a new shared draft from the page's text, if none exists or the current one is obsolete.
+
+        A draft with unpublished edits is replaced only if it is based on an erased version.
+        """
         tree, store = self.session.tree, self._env.store
         if not self._needs_start():
             return

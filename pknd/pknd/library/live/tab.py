@@ -43,7 +43,7 @@ class Tab:
         self._earlier: list[tuple[Tree, int]] = []
 
     async def events(self) -> AsyncIterator[Event]:
-        """Yield an event for each change in the shared draft, once the change is saved to disk."""
+        """Yield events for what has changed since the last event, once the draft is saved to disk."""
         room = self.room
         while room.ended is None and room.tabs.get(self.id) is self.wakeup:
             if events := list(self._changes()):
@@ -57,7 +57,8 @@ class Tab:
     def offer(self, head: str, batches: Sequence[object]) -> None:
         """Submit the tab's new edits to the shared draft. `head` is the id of the last edit the tab knows.
 
-        Accepted edits come back through `events`. They may be rejected if another tab's edits came first.
+        Accepted edits come back through `events`. If another tab's edits came first, no error is raised.
+        The draft then moves on without the submitted edits.
         """
         if not isinstance(batches, list | tuple) or not 0 < len(batches) <= b.MOST_RUN:
             raise DomainError(ErrorCode.BAD_REQUEST, f"1 to {b.MOST_RUN} batches are expected")
