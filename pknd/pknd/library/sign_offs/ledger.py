@@ -107,7 +107,7 @@ class Ledger:
         return {one for one in self.members if request.asks(one)}
 
     def answers(self, request: Request) -> dict[AuthorId, SignOff]:
-        """Return the first signature of each person who answered a read request, including former members."""
+        """Return the first signature of each person whom a read request asks, including former members."""
         found = reversed(self.marks(READ, naming=request.name))
         return {
             who: one

@@ -118,7 +118,7 @@ class SignOffs:
         return await self._read(ref, lambda ledger: table_of(ledger.record(choice.request), ledger))
 
     async def proof(self, ref: str, wanted: ProofRequest) -> Exported:
-        """Export the signatures on one version, chosen by `wanted.version` or by a `ref` like `ITEM@3`."""
+        """Export the signatures on one text, chosen by `wanted.version` or by a `ref` like `ITEM@3`."""
         named = set((wanted.version or "").split())
         if not named:
             named = set(map(cid_text, await self._read(ref, lambda ledger: _named_version(ledger, ref))))

@@ -71,7 +71,8 @@ def lasting_source_hash(
 ) -> bytes | None:
     """Return the hash of a file's import path, to store in its next version. None outside a circle.
 
-    The hash stays the same when the item is moved in pkn. `came` is the version last published from the file.
+    This assumes that the file stays in its folder. The hash stays the same when the item is moved in pkn.
+    `came` is the version last published from the file.
     """
     if state.circle is None or not name:
         return None

@@ -16,8 +16,8 @@ _WIKIS = (EXPORTS / "confluence", EXPORTS / "mediawiki")
 def are_other_entries(one: Path, other: Path) -> bool:
     """Tell whether two imported entries must be different pages or files, even if their content is equal.
 
-    Both are fake paths under `EXPORTS`. A wiki page's path has its id. A zipped file's path ends in three
-    hashes (kind or name of archive, its location, entry), or in the entry's hash alone.
+    Only fake paths under `EXPORTS` can prove this. A wiki page's path has its id. A zipped file's path ends
+    in three hashes (kind or name of archive, its location, entry), or in the entry's hash alone.
     """
     if not one.parent.parent == other.parent.parent == EXPORTS or one.with_suffix("") == other.with_suffix(
         ""

@@ -121,7 +121,10 @@ def may_forget_files(db: sqlite3.Connection) -> bool:
 
 
 def _came_of(record: Record, captured: Captured) -> bool:
-    """Tell whether a version could have been imported from a file, judging by metadata such as the tags."""
+    """Tell whether a version could have been imported from a file, judging by metadata such as the tags.
+
+    The content is not compared. The version may have more tags than the file.
+    """
     item = body_of(record)
     return _says_the_same(record, captured) or (
         item.source is not None and set(captured.tags) <= set(item.tags)

@@ -31,8 +31,9 @@ def with_hidden(
     in_text: bool,
     slot_of: Callable[[Hashable], Slot[tuple[str, tuple[str, ...]]]],
 ) -> ItemDetail:
-    """Add the user's private `<!-- -->` comments to an item's details, and to its text if `in_text` is set.
+    """Add the user's hidden comments to an item's details, and to its text if `in_text` is set.
 
+    Hidden comments are written as `%% %%` or `<!-- -->`.
     `slot_of` returns a cache entry, so that the text is not scanned for comments each time.
     """
     if detail.text is None:
@@ -53,7 +54,7 @@ def with_hidden(
 async def own_payload(
     store: Store, contents: ContentReader, ref: str, *, timeout_s: float, first: int, last: int | None
 ) -> PayloadContent:
-    """Read the bytes `first:last` of an item's content, including the user's private `<!-- -->` comments."""
+    """Read the bytes `first:last` of an item's content, including the user's hidden comments."""
     insertions = await store.read(lambda db: insertions_of(db, find_item(db, ref).record))
     if not insertions:
         return await contents.payload(ref, timeout_s=timeout_s, first=first, last=last, saves=True)

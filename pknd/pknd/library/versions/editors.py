@@ -17,7 +17,10 @@ from pknd.storage.store.records.removed_devices import removed_devices
 
 
 def is_own(state: ItemState, me: AuthorId) -> bool:
-    """Tell whether the user created an item. For a wiki page whose owner is unknown, return False."""
+    """Tell whether the user created an item. For a wiki page whose owner is unknown, return False.
+
+    Anybody may have written the oldest stored version of such a page, so it proves nothing.
+    """
     return state.begun_by == me and (state.owner is not None or state.kind != PAGE)
 
 

@@ -75,7 +75,8 @@ def current_text(db: sqlite3.Connection, files: BlockFiles, item: Cid) -> ItemTe
 def merged_text(db: sqlite3.Connection, files: BlockFiles, held: Held) -> ItemText | None:
     """Return an item's merged text, to show in place of the version `held`.
 
-    Return None if `held` is to be shown as it is: it is an old version, or nothing is merged with it.
+    Return None if `held` is an old version, if the item's text is that of `held` alone, or if the item's
+    text cannot be read.
     """
     state = state_of(db, held.record.item_id)
     is_other = state.is_current(held.record.id) and state.wording.merged != (held.record.id,)

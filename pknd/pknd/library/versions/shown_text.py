@@ -124,7 +124,7 @@ async def joined_payload(
 ) -> PayloadContent:
     """Return the bytes `first:last` of a merged text as a stream.
 
-    `hidden` includes the user's private `<!-- -->` comments. Either flag records the text as saved to a file.
+    `hidden` includes the user's hidden comments. Either flag records the text as saved to a file.
     """
     store, me, data = env.store, env.keys.author, joined.text.encode()
     records = [one.record for one in joined.versions]

@@ -60,7 +60,8 @@ def suggestions_among(db: sqlite3.Connection, comments: Sequence[Held]) -> list[
 def edits_by(db: sqlite3.Connection, item: Cid, author: AuthorId) -> dict[Cid, Suggested]:
     """Find the edits that `author` sent to a page's owner to apply, by comment id, oldest first.
 
-    An edit is a suggested change that a page open to its readers' edits accepts automatically.
+    An edit is a suggested change that the owner's machine may accept automatically. It does so only for
+    people whom the owner trusts.
     """
     sent = [one for one in reversed(own_remarks(db, item, "comment", author)) if one.shown]
     return {one.record.id: one for one in suggestions_among(db, sent) if one.patch.is_edit}

@@ -83,7 +83,7 @@ def left_out(view: PeopleView, old: AnyCircle, brought: Collection[AuthorId]) ->
 def named(view: PeopleView, people: Collection[AuthorId], names: Mapping[AuthorId, str]) -> str:
     """Join people's names for a message, such as "Ann, Bob, you". `names` are their names in a circle.
 
-    An unverified name is shown with the person's public key, since anybody could claim that name.
+    An unverified name is shown with the start of the person's key, since anybody could claim that name.
     """
 
     def one(person: AuthorId) -> str:

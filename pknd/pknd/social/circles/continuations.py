@@ -61,7 +61,10 @@ def continue_circle(
 
 
 def _seat_again(old: AnyCircle, person: AuthorId, name: str) -> Add:
-    """Build the change that adds a person again, with their old role and old access to earlier items."""
+    """Build the change that adds a person again. They may read earlier items only if they could before.
+
+    A reader stays a reader. An admin becomes a plain member.
+    """
     if not isinstance(old, Team):
         return Add(person, name, past=person == old.owner)
     past = any(add.past for seat, add in old.log.all_seats(person) if not old.log.is_void(seat.id))

@@ -166,7 +166,10 @@ def _listable(
 
 
 def _quota_floor(db: sqlite3.Connection, person: AuthorId) -> int | None:
-    """Return the time up to which this machine keeps no records of a person, or None without such a limit."""
+    """Return the time up to which this machine keeps no records of a person, or None without such a limit.
+
+    This machine cannot list those records, so a departure's floor must cover them.
+    """
     floor = floor_of(db, person)
     return None if floor is None else floor.time
 

@@ -46,7 +46,10 @@ def refusal_room(db: sqlite3.Connection, view: PeopleView, circle: str) -> int |
 
 
 def refusal_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
-    """Build an alert if members before pkn 0.4 keep so many erased records that connections will fail."""
+    """Build an alert if members before pkn 0.4 keep at least `WARNING_REFUSED` erased records.
+
+    It warns before their connections fail, and explains the failure afterwards.
+    """
     members = frozenset[AuthorId]().union(*map(view.members, view.circles))
     counts = refused_counts(db, view, seen_older(db, view, members)) if members else {}
     if not (people := [one for one, count in counts.items() if count >= WARNING_REFUSED]):
@@ -64,6 +67,7 @@ def refused_counts(
     """Count, for each of `people`, the records that admins erased in the circles shared with that person.
 
     A pkn before 0.4 keeps these records and offers them at each sync, where they are refused.
+    The circles are added up, because one connection serves them all.
     """
     dropped = [
         (circle.people, _dropped_by_admins(db, audience, circle.removers))
@@ -76,7 +80,7 @@ def refused_counts(
 def _dropped_by_admins(db: sqlite3.Connection, circle: str, admins: Collection[AuthorId]) -> int:
     """Count the records that `admins` erased in a circle.
 
-    The count may be too high, because it cannot leave out the records that an admin wrote themselves.
+    The count may be too high. The author of an erased record is unknown, so an admin's own count too.
     """
     query = "SELECT block FROM record WHERE kind = ? AND author = ? AND audience = ? AND understood"
     drops = (

@@ -31,7 +31,8 @@ def check_writer(view: PeopleView, audience: str | None) -> None:
 def check_may_sign(store: Store, view: PeopleView, kind: str, audience: str | None, item: Cid | None) -> None:
     """Raise DomainError if the user is only a reader in the circle `audience`, and `kind` needs a writer.
 
-    `kind` is the kind of a new record about `item`. This may wait for the database.
+    `kind` is the kind of a new record about `item`. The other members would hide such a record.
+    A reader may still retract a remark. This call blocks.
     """
     if kind not in WRITING_KINDS or not only_reads(view, audience):
         return

@@ -67,7 +67,8 @@ def _key(circle: AnyCircle, person: AuthorId) -> str:
 def _absence(circle: AnyCircle, person: AuthorId) -> bytes:
     """Return a value that identifies a person's latest removal from a circle.
 
-    It is saved with their request to rejoin. If an admin removes them again, the request no longer matches.
+    It is saved with their request to rejoin. If any admin removes them again, the value changes, and that
+    ends the request.
     """
     if isinstance(circle, Team):
         return circle.root + b"removals %d" % len(circle.log.removals(person))

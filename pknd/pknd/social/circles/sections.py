@@ -65,7 +65,7 @@ def automatic_removals(db: Connection, env: Environment) -> dict[str, frozenset[
 
 
 def remove_due_people(db: Connection, env: Environment) -> list[Record]:
-    """Remove people who are no longer in a team from the team's sections. Return the records to send."""
+    """Remove the people that `automatic_removals` finds from their sections. Return the records to send."""
     return [
         record
         for section, people in automatic_removals(db, env).items()

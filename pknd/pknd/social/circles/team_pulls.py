@@ -135,7 +135,7 @@ def take_pulled(
 def people_to_tell(db: sqlite3.Connection, env: Environment, team: Team) -> tuple[bool, set[AuthorId]]:
     """Find the people whom this machine must still inform after the user was removed from a team.
 
-    Return (is_disputed, people). `is_disputed` is True if the user and another admin recently made
+    Return (is_disputed, people). `is_disputed` is True if the user is out because admins recently made
     conflicting removals. `people` then has all members, since they may have seen only one of the removals.
     It also has those whom the user recently added while being removed, who may wrongly think they are in.
     """

@@ -74,7 +74,8 @@ def intruders(
     """Find the people whom a thief may have added to a team or made admins, using the user's lost `device`.
 
     A change is suspect if it is dated after `time`, or arrived after `received` (both in ms since 1970).
-    `now` is when the device was removed, and replaces either limit that is None.
+    `now` is when the device was removed, and replaces either limit that is None. An arrival after `now`
+    counts only if `time` equals `received` and this machine already had the team then.
     """
     arrivals = arrivals_of(db, team.id)
     # A thief can date changes back. A machine that had the circle at the named loss goes by arrival alone.
