@@ -6,8 +6,8 @@ PYTHON ?= python3
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 NPM_STAMP := node_modules/.package-lock.json
-# Tests spend part of their time waiting for daemons, so three keep two cores busy.
-WORKERS ?= 3
+# Tests spend part of their time waiting for daemons, so three keep two cores busy. With jitter they wait more.
+WORKERS ?= $(if $(filter 1,$(PKN_JITTER)),6,3)
 PYTEST := $(BIN)/python -m pytest
 IN_PARALLEL := -n $(WORKERS) --dist worksteal
 # Otherwise each worker of each run rewrites the asserts of all tests, which doubles the time to collect them.
