@@ -14,7 +14,6 @@ from tests.support.folders import imported, items, write
 from tests.support.homes import unpack
 from tests.support.inside import Inside
 
-HOMES = Path(__file__).parents[3] / "e2e" / "homes"
 PICTURE = b"\x89PNG\r\n\x1a\n" + bytes(range(200))
 
 

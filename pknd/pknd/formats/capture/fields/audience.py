@@ -18,7 +18,7 @@ _AUDIENCES = (PRIVATE, "trusted", "public")
 
 # Names are compared without spaces, hyphens, underscores and dots, and without these beginnings.
 _OF_PROGRAMS = re.compile(r"^(?:hugo|dg|jekyll|export|is|page|post(?=status))")
-# A field with one of these names makes a text private unless its value is "no". `draft.of` is TiddlyWiki's.
+# Any of these fields makes a text private unless its value is in `_NO`. `draft.of` is TiddlyWiki's.
 _HOLDS_BACK = frozenset(
     {
         *(
@@ -35,7 +35,7 @@ _HOLDS_BACK = frozenset(
         *("nopublish", "donotpublish", "noexport", "notpublic", "password"),
     }
 )
-# A field with one of these names makes a text private if its value is "no". `permalink: false` is Eleventy's.
+# Any of these fields makes a text private if its value is in `_NO`. `permalink: false` is Eleventy's.
 _LETS_OUT = frozenset(
     {
         *("publish", "published", "public", "share", "shared", "visible", "listed", "online", "render"),

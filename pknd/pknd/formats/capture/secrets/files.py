@@ -91,7 +91,7 @@ def secret_copy(name: str, data: bytes) -> str | None:
 
 
 def _by_content(path: str, name: str) -> str | None:
-    """Read the start of a file. Return the kind of secret in it, such as "a wallet", or None. Blocking."""
+    """Name the kind of secret in a file, such as "a wallet", if any. Mostly reads its start. Blocking."""
     try:
         descriptor = system.open_descriptor(path)
     except OSError:

@@ -58,7 +58,7 @@ _MOST_STEPS = 200_000
 
 
 class Entry(NamedTuple):
-    """One line of a site's table of contents: a page or a section title, indented by `depth`."""
+    """A page or section title in a site's menu. It contains the following entries of greater `depth`."""
 
     depth: int
     label: str

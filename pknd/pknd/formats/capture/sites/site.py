@@ -93,7 +93,7 @@ class Site:
         return frozenset(one for one in self._documents() if spec.match_file(one.relative_to(self.docs)))
 
     def title(self, path: Path) -> str:
-        """Return the text for a link to `path`: the page's title, or the file name if the page is private."""
+        """Return a link text for `path`: its title. A private, untitled or wiki page gets its file name."""
         page = self.pages.get(path) if self.may_quote(path) else None
         if page is not None and page.title and self.generator is not Generator.WIKI:
             return page.title

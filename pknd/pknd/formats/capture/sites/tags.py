@@ -58,7 +58,7 @@ def without_tags(text: str, page: SourcePage) -> str:
 
 
 def count_placeholders(text: str, page: SourcePage) -> None:
-    """List unfilled template variables such as `{{ version }}` in the import's report.
+    """List unfilled shortcodes and template variables, such as `{{ version }}`, in the import's report.
 
     Hugo's `{{< ref … >}}` links are not listed, because pkn resolves them.
     """

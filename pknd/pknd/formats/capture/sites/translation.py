@@ -20,7 +20,7 @@ from pknd.formats.capture.syntax.headings import leading_heading
 from pknd.formats.capture.syntax.links import LinkForm, found_links, links_of
 
 _SIGNS = ("{", ")=", "@site/", "@theme/", "8<")
-"""Hints of generator syntax. A `.md` file outside a site is converted only if it contains one."""
+"""Hints of generator syntax. Without a site or a former address, a `.md` file is converted only with one."""
 _BLANK_LINES = re.compile(r"\n(?:[ \t]*\n){2,}")
 _TITLE = re.compile(r"\s*#+ [^\r\n]*")
 _LINE_ENDS = "\r\n"

@@ -48,7 +48,7 @@ def heading_of(body: str) -> str:
 def lower_title(body: str, stem: str) -> str:
     """Return a text's opening `##` or deeper heading if it makes a better title than the file name, or "".
 
-    `stem` is the file name without its suffix. A heading "## Tasks" becomes the title of `bike-shed.md`,
+    `stem` is the file name without its suffix. A sole heading "## Tasks" becomes the title of `bike-shed.md`,
     whose name is just a slug, but not of `Monday.md`.
     """
     level, heading = leading_heading(body)

@@ -67,7 +67,7 @@ def words(element: Element | None) -> str:
 def emoji(code: str | None, name: str | None, otherwise: str | None) -> str:
     """Convert a Confluence emoticon to an emoji. Return the text `otherwise` for an unknown emoticon.
 
-    `code` is a code point in hex, such as "1f600". Older Confluence versions give only a `name`.
+    `code` has code points in hex, such as "1f44d-1f3fb". Older Confluence versions give only a `name`.
     """
     if code and re.fullmatch(r"(?:1?[0-9a-f]{4}|[0-9a-f]{2})(?:-1?[0-9a-f]{4}){0,12}", code):
         return "".join(chr(int(one, 16)) for one in code.split("-"))
