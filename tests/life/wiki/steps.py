@@ -152,7 +152,8 @@ def move_to_board(team: Team, at: Node) -> None:
     page, _ = team.page_at(admin, circle=CIRCLE)
     need(page not in team.pages[:2])
     team.tell(admin, f"moves {page.id} to the board")
-    with team.alone(admin), refusable("conflict"):
+    # The newest version may have arrived without its text. A move would lose that, and is refused.
+    with team.alone(admin), refusable("conflict", "unreachable"):
         words = show(admin, page.id)["text"]
         moved = ask(admin, "POST", "items", page.id, "readers", audience=BOARD, confirmed=True, others=True)
         lines = {line: writer for line, writer in page.lines.items() if line in words}
