@@ -8,10 +8,10 @@ from urllib.parse import urljoin
 import pytest
 from playwright.sync_api import Browser, expect
 
-from tests.support.chromium import Visit, chromium
+from tests.support.chromium import Visit, chromium, whole_chromium
 from tests.support.harness import WAIT_SECONDS, Node, running, trust_each_other, wait_for
 
-__all__ = ["chromium"]
+__all__ = ["chromium", "whole_chromium"]
 
 pytestmark = [pytest.mark.needs("chromium"), pytest.mark.long]
 WAIT_MS = WAIT_SECONDS * 1000
@@ -19,13 +19,13 @@ WAIT_MS = WAIT_SECONDS * 1000
 NOTED = "Notification = class extends Notification { constructor(t, o) { super(t, o); raised(t) } }"
 
 
-def test_eight_tabs_count_live_and_notify_once(chromium: Browser, tmp_path: Path) -> None:
+def test_eight_tabs_count_live_and_notify_once(whole_chromium: Browser, tmp_path: Path) -> None:
     anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
     with running(anna, bruno):
         anna.connect(bruno)
         trust_each_other(anna, bruno)
         note = anna.publish("# The wind tunnel\n\nBook it a day ahead.")
-        visit, raised = Visit(chromium, bruno, permissions=["notifications"]), list[str]()
+        visit, raised = Visit(whole_chromium, bruno, permissions=["notifications"]), list[str]()
         visit.context.expose_function("raised", lambda title: raised.extend([title]))
         visit.context.add_init_script(NOTED)
         tabs = [visit.context.new_page() for _ in range(8)]

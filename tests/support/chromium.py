@@ -47,6 +47,13 @@ def chromium(pytestconfig: pytest.Config) -> Iterator[Browser]:
         asyncio._set_running_loop(None)
 
 
+@pytest.fixture
+def whole_chromium(chromium: Browser) -> Iterator[Browser]:
+    """A browser for one test that needs more than the shell, which refuses all notifications."""
+    with chromium.browser_type.launch(executable_path=shutil.which("chromium"), args=_flags()) as browser:
+        yield browser
+
+
 @cache
 def _shared(config: pytest.Config) -> tuple[Browser, asyncio.AbstractEventLoop]:
     # Not a fixture of the session: each module that imports one gets its own.
@@ -69,11 +76,14 @@ def chromium_in(namespace: str, folder: Path, *flags: str) -> AbstractContextMan
 @contextmanager
 def launched(program: str | None, *more: str) -> Iterator[Browser]:
     with sync_playwright() as playwright:
-        # Chromium's sandbox does not start for root.
-        flags = [*_QUIET, *more, *(["--no-sandbox"] if os.geteuid() == 0 else [])]
-        browser = playwright.chromium.launch(executable_path=program, args=flags)
+        browser = playwright.chromium.launch(executable_path=program, args=[*_flags(), *more])
         yield browser
         browser.close()
+
+
+def _flags() -> list[str]:
+    # Chromium's sandbox does not start for root.
+    return [*_QUIET, *(["--no-sandbox"] if os.geteuid() == 0 else [])]
 
 
 def go(page: Page, address: str) -> None:
