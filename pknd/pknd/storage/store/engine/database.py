@@ -20,7 +20,7 @@ from pknd.storage.store.settings import get_setting
 
 DATABASE_NAME = "pkn.db"
 APPLICATION_ID = 0x706B6E31
-SCHEMA_VERSION = 43
+SCHEMA_VERSION = 44
 """The number of migrations. An older pkn refuses a home with a higher one."""
 OLDEST_SQLITE = (3, 35, 0)
 """The first with RETURNING."""

@@ -7,7 +7,7 @@ import sqlite3
 from pkn_protocol.control.sign_offs import APPROVED, PLEASE_READ, REQUEST_ENDED
 from pkn_protocol.records.cbor import encode
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import ABOUT_KINDS, Comment, Record
+from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.sign_offs.marks import sign_off_of
 from pknd.storage.store.records.lookup import COLUMNS, Held, decoded, get, held_of_row
 
@@ -19,10 +19,6 @@ ASKING = (
     " OR instr(block, CAST('dmarkmrequest-ended' AS BLOB)) OR instr(block, CAST('dmarkhapproved' AS BLOB)))"
 )
 """The same for the rare marks and the index `record_asking`, which spares a view hundreds of signatures."""
-_BY_AUTHOR = "kind = 'comment' AND kind IN ({}) AND author = ?2".format(
-    ", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS))
-)
-"""The same for the index `record_remark`."""
 
 
 def is_sign_off(block: bytes) -> bool:
@@ -35,7 +31,7 @@ def marked(
     """List the comments on an item that have a mark. `naming` spares those that lack an id the decoding."""
     field = encode("mark") + encode(mark)
     if author is not None:
-        index, among = "record_remark", _BY_AUTHOR
+        index, among = "record_marked", f"{MARKED} AND author = ?2"
     else:
         index, among = ("record_asking", ASKING) if mark in _RARE else ("record_marked", MARKED)
     rows = db.execute(
