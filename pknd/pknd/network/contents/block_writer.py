@@ -64,7 +64,7 @@ class BlockWriter:
         self._waiting: list[ReceivedBlock] = []
         self._group: list[ReceivedBlock] = []
         self._came = Wakeup()
-        self._adopting: asyncio.Future[None] | None = None
+        self._keeping: asyncio.Future[set[Cid]] | None = None
         self._syncing: dict[PartialFile, Future[None]] = {}
         """Syncs that began when a file was complete. Most are done by the time its group is written."""
         self.is_gone = False
@@ -99,7 +99,9 @@ class BlockWriter:
             if self._waiting:
                 self._came.set()
             if self._group:
-                kept = await self._keep(self._group)
+                # Otherwise a reader who leaves now would leave files without rows, which are fetched again.
+                self._keeping = asyncio.ensure_future(self._keep(self._group))
+                kept = await asyncio.shield(self._keeping)
                 lost = [received.cid for received in self._group if received.cid not in kept]
                 whole, self._group = [a for a in self._group if a.cid in kept], []
                 await self._kept(whole, lost)
@@ -112,15 +114,15 @@ class BlockWriter:
                     await self._came.wait()
 
     async def close(self) -> None:
-        """Close files that were not written, once no thread uses them.
+        """Finish the group in progress. Close files that were not written, once no thread uses them.
 
         They stay as complete partial files, unless the item is gone.
         """
         try:
-            if self._adopting is not None:
-                await over(self._adopting)
-                if not self._adopting.cancelled():
-                    self._adopting.exception()  # told to `run`, if that was not cancelled
+            if self._keeping is not None:
+                await over(self._keeping)
+                if not self._keeping.cancelled():
+                    self._keeping.exception()  # told to `run`, if that was not cancelled
         finally:
             if self._syncing:
                 await over(asyncio.ensure_future(asyncio.to_thread(wait, list(self._syncing.values()))))
@@ -130,8 +132,7 @@ class BlockWriter:
 
     async def _keep(self, group: Sequence[ReceivedBlock]) -> set[Cid]:
         if any(isinstance(received.block, PartialFile) for received in group):
-            self._adopting = asyncio.ensure_future(asyncio.to_thread(self._adopt, group))
-            await asyncio.shield(self._adopting)
+            await asyncio.to_thread(self._adopt, group)
         store, record = self._env.store, self._record
 
         def work(db: sqlite3.Connection) -> set[Cid]:

@@ -296,6 +296,29 @@ async def test_a_reader_gets_the_beginning_while_the_rest_comes_and_may_leave(tm
         assert bytes_from(ben, ann) < 40 * MB + 6 * MB
 
 
+async def test_blocks_that_are_being_stored_when_their_reader_leaves_stay(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    adopted, has_left, adopt = list[Cid](), threading.Event(), BlockFiles.adopt
+
+    def slow(self: BlockFiles, blocks: list[tuple[Cid, PartialFile]]) -> None:
+        adopt(self, blocks)
+        adopted.extend(cid for cid, _ in blocks)
+        assert has_left.wait(PATIENCE_SECONDS)
+
+    async with two(tmp_path) as (ann, ben):
+        item = await published(ann, written(tmp_path, content("a leaver", 40 * MB)))
+        await arrived(ben, item)
+        monkeypatch.setattr(BlockFiles, "adopt", slow)
+        store = ben.env.store
+        held = await store.read(lambda db: get(db, item))
+        async with ben.daemon.network.fetcher.following(held):
+            await until("a group of blocks", lambda: bool(adopted))
+        has_left.set()
+        await settle()
+        assert all(store.read_now(lambda db: [get_block(db, store.files, cid) for cid in adopted]))
+
+
 async def test_who_does_not_answer_does_not_hold_up_the_end(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
