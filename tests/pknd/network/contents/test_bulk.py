@@ -312,6 +312,7 @@ async def test_blocks_that_are_being_stored_when_their_reader_leaves_stay(
         monkeypatch.setattr(BlockFiles, "adopt", slow)
         store = ben.env.store
         held = await store.read(lambda db: get(db, item))
+        assert held is not None
         async with ben.daemon.network.fetcher.following(held):
             await until("a group of blocks", lambda: bool(adopted))
         has_left.set()
