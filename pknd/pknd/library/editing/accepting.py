@@ -33,6 +33,7 @@ from pknd.library.versions.suggestions import OPEN, Suggested, edits_by, suggest
 from pknd.library.versions.texts import check_marks, compared
 from pknd.network.sync.service import Sync
 from pknd.social.circles.read_only import check_writer
+from pknd.social.people.future_records import future_items
 from pknd.social.trust.own_circles import PUBLIC, TRUSTED
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -143,10 +144,13 @@ class Accepting:
             (self._env.now() + MOST_AHEAD_MS, circle_of_one(keys.author)),
         )
         seen = {Cid(item): (count, last) for item, count, last in rows}
+        # A version from the future is about to be signed again. An edit on it meanwhile would lose its base.
+        future = future_items(db, self._env, self._env.now()) if seen else []
         due = [
             one.record
             for item in seen
             if seen[item] != self._seen.get(item)
+            and item not in future
             and accepting_device(db, state_of(db, item)) == keys.device.hex()
             for one in suggestions_among(db, remarks_on(db, item, now=self._env.now()).comments)
             if one.patch.is_edit and one.state == OPEN and one.record.author in friends

@@ -191,6 +191,8 @@ async def test_a_friend_goes_on_from_waiting_edits_and_learns_no_other_friend(tm
             shown = await seen(ann.daemon, page.id)
             assert shown.text == text.replace("warm", "cool") and "240" in text
             assert [one.text for one in shown.mentions] == ["@Ann"]
+            # The edits waited until Ann's own had the right date, so none had to be repeated.
+            assert shown.versions == 5
 
 
 async def test_a_change_brings_linked_files_once_and_needs_no_foreign_item(tmp_path: Path) -> None:
