@@ -262,7 +262,7 @@ async def test_the_usual_import_does_not_undo_a_move_to_other_readers(tmp_path: 
             (await ann.library.readers.change("hr/", asked)).plan
         )
 
-        (book / "hr/pay.md").write_text("# Pay\n\nA raise in May.\n", "utf-8")
+        write_files(book, {"hr/pay.md": "# Pay\n\nA raise in May.\n"})
         assert "its item is still board" in await imported(book)
         assert await in_team() == ["IT"]
         await reads(cem, "Pay", "# Pay\n\nA raise in May.\n")

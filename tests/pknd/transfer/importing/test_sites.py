@@ -321,7 +321,7 @@ def test_an_ordinary_note_stays_as_it_is(tmp_path):
     )
     write(tmp_path, {"Monday.md": text, "bike-shed.md": "## Parking\n", "Dockerfile": "# A comment\n"})
     assert translated(tmp_path, "Monday.md") == (text, [])
-    titles = [capture_file(path).title for path in sorted(tmp_path.iterdir())]
+    titles = sorted(capture_file(path).title for path in tmp_path.iterdir())
     assert titles == ["Dockerfile", "Monday", "Parking"]
 
 
