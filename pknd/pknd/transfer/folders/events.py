@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterable
+from pathlib import Path
 
 from pkn_system import system
 
@@ -11,6 +12,16 @@ _GROUP_MS = 400
 """Changes within this time are told together."""
 _STEP_MS = 200
 """Between two looks of the watching thread at what the system has told it."""
+_ROOT_MS = 2000
+"""Time between checks of a tree's root. Windows does not report its renaming, and watches on there."""
+
+
+def _identity(folder: str) -> tuple[int, int] | None:
+    try:
+        found = Path(folder).stat()
+    except OSError:
+        return None
+    return found.st_dev, found.st_ino
 
 
 def is_text(path: str) -> bool:
@@ -34,6 +45,8 @@ class FolderEvents:
         # One watch a folder leaves out what imports leave out.
         whole = system.watches_trees
         paths = [root] if whole else [one for one in sorted(folders) if is_text(one)]
+        self._root, self._identity = root, _identity(root)
+        self._timeout_ms = _ROOT_MS if whole else 0
         self._notify = RustNotify(paths, False, False, 0, whole, False)
         self._changed = changed
         self._paths = frozenset(paths)
@@ -52,9 +65,13 @@ class FolderEvents:
         with self._notify:
             while not self._stop.is_set():
                 try:
-                    found = self._notify.watch(_GROUP_MS, _STEP_MS, 0, self._stop)
+                    found = self._notify.watch(_GROUP_MS, _STEP_MS, self._timeout_ms, self._stop)
                 except Exception:
                     # Once it has met a name that it cannot decode, it tells nothing else.
+                    self.is_broken = True
+                    self._changed()
+                    return
+                if self._timeout_ms and _identity(self._root) != self._identity:
                     self.is_broken = True
                     self._changed()
                     return
