@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
 import threading
 import time
@@ -12,10 +11,10 @@ from pathlib import Path
 
 import psutil
 import pytest
-from playwright.sync_api import Page, sync_playwright
+from playwright.sync_api import Page
 from playwright.sync_api import TimeoutError as NotInTime
 
-from tests.support.chromium import PROGRAM, Visit
+from tests.support.chromium import PROGRAM, Visit, launched
 from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.large_files import MB, on_disk, progress
 
@@ -91,7 +90,7 @@ def film_is_watched(folder: Path, megabytes: int) -> float:
     film = long_film(folder, megabytes)
     size = film.stat().st_size
     ann, ben, cat = (Node(name, folder) for name in ("Ann", "Ben", "Cat"))
-    with running(ann, ben, cat), sync_playwright() as playwright:
+    with running(ann, ben, cat), launched(PROGRAM) as chromium:
         trust_each_other(ann, ben, cat)
         ben.connect(ann)
         with growth_below(MOST_GROWTH, ann):
@@ -103,8 +102,6 @@ def film_is_watched(folder: Path, megabytes: int) -> float:
         for other in (ann, ben):
             cat.connect(other)
         wait_for("the item", lambda: bool(cat.pkn("list")["items"]))
-        flags = ["--no-sandbox"] if os.geteuid() == 0 else []
-        chromium = playwright.chromium.launch(executable_path=PROGRAM, args=flags)
         with closing(Visit(chromium, cat)) as visit, growth_below(MOST_GROWTH, ann, ben, cat):
             page = visit.page
             page.goto(f"{page.url.rstrip('/')}/items/{item}")
@@ -116,7 +113,6 @@ def film_is_watched(folder: Path, megabytes: int) -> float:
             page.evaluate("document.querySelector('video').pause()")
             for _ in progress(cat, item):
                 pass
-        chromium.close()
         print(f"{size / MB:.0f} MB: shown {waited} s after seeking, when {here:.0%} were here")
         assert min(int(peer["bytes_in"]) for peer in cat.pkn("peers")["peers"]) > size // 10
     return here
