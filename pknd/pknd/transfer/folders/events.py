@@ -45,8 +45,7 @@ class FolderEvents:
         # One watch a folder leaves out what imports leave out.
         whole = system.watches_trees
         paths = [root] if whole else [one for one in sorted(folders) if is_text(one)]
-        self._root, self._identity = root, _identity(root)
-        self._timeout_ms = _ROOT_MS if whole else 0
+        self._root, self._identity = root, _identity(root) if whole else None
         self._notify = RustNotify(paths, False, False, 0, whole, False)
         self._changed = changed
         self._paths = frozenset(paths)
@@ -62,16 +61,17 @@ class FolderEvents:
         from watchfiles import Change
 
         system.lower_thread_priority()
+        whole = system.watches_trees
         with self._notify:
             while not self._stop.is_set():
                 try:
-                    found = self._notify.watch(_GROUP_MS, _STEP_MS, self._timeout_ms, self._stop)
+                    found = self._notify.watch(_GROUP_MS, _STEP_MS, _ROOT_MS if whole else 0, self._stop)
                 except Exception:
                     # Once it has met a name that it cannot decode, it tells nothing else.
                     self.is_broken = True
                     self._changed()
                     return
-                if self._timeout_ms and _identity(self._root) != self._identity:
+                if whole and _identity(self._root) != self._identity:
                     self.is_broken = True
                     self._changed()
                     return
