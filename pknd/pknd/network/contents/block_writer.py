@@ -16,11 +16,11 @@ from pkn_protocol.records.payload import BLOCK_BYTES
 from pkn_protocol.values import value_class
 from pknd.base.threads import over
 from pknd.base.wakeup import Wakeup
+from pknd.network.contents.fetched_item import FetchedItem
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import put_block, put_files
 from pknd.storage.store.contents.partials import PartialFile
 from pknd.storage.store.errors import translated
-from pknd.storage.store.records.lookup import get_row
 
 _MOST_IN_GROUP = 16
 """16 MiB: enough to share a transaction, and little enough that a new record does not wait long behind it."""
@@ -28,10 +28,6 @@ _GATHER_S = 0.08
 """Time of a group at 200 MB/s. Each group costs syncs, a transaction and a new plan of the next blocks."""
 MOST_WAITING = 32
 """Complete files that are open. Beyond this nothing is fetched until the disk has caught up."""
-
-
-class ItemGone(Exception):
-    """The item was retracted or forgotten while its content was being fetched."""
 
 
 @value_class
@@ -55,11 +51,11 @@ class BlockWriter:
     def __init__(
         self,
         env: Environment,
-        record: int,
+        item: FetchedItem,
         kept: Callable[[Sequence[ReceivedBlock], Sequence[Cid]], Awaitable[None]],
     ) -> None:
         self._env = env
-        self._record = record
+        self._item = item
         self._kept = kept
         self._waiting: list[ReceivedBlock] = []
         self._group: list[ReceivedBlock] = []
@@ -67,8 +63,6 @@ class BlockWriter:
         self._keeping: asyncio.Future[set[Cid]] | None = None
         self._syncing: dict[PartialFile, Future[None]] = {}
         """Syncs that began when a file was complete. Most are done by the time its group is written."""
-        self.is_gone = False
-        """Whether the item is gone. Then nothing of its content is kept, not even partial files."""
 
     @property
     def cids(self) -> set[Cid]:
@@ -128,17 +122,14 @@ class BlockWriter:
                 await over(asyncio.ensure_future(asyncio.to_thread(wait, list(self._syncing.values()))))
             for received in (*self._waiting, *self._group):
                 if isinstance(received.block, PartialFile):
-                    received.block.close(keep=not self.is_gone)
+                    received.block.close(keep=not self._item.is_gone)
 
     async def _keep(self, group: Sequence[ReceivedBlock]) -> set[Cid]:
         if any(isinstance(received.block, PartialFile) for received in group):
             await asyncio.to_thread(self._adopt, group)
-        store, record = self._env.store, self._record
+        store, record = self._env.store, self._item.row
 
         def work(db: sqlite3.Connection) -> set[Cid]:
-            if get_row(db, record) is None:
-                self.is_gone = True
-                raise ItemGone
             kept = set(
                 put_files(
                     db,
@@ -153,7 +144,7 @@ class BlockWriter:
                     kept.add(received.cid)
             return kept
 
-        return await store.write(work)
+        return await self._item.write(work)
 
     def _adopt(self, group: Sequence[ReceivedBlock]) -> None:
         files = self._env.store.files

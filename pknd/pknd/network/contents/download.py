@@ -11,19 +11,21 @@ from pkn_protocol.bulk.schedule import AskHolder, FetchFrom, GiveUp, Loss, Sched
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.status import LogLevel
-from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.records.ids import Cid, DeviceId
 from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import BLOCK_BYTES, BadManifest, stored_size
 from pkn_protocol.records.walk import BadBlock, WantedBlock, check_length, check_place
 from pknd.base import log
 from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection, SourceBusy
 from pknd.network.contents.block_writer import BlockWriter, ReceivedBlock
+from pknd.network.contents.fetched_item import FetchedItem
 from pknd.network.contents.missing_blocks import MissingBlocks
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES, bytes_used
 from pknd.storage.store.contents.partials import PartialFile
 from pknd.storage.store.errors import translated
+from pknd.storage.store.records.lookup import Held
 
 PATIENCE_S = 30.0
 """When nobody who is here has what is missing, though something came: a daemon that restarts is back then."""
@@ -72,9 +74,7 @@ class ContentDownload:
         self,
         env: Environment,
         connections: Callable[[], Sequence[PeerConnection]],
-        record: int,
-        author: AuthorId,
-        signer: DeviceId,
+        held: Held,
         payload: Payload,
         absent: Callable[[DeviceId], None] = lambda device: None,
     ) -> None:
@@ -87,14 +87,14 @@ class ContentDownload:
         """Nobody waits for it any more: it ends as soon as something would have to be fetched."""
         self._env = env
         self._connections = connections
-        self._record = record
-        self._author = author
-        self._signer = signer
+        self._item = FetchedItem(env.store, held)
+        self._author = held.record.author
+        self._signer = held.record.by
         self._payload = payload
         self._absent = absent
-        self._missing = MissingBlocks(env, record, payload)
+        self._missing = MissingBlocks(env, self._item, payload)
         self._schedule: Schedule[PeerConnection] = Schedule()
-        self._writer = BlockWriter(env, record, self._on_kept)
+        self._writer = BlockWriter(env, self._item, self._on_kept)
         self._met: set[PeerConnection] = set()
         self._fetching: dict[tuple[PeerConnection, Cid], _BlockFetch] = {}
         self._asking: set[asyncio.Task[None]] = set()
@@ -124,7 +124,7 @@ class ContentDownload:
             BadManifest: its author's tree is invalid. ItemGone. DiskFull. NothingStays.
         """
         self._missing.begin()
-        self.done = await self._env.store.read(lambda db: bytes_used(db, self._record))
+        self.done = await self._env.store.read(lambda db: bytes_used(db, self._item.row))
         self.changes.tell()
         try:
             async with asyncio.TaskGroup() as tasks:
@@ -291,7 +291,7 @@ class ContentDownload:
             into.close(keep=False)
             raise
         except BaseException:
-            into.close(keep=not self._writer.is_gone)
+            into.close(keep=not self._item.is_gone)
             raise
         self._came(connection, ReceivedBlock(wanted.cid, into), max(0, into.length - into.had))
         return None

@@ -22,8 +22,8 @@ from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
 from pknd.network.channel.network import Network
 from pknd.network.channel.peer_connection import PeerConnection
-from pknd.network.contents.block_writer import ItemGone
 from pknd.network.contents.download import ContentDownload
+from pknd.network.contents.fetched_item import ItemGone
 from pknd.network.contents.small_contents import SmallContent, SmallContents, in_requests
 from pknd.network.contents.withheld_texts import WithheldTexts, gone_of
 from pknd.social.trust.view import CurrentView
@@ -122,7 +122,7 @@ class Fetcher:
         self._room = room
         self._reach_holder = reach_holder
         self._records_come_first = partial(caught_up, MOST_PUT_OFF_S)
-        self._running: dict[int, SharedDownload] = {}
+        self._running: dict[Cid, SharedDownload] = {}
         self._passed: set[Cid] = set()
         """Records that the background fetch leaves out: no texts, or wrongly described by their author."""
         self._not_had: tuple[frozenset[DeviceId], set[Cid]] = (frozenset(), set())
@@ -196,7 +196,7 @@ class Fetcher:
         if await self._env.store.read(lambda db: is_complete(db, held.rowid)):
             yield None
             return
-        fetching = self._running.get(held.rowid) or self._begin(held, dial=dial)
+        fetching = self._running.get(held.record.id) or self._begin(held, dial=dial)
         if fetching is None:
             raise LookupError("an item without content")
         fetching.followers += 1
@@ -207,7 +207,7 @@ class Fetcher:
             if not fetching.followers and not fetching.goes_on and not fetching.is_over:
                 fetching.download.is_abandoned = True
                 # It may end at any moment now, so the next follower gets a new one.
-                self._running.pop(held.rowid, None)
+                self._running.pop(held.record.id, None)
                 if not fetching.download.has_all:
                     fetching.task.cancel()
 
@@ -225,16 +225,14 @@ class Fetcher:
             if device == record.by:
                 self.withheld.absent(record.id, row, self._env.monotonic())
 
-        download = ContentDownload(
-            self._env, self._connections, row, record.author, record.by, item.payload, absent
-        )
+        download = ContentDownload(self._env, self._connections, held, item.payload, absent)
         task = self._tasks.begin(self._run(download, held, item.payload.size, dial=dial))
         fetching = SharedDownload(download, task)
-        self._running[held.rowid] = fetching
+        self._running[record.id] = fetching
 
         def over(task: asyncio.Task[bool]) -> None:
-            if self._running.get(held.rowid) is fetching:
-                del self._running[held.rowid]
+            if self._running.get(record.id) is fetching:
+                del self._running[record.id]
             download.changes.tell()
 
         task.add_done_callback(over)
@@ -314,7 +312,7 @@ class Fetcher:
                     self._passed.add(held.record.id)
             if not left:
                 yield []
-            for request in in_requests([record for row, record in left.items() if row not in self._running]):
+            for request in in_requests([one for one in left.values() if one.id not in self._running]):
                 rows = await self.fetch_small(request)
                 if came := [left.pop(row).id for row in rows if row in left]:
                     self.withheld.forget(came)

@@ -10,6 +10,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Payload
 from pkn_protocol.records.walk import PayloadWalk, WantedBlock, check_length
 from pknd.network.contents.block_writer import ReceivedBlock
+from pknd.network.contents.fetched_item import FetchedItem
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import (
     HeldBlock,
@@ -34,16 +35,16 @@ _ANEW_S = 0.125
 class MissingBlocks:
     """Next missing blocks of a payload (`window`), in reading order.
 
-    Methods raise BadManifest if the author's tree is invalid, and DomainError if the disk does not keep
-    blocks.
+    Methods raise BadManifest if the author's tree is invalid, ItemGone if the item was retracted, and
+    DomainError if the disk does not keep blocks.
     """
 
-    def __init__(self, env: Environment, record: int, payload: Payload) -> None:
+    def __init__(self, env: Environment, item: FetchedItem, payload: Payload) -> None:
         self.window: dict[Cid, WantedBlock] = {}
         self.has_looked = False
         """Whether `window` was filled."""
         self._env = env
-        self._record = record
+        self._item = item
         self._payload = payload
         self._walk: PayloadWalk
         self._focus = 0
@@ -115,7 +116,7 @@ class MissingBlocks:
         Raises:
             NothingStays: blocks were gone again too often.
         """
-        files, record, payload = self._env.store.files, self._record, self._payload
+        files, record, payload = self._env.store.files, self._item.row, self._payload
 
         def look(db: sqlite3.Connection) -> int | None:
             if missing_block(db, files, payload) is not None or lost_original(db, record) is not None:
@@ -130,7 +131,7 @@ class MissingBlocks:
             set_complete(db, record)
             return True
 
-        if await self._env.store.write(work):
+        if await self._item.write(work):
             return True
         self._look_anew()
         await asyncio.sleep(_ANEW_S * 2**self._looks)
@@ -143,7 +144,7 @@ class MissingBlocks:
             raise NothingStays(self._env.store.path)
 
     async def _pass_over(self, unseen: Sequence[WantedBlock]) -> None:
-        files, record = self._env.store.files, self._record
+        files, record = self._env.store.files, self._item.row
 
         def work(db: sqlite3.Connection) -> tuple[dict[Cid, HeldBlock], dict[Cid, bytes]]:
             # Blocks that the disk has damaged, and those of an own file that has changed, count as missing.
@@ -168,4 +169,4 @@ class MissingBlocks:
                     self._look_anew()
                 self._missing.add(one.cid)
         if unused := [cid for cid, block in held.items() if not block.is_used]:
-            await self._env.store.write(lambda db: use_blocks(db, unused, record=record))
+            await self._item.write(lambda db: use_blocks(db, unused, record=record))

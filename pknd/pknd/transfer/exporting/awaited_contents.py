@@ -18,7 +18,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES, put_blocks, set_complete
 from pknd.storage.store.contents.reading import missing_block
 from pknd.storage.store.errors import translated
-from pknd.storage.store.records.lookup import get_row
+from pknd.storage.store.records.lookup import get_row, is_in_row
 from pknd.storage.store.rows import select_in
 
 _MOST = 100_000
@@ -28,6 +28,7 @@ _MOST = 100_000
 @dataclass(slots=True)
 class _Awaited:
     row: int
+    id: Cid
     walk: PayloadWalk
     is_own: bool
 
@@ -53,7 +54,7 @@ class AwaitedContents:
         Raises:
             DiskFull.
         """
-        blocks: list[tuple[Cid, bytes, int]] = []
+        blocks: list[tuple[Cid, bytes, _Awaited]] = []
         complete: list[int] = []
         without_room = 0
         for section in sections:
@@ -63,7 +64,7 @@ class AwaitedContents:
                     continue
                 if not _passed(one.walk, section.block):
                     continue
-                blocks.append((section.cid, section.block, one.row))
+                blocks.append((section.cid, section.block, one))
                 if one.walk.wanted is None:
                     complete.append(one.row)
                 else:
@@ -95,10 +96,11 @@ class AwaitedContents:
                 walk = PayloadWalk(item.payload)
             except BadManifest:
                 continue
-            found.append(_Awaited(held.rowid, walk, held.record.author == self._env.keys.author))
+            is_own = held.record.author == self._env.keys.author
+            found.append(_Awaited(held.rowid, held.record.id, walk, is_own))
         return found
 
-    def _write_large(self, blocks: Sequence[tuple[Cid, bytes, int]]) -> None:
+    def _write_large(self, blocks: Sequence[tuple[Cid, bytes, _Awaited]]) -> None:
         """Bring large blocks to the disk before the transaction, which would wait for them; blocking."""
         files = self._env.store.files
         try:
@@ -109,11 +111,12 @@ class AwaitedContents:
             raise translated(error, self._env.store.path) from error
 
     def _store(
-        self, db: sqlite3.Connection, blocks: Sequence[tuple[Cid, bytes, int]], complete: Sequence[int]
+        self, db: sqlite3.Connection, blocks: Sequence[tuple[Cid, bytes, _Awaited]], complete: Sequence[int]
     ) -> list[int]:
         files = self._env.store.files
-        here = {row for row in {row for _, _, row in blocks} if get_row(db, row) is not None}
-        put_blocks(db, files, [one for one in blocks if one[2] in here])
+        put_blocks(
+            db, files, [(cid, block, one.row) for cid, block, one in blocks if is_in_row(db, one.id, one.row)]
+        )
         whole = []
         for row in complete:
             held = get_row(db, row)

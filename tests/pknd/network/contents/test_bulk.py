@@ -32,7 +32,8 @@ from pknd.network.contents.missing_blocks import MissingBlocks
 from pknd.storage.store.contents.blocks import bytes_used, get_block, is_complete
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.partials import PartialFile
-from pknd.storage.store.records.lookup import get
+from pknd.storage.store.records.lookup import get, get_row
+from pknd.storage.store.records.removal import remove_records
 from tests.support.disk import small_volume
 from tests.support.inside import Inside, until
 from tests.support.party import LOOPBACK, Party
@@ -542,6 +543,31 @@ async def test_an_item_that_is_retracted_while_it_comes_leaves_nothing(tmp_path:
         await ben.env.store.erase_traces()
         await ben.env.store.maintain(now=ben.now())
         assert [path for path in (ben.folder / "blocks").rglob("*") if path.is_file()] == []
+
+
+async def test_an_item_that_follows_a_removed_one_gets_none_of_its_download(tmp_path: Path) -> None:
+    """The newest item expires during its download. SQLite gives its row to the next record."""
+    is_asked, may_come = asyncio.Event(), asyncio.Event()
+
+    async def held_back() -> None:
+        is_asked.set()
+        await may_come.wait()
+
+    async with two(tmp_path) as (ann, ben):
+        delay_chunks(ann, held_back)
+        item = await published(ann, written(tmp_path, content("expired", 3 * MB)))
+        await arrived(ben, item)
+        fetch = asyncio.create_task(fetched(ben, item))
+        await asyncio.wait_for(is_asked.wait(), SOON_SECONDS)
+        row = ben.env.store.read_now(lambda db: get(db, item)).rowid
+        last = ben.env.store.read_now(lambda db: db.execute("SELECT max(rowid) FROM record").fetchone()[0])
+        await ben.env.store.write(lambda db: remove_records(db, range(row, last + 1)))
+        await ben.daemon.library.items.publish(PublishRequest(text="Mine.", audience="public"))
+        assert ben.env.store.read_now(lambda db: get_row(db, row)).record.id != item
+        may_come.set()
+        await asyncio.wait([fetch], timeout=PATIENCE_SECONDS)
+        await settle()
+        assert ben.env.store.read_now(lambda db: bytes_used(db, row)) < MB
 
 
 async def test_what_is_retracted_elsewhere_does_not_break_what_is_on_its_way(

@@ -90,6 +90,11 @@ def get_row(db: sqlite3.Connection, rowid: int) -> Held | None:
     return None if row is None else held_of_row(row)
 
 
+def is_in_row(db: sqlite3.Connection, cid: Cid, rowid: int) -> bool:
+    """Tell whether a record is still stored in this row. SQLite gives a deleted row's number to the next."""
+    return db.execute("SELECT 1 FROM record WHERE rowid = ? AND id = ?", (rowid, cid)).fetchone() is not None
+
+
 class Travelling(NamedTuple):
     """A wire record, left undecoded since decoding would dominate the cost of serving it."""
 

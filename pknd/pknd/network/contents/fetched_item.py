@@ -1,0 +1,38 @@
+"""The item whose content a download fetches. It can be retracted while its blocks are on their way."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Callable
+from typing import TypeVar
+
+from pknd.storage.store.records.lookup import Held, is_in_row
+from pknd.storage.store.store import Store
+
+_T = TypeVar("_T")
+
+
+class ItemGone(Exception):
+    """The item was retracted or forgotten while its content was being fetched."""
+
+
+class FetchedItem:
+    """Guard for a download's writes, so that none reaches the item that took a retracted one's row."""
+
+    def __init__(self, store: Store, held: Held) -> None:
+        self.row = held.rowid
+        self.is_gone = False
+        """Whether a write found the item gone. Then nothing of its content is kept, even partial files."""
+        self._store = store
+        self._id = held.record.id
+
+    async def write(self, work: Callable[[sqlite3.Connection], _T]) -> _T:
+        """Run `work` in a transaction. Raises ItemGone if the item is not stored any more."""
+
+        def guarded(db: sqlite3.Connection) -> _T:
+            if not is_in_row(db, self._id, self.row):
+                self.is_gone = True
+                raise ItemGone
+            return work(db)
+
+        return await self._store.write(guarded)
