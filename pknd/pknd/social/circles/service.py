@@ -188,8 +188,14 @@ class NamedCircles(SectionCommands, Participation):
             people = found_people(db, view, request.people)
             check_not_waiting(db, view, circle.id)
             key = membership(stored(db, circle)).ensure_key(db, env)
-            if not people or key is None:
+            if not people:
                 raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
+            if key is None:
+                raise DomainError(
+                    ErrorCode.BAD_REQUEST,
+                    f"the key of {circle.name} is not on this machine yet",
+                    "try again when another member is online",
+                )
             others = [one for one in people if one not in circle.former | readers_of(circle)]
             refuse(view, others[:1], f"no reader or former member of {circle.name}")
             # Records that arrive after their author's removal stay hidden until an admin lists them.
