@@ -31,7 +31,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import bytes_used, is_complete, missing_payloads
 from pknd.storage.store.contents.spoiled_blocks import let_go_of_spoiled
-from pknd.storage.store.records.lookup import Held, get_row
+from pknd.storage.store.records.lookup import Held, get_row, is_in_row
 from pknd.storage.store.rows import parts
 
 BACKGROUND_BYTES = 64 * 1024
@@ -122,7 +122,8 @@ class Fetcher:
         self._room = room
         self._reach_holder = reach_holder
         self._records_come_first = partial(caught_up, MOST_PUT_OFF_S)
-        self._running: dict[Cid, SharedDownload] = {}
+        self._running: dict[tuple[int, Cid], SharedDownload] = {}
+        """By row and id, since a row can pass to another record, and a record to another row."""
         self._passed: set[Cid] = set()
         """Records that the background fetch leaves out: no texts, or wrongly described by their author."""
         self._not_had: tuple[frozenset[DeviceId], set[Cid]] = (frozenset(), set())
@@ -193,10 +194,11 @@ class Fetcher:
         The download ends with its last follower. Received blocks are kept, and a complete content is marked
         so. Without `dial` only connected peers are asked.
         """
-        if await self._env.store.read(lambda db: is_complete(db, held.rowid)):
+        row, cid = held.rowid, held.record.id
+        if await self._env.store.read(lambda db: is_in_row(db, cid, row) and is_complete(db, row)):
             yield None
             return
-        fetching = self._running.get(held.record.id) or self._begin(held, dial=dial)
+        fetching = self._running.get((row, cid)) or self._begin(held, dial=dial)
         if fetching is None:
             raise LookupError("an item without content")
         fetching.followers += 1
@@ -207,7 +209,7 @@ class Fetcher:
             if not fetching.followers and not fetching.goes_on and not fetching.is_over:
                 fetching.download.is_abandoned = True
                 # It may end at any moment now, so the next follower gets a new one.
-                self._running.pop(held.record.id, None)
+                self._running.pop((row, cid), None)
                 if not fetching.download.has_all:
                     fetching.task.cancel()
 
@@ -228,11 +230,11 @@ class Fetcher:
         download = ContentDownload(self._env, self._connections, held, item.payload, absent)
         task = self._tasks.begin(self._run(download, held, item.payload.size, dial=dial))
         fetching = SharedDownload(download, task)
-        self._running[record.id] = fetching
+        self._running[row, record.id] = fetching
 
         def over(task: asyncio.Task[bool]) -> None:
-            if self._running.get(record.id) is fetching:
-                del self._running[record.id]
+            if self._running.get((row, record.id)) is fetching:
+                del self._running[row, record.id]
             download.changes.tell()
 
         task.add_done_callback(over)
@@ -312,7 +314,8 @@ class Fetcher:
                     self._passed.add(held.record.id)
             if not left:
                 yield []
-            for request in in_requests([one for one in left.values() if one.id not in self._running]):
+            not_begun = [record for row, record in left.items() if (row, record.id) not in self._running]
+            for request in in_requests(not_begun):
                 rows = await self.fetch_small(request)
                 if came := [left.pop(row).id for row in rows if row in left]:
                     self.withheld.forget(came)

@@ -70,7 +70,11 @@ def _touched(db: sqlite3.Connection, records: Sequence[int]) -> list[_Touched]:
 
 
 def _take_as_it_is(db: sqlite3.Connection, file: _Touched) -> None:
-    db.execute("UPDATE own_file SET mtime_ns = ? WHERE rowid = ?", (file.mtime_ns, file.row))
+    # The row may have passed to another file while this one was read.
+    db.execute(
+        "UPDATE own_file SET mtime_ns = ? WHERE rowid = ? AND path = ? AND size = ?",
+        (file.mtime_ns, file.row, os.fsencode(file.path), file.size),
+    )
 
 
 def _is_as_it_was(file: _Touched) -> bool:

@@ -11,7 +11,7 @@ from functools import partial
 
 from pkn_protocol.records.car import Section
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Item
+from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadManifest
 from pkn_protocol.records.walk import PayloadWalk, check_length
 from pknd.storage.environment import Environment
@@ -29,6 +29,7 @@ _MOST = 100_000
 class _Awaited:
     row: int
     id: Cid
+    payload: Payload
     walk: PayloadWalk
     is_own: bool
 
@@ -55,7 +56,7 @@ class AwaitedContents:
             DiskFull.
         """
         blocks: list[tuple[Cid, bytes, _Awaited]] = []
-        complete: list[int] = []
+        complete: list[_Awaited] = []
         without_room = 0
         for section in sections:
             for one in self._next.pop(section.cid, ()):
@@ -66,7 +67,7 @@ class AwaitedContents:
                     continue
                 blocks.append((section.cid, section.block, one))
                 if one.walk.wanted is None:
-                    complete.append(one.row)
+                    complete.append(one)
                 else:
                     self._await(one)
         if not blocks:
@@ -97,7 +98,7 @@ class AwaitedContents:
             except BadManifest:
                 continue
             is_own = held.record.author == self._env.keys.author
-            found.append(_Awaited(held.rowid, held.record.id, walk, is_own))
+            found.append(_Awaited(held.rowid, held.record.id, item.payload, walk, is_own))
         return found
 
     def _write_large(self, blocks: Sequence[tuple[Cid, bytes, _Awaited]]) -> None:
@@ -111,20 +112,21 @@ class AwaitedContents:
             raise translated(error, self._env.store.path) from error
 
     def _store(
-        self, db: sqlite3.Connection, blocks: Sequence[tuple[Cid, bytes, _Awaited]], complete: Sequence[int]
+        self,
+        db: sqlite3.Connection,
+        blocks: Sequence[tuple[Cid, bytes, _Awaited]],
+        complete: Sequence[_Awaited],
     ) -> list[int]:
         files = self._env.store.files
         put_blocks(
             db, files, [(cid, block, one.row) for cid, block, one in blocks if is_in_row(db, one.id, one.row)]
         )
         whole = []
-        for row in complete:
-            held = get_row(db, row)
-            payload = held.record.body.payload if held and isinstance(held.record.body, Item) else None
+        for one in complete:
             # Retention may have removed a block meanwhile.
-            if payload is not None and missing_block(db, files, payload) is None:
-                set_complete(db, row)
-                whole.append(row)
+            if is_in_row(db, one.id, one.row) and missing_block(db, files, one.payload) is None:
+                set_complete(db, one.row)
+                whole.append(one.row)
         return whole
 
 

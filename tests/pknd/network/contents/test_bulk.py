@@ -565,7 +565,7 @@ async def test_an_item_that_follows_a_removed_one_gets_none_of_its_download(tmp_
         await ben.daemon.library.items.publish(PublishRequest(text="Mine.", audience="public"))
         assert ben.env.store.read_now(lambda db: get_row(db, row)).record.id != item
         may_come.set()
-        await asyncio.wait([fetch], timeout=PATIENCE_SECONDS)
+        assert not (await fetch).complete
         await settle()
         assert ben.env.store.read_now(lambda db: bytes_used(db, row)) < MB
 
