@@ -559,11 +559,12 @@ async def test_an_item_that_follows_a_removed_one_gets_none_of_its_download(tmp_
         await arrived(ben, item)
         fetch = asyncio.create_task(fetched(ben, item))
         await asyncio.wait_for(is_asked.wait(), SOON_SECONDS)
-        row = ben.env.store.read_now(lambda db: get(db, item)).rowid
-        last = ben.env.store.read_now(lambda db: db.execute("SELECT max(rowid) FROM record").fetchone()[0])
+        rows = "SELECT rowid, (SELECT max(rowid) FROM record) FROM record WHERE id = ?"
+        row, last = ben.env.store.read_now(lambda db: db.execute(rows, (item,)).fetchone())
         await ben.env.store.write(lambda db: remove_records(db, range(row, last + 1)))
         await ben.daemon.library.items.publish(PublishRequest(text="Mine.", audience="public"))
-        assert ben.env.store.read_now(lambda db: get_row(db, row)).record.id != item
+        following = ben.env.store.read_now(lambda db: get_row(db, row))
+        assert following is not None and following.record.id != item
         may_come.set()
         assert not (await fetch).complete
         await settle()
