@@ -14,10 +14,11 @@ import pkn_client
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.work import IMPORT, ImportRequest, VerifyRequest, VerifySummary
-from pkn_protocol.records.ids import Cid, did_key, parse_cid
+from pkn_protocol.records.ids import Cid, did_key, parse_cid, raw_cid
 from pkn_protocol.records.model import Item, Payload
 from pknd.base.errors import DomainError
 from pknd.library.contents.verifier import Verifier
+from pknd.network.channel.peer_connection import PeerConnection
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get
@@ -130,10 +131,17 @@ async def test_a_part_that_is_here_is_read_though_the_rest_cannot_come(
 ) -> None:
     ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
     film = tmp_path / "film.bin"
-    film.write_bytes(os.urandom(30 * MB))
+    film.write_bytes(os.urandom(5 * MB))
     async with ben.running() as b:
-        async with ann.running():
+        async with ann.running() as a:
             item = await published(ann, film, "public")
+            give, last = a.network.blocks.give, raw_cid(film.read_bytes()[-MB:])
+
+            async def all_but_the_last(connection: PeerConnection, cid: Cid) -> bytes | None:
+                return None if cid == last else await give(connection, cid)
+
+            # Otherwise the whole film can come before its reader leaves.
+            monkeypatch.setattr(a.network.blocks, "give", all_but_the_last)
             await meet(ben, ann, item)
             assert await read(ben, item, first=MB, last=2 * MB) == film.read_bytes()[MB : 2 * MB]
 
