@@ -39,6 +39,8 @@ class _Run(Protocol):
     """Run of the daemon that was started. `errors` has what it prints if it fails."""
 
     errors: IO[bytes]
+    pid: int | None
+    """None if a service manager starts the process."""
 
     def poll(self) -> int | None:
         """Return the exit status once it has ended."""
@@ -68,7 +70,8 @@ def start_daemon(app: App, options: Sequence[str], *, words: str = "") -> tuple[
                     raise _failed(run.errors, ended, str(app.home / "pknd.log")) from None
                 time.sleep(_PAUSE_SECONDS)
                 continue
-            return status, ended is None
+            # The loser of two starts may still be loading when the winner answers.
+            return status, ended is None and run.pid in (None, status["pid"])
         if ended == HOME_IN_USE:
             raise _failed(run.errors, ended, str(app.home / "pknd.log"))
     raise Failure(
@@ -83,6 +86,7 @@ class _Process:
 
     def __init__(self, process: subprocess.Popen[bytes], errors: IO[bytes]) -> None:
         self.errors = errors
+        self.pid: int | None = process.pid
         self._process = process
 
     def poll(self) -> int | None:
@@ -109,6 +113,7 @@ class _Service:
 
     def __init__(self, errors: IO[bytes]) -> None:
         self.errors = errors
+        self.pid: int | None = None
         self._before = errors.seek(0, os.SEEK_END)
 
     def poll(self) -> int | None:

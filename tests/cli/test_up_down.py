@@ -12,6 +12,7 @@ import sys
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path
+from unittest.mock import ANY
 
 import pytest
 
@@ -39,8 +40,10 @@ from tests.cli.daemon import Answer, FakeDaemon
 from pkn_protocol.control.codec import to_json
 from pkn_protocol.control.status import Stopping
 
+# For Eve the answers are those of another process, which has won a start at the same moment.
+pid = os.getppid() if "Eve" in sys.argv else os.getpid()
 replies = {{
-    ("GET", "/v1/status"): json.loads({status!r}),
+    ("GET", "/v1/status"): json.loads({status!r}) | {{"pid": pid}},
     ("GET", "/v1/identity"): json.loads({identity!r}),
     ("POST", "/v1/shutdown"): to_json(Stopping(True, os.getpid())),
 }}
@@ -104,7 +107,11 @@ def test_up_again_says_that_it_runs_already(start: Start) -> None:
 
 def test_up_as_json_is_one_document(start: Start) -> None:
     done = start("up", "--name", "Ada", "--json")
-    assert json.loads(done.stdout) == {**to_json(STATUS), "started": True}
+    assert json.loads(done.stdout) == {**to_json(STATUS), "pid": ANY, "started": True}
+
+
+def test_a_start_that_another_has_won_says_so_before_its_own_process_ends(start: Start) -> None:
+    assert "is already running" in start("up", "--name", "Eve").stdout
 
 
 def test_the_first_start_needs_a_name_and_takes_none_unasked(start: Start, home: Path) -> None:
