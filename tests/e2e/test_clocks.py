@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -12,8 +14,9 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.ids import did_key
+from pknd.network.peers.clocks import Clocks
 from tests.support.inside import Inside
-from tests.support.machines import meet, readable, write
+from tests.support.machines import befriend, meet, readable, write
 from tests.support.office import open_office
 from tests.support.page import browser_of
 from tests.support.settling import settle
@@ -103,6 +106,24 @@ async def test_work_from_a_year_ahead_is_named_and_then_reaches_the_team(tmp_pat
         bruno.offset = 0
         assert await seen(bruno) == before
         assert not rows(bruno, f"SELECT id FROM record WHERE time < {bruno.now() - YEAR // 2}")
+
+
+async def test_the_repair_begins_when_a_slow_peer_shows_its_clock(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def late(show: Callable[..., None]) -> Callable[..., object]:
+        return lambda *arguments: asyncio.get_running_loop().call_later(5, show, *arguments)
+
+    for name in ("told", "compared"):
+        monkeypatch.setattr(Clocks, name, late(getattr(Clocks, name)))
+    anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
+    async with anna.running(), bruno.running():
+        bruno.offset = YEAR
+        await write(bruno, "Nettles", "public")
+        bruno.offset = 0
+        await befriend(anna, bruno)
+        await settle(10)
+        assert readable(anna) == {"Nettles"}
 
 
 async def test_later_changes_outlast_the_repair_of_what_they_follow(tmp_path: Path) -> None:

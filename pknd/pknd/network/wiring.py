@@ -50,6 +50,7 @@ from pknd.social.people.recovery_writer import RecoveryWriter
 from pknd.social.wiring import SocialWing
 from pknd.storage.config.settings import Config
 from pknd.storage.environment import Environment
+from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.social.people import device_record
 from pknd.storage.wiring import StorageWing
@@ -74,7 +75,9 @@ class NetworkWing:
         self.late_writes = Tasks(_write_failed)
         """Short writes that nobody waits for. The store finishes them before it closes."""
         self.conduct = Conduct(env, self.late_writes.begin)
-        self.clocks = Clocks(now=env.now, monotonic=env.monotonic)
+        self.clocks = Clocks(
+            now=env.now, monotonic=env.monotonic, shown=lambda: env.store.changes.tell(Topic.CLOCKS)
+        )
         self.sync = sync = Sync(env, people, channel, max_disk=max_disk)
         self.changes = changes = ChangeExchange(env, people, channel)
         self.blocks = BlockProvider(env, sync.may_see)

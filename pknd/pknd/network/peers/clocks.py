@@ -11,10 +11,13 @@ from pkn_protocol.records.ids import DeviceId
 class Clocks:
     """Times of other devices, by `monotonic` seconds: a clock that is corrected agrees at once.
 
-    `now` is this machine's clock in ms since 1970.
+    `now` is this machine's clock in ms since 1970. `shown` is called when a device first shows its clock.
     """
 
-    def __init__(self, *, now: Callable[[], int], monotonic: Callable[[], float]) -> None:
+    def __init__(
+        self, *, now: Callable[[], int], monotonic: Callable[[], float], shown: Callable[[], None]
+    ) -> None:
+        self._shown = shown
         self._now = now
         self._monotonic = monotonic
         self._began: dict[DeviceId, int] = {}
@@ -23,12 +26,16 @@ class Clocks:
 
     def told(self, device: DeviceId, time_ms: int) -> None:
         """Note the time that a device has told."""
+        if device not in self._began:
+            self._shown()
         self._began[device] = time_ms - self._elapsed_ms()
 
     def compared(self, device: DeviceId, instant: int) -> None:
         """Note the hour that a device has named for a comparison; it shows only clocks that are hours off."""
         ahead = comparison_instant(self._now()) - instant
         if abs(ahead) <= HOUR_MS:
+            if device not in self._agreed:
+                self._shown()
             self._agreed[device] = self._now() - self._elapsed_ms()
         elif device not in self._began:
             self.told(device, self._now() - ahead)

@@ -25,7 +25,7 @@ from pknd.storage.store.social.people import devices_of
 _CHECK_SECONDS = 60.0
 """Time between checks, since the user can correct the clock while peers stay connected."""
 _GATHER_SECONDS = 1.0
-"""Time for a new peer to show its clock."""
+"""Time for further peers to show their clocks, which may contradict the first."""
 _CATCH_UP_SECONDS = 30.0
 _AT_ONCE = 50
 _MOST_NAMED = 5
@@ -42,12 +42,12 @@ class Redating:
     ) -> None:
         self._env, self._people, self._network, self._clocks = env, people, network, clocks
         self._sync = sync
-        self._connected = env.store.changes.wakeup(Topic.CONNECTIONS)
+        self._witnessed = env.store.changes.wakeup(Topic.CONNECTIONS, Topic.CLOCKS)
 
     async def run(self) -> None:
         env = self._env
         while True:
-            await self._connected.wait(_CHECK_SECONDS, gather=_GATHER_SECONDS)
+            await self._witnessed.wait(_CHECK_SECONDS, gather=_GATHER_SECONDS)
             if not self._may_repair() or await env.store.read(self._items) == []:
                 continue
             # Peers may know of an erasure or a removal that forbids the copies.

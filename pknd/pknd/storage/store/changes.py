@@ -47,6 +47,8 @@ class Topic(IntEnum):
     SETTINGS = auto()
     CONNECTIONS = auto()
     """A peer has connected."""
+    CLOCKS = auto()
+    """A connected peer has shown its clock."""
     WRITING = auto()
     """A person has opened or closed the editor of a circle's page."""
     PORT = auto()
