@@ -164,6 +164,15 @@ def no_forks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(ForkingPopen, "requests", None)
 
 
+@pytest.fixture(autouse=True)
+def _time_for_full_sizes(request: pytest.FixtureRequest) -> Iterator[None]:
+    """The deadline of `settle` is there to name a hang. At full size, honest work can take over a minute."""
+    with pytest.MonkeyPatch.context() as patch:
+        if request.node.get_closest_marker("long"):
+            patch.setattr(settling, "DEADLINE_SECONDS", 10 * settling.DEADLINE_SECONDS)
+        yield
+
+
 def pytest_runtest_logfinish() -> None:
     one_core.release()
     # Not imported above: most tests need no daemon.
