@@ -18,6 +18,7 @@ from pkn_protocol.control.news import (
     NewsLine,
     NewsReason,
     Seen,
+    Truster,
     Watch,
     Watches,
     WatchMatch,
@@ -176,6 +177,15 @@ def test_followed_news_are_a_line_each_and_marked_as_they_come(run: Run, daemon:
     assert daemon.asked[-1].method == "GET"
 
 
+def test_a_script_that_follows_loses_no_news_of_people(run: Run, daemon: FakeDaemon) -> None:
+    found = replace(news(line(NewsReason.QUESTION)), trusting=(Truster(BEA, "Bea", NOW),))
+    daemon.stream("GET", "/v1/news", {"event": "news", "news": to_json(found)})
+    daemon.on("POST", "/v1/news/seen", Seen(0, NOW))
+    result = run("news", "--follow", "--json")
+    assert json.loads(result.stdout)["reason"] == "question"
+    assert "trusts you" in result.stderr and "Boundary layers" not in result.stderr
+
+
 def test_status_counts_news(run: Run, daemon: FakeDaemon) -> None:
     daemon.on("GET", "/v1/status", replace(STATUS, news=3))
     assert "3 items: pkn news" in run("status").stdout
@@ -232,8 +242,9 @@ def test_matches_are_printed_as_they_come(run: Run, daemon: FakeDaemon) -> None:
     ]
     assert "watching" in result.stderr and "3 matches came too fast" in result.stderr
     assert result.exit_code == 1 and "pknd has stopped" in result.stderr
-    rows = run("watch", "layers", "--json").stdout.splitlines()
-    assert [json.loads(row) for row in rows] == [to_json(MATCH), to_json(own)]
+    result = run("watch", "layers", "--json")
+    assert [json.loads(row) for row in result.stdout.splitlines()] == [to_json(MATCH), to_json(own)]
+    assert "3 matches came too fast" in result.stderr
 
 
 @pytest.mark.parametrize("arguments", [(), ("--save", "x"), ("--json",)])

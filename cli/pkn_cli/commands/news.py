@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Sequence
+from contextlib import redirect_stdout
 from dataclasses import replace
 
 import click
@@ -118,6 +119,9 @@ def _follow(app: App, wanted: NewsFilter, *, peek: bool, ready: bool) -> None:
         if app.json:
             for line in reply.get("lines") or ():
                 click.echo(json.dumps(line))
+            # Scripts expect only items on stdout, but news of people are marked as seen with them.
+            with redirect_stdout(sys.stderr):
+                _print(app, replace(found, lines=()), following=True)
         else:
             _print(app, found, following=True)
         sys.stdout.flush()

@@ -162,7 +162,7 @@ def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
                 print_match(found, confirmed=found.confirmed)
             case "missed":
                 missed = int(event.get("missed") or 0)
-                app.note(f"{count(missed, 'match', 'matches')} came too fast to be shown")
+                click.echo(f"{count(missed, 'match', 'matches')} came too fast to be shown", err=True)
         sys.stdout.flush()
     raise Failure(
         "cut-off", "pknd has stopped", f"start it with: {app.typed('up')}, and then run this command again"
