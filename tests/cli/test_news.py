@@ -183,7 +183,9 @@ def test_a_script_that_follows_loses_no_news_of_people(run: Run, daemon: FakeDae
     daemon.on("POST", "/v1/news/seen", Seen(0, NOW))
     result = run("news", "--follow", "--json")
     assert json.loads(result.stdout)["reason"] == "question"
-    assert "trusts you" in result.stderr and "Boundary layers" not in result.stderr
+    people, end = map(json.loads, result.stderr.splitlines())
+    assert people == {"news": to_json(replace(found, lines=()))}
+    assert json.loads(run("news", "--follow", "--peek", "--json").stderr) == end
 
 
 def test_status_counts_news(run: Run, daemon: FakeDaemon) -> None:
@@ -244,7 +246,8 @@ def test_matches_are_printed_as_they_come(run: Run, daemon: FakeDaemon) -> None:
     assert result.exit_code == 1 and "pknd has stopped" in result.stderr
     result = run("watch", "layers", "--json")
     assert [json.loads(row) for row in result.stdout.splitlines()] == [to_json(MATCH), to_json(own)]
-    assert "3 matches came too fast" in result.stderr
+    missed, end = map(json.loads, result.stderr.splitlines())
+    assert (missed, end["error"]["code"]) == ({"missed": 3}, "cut-off")
 
 
 @pytest.mark.parametrize("arguments", [(), ("--save", "x"), ("--json",)])

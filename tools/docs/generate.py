@@ -28,6 +28,8 @@ _HEAD = """# Commands
 This page has the texts of `pkn --help` and `pkn COMMAND --help`. With `--json` every command prints one JSON
 document with the shapes of [control-api.md](control-api.md). `pkn log`, and `pkn publish` with several files,
 print one per line. An error is then `{"error": {"code", "message", "hint"}}` on stderr.
+Before it, `pkn watch` may print `{"missed": N}` there, and `pkn news --follow` the news of people that it
+marks as seen, as `{"news": …}`.
 """
 
 

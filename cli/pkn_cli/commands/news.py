@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import sys
 from collections.abc import Sequence
-from contextlib import redirect_stdout
 from dataclasses import replace
 
 import click
@@ -120,8 +119,8 @@ def _follow(app: App, wanted: NewsFilter, *, peek: bool, ready: bool) -> None:
             for line in reply.get("lines") or ():
                 click.echo(json.dumps(line))
             # Scripts expect only items on stdout, but news of people are marked as seen with them.
-            with redirect_stdout(sys.stderr):
-                _print(app, replace(found, lines=()), following=True)
+            if found.has_people and not peek:
+                click.echo(json.dumps({"news": {**reply, "lines": []}}), err=True)
         else:
             _print(app, found, following=True)
         sys.stdout.flush()

@@ -160,9 +160,11 @@ def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
             case "match":
                 found = read(WatchMatch, event.get("match"))
                 print_match(found, confirmed=found.confirmed)
+            case "missed" if app.json:
+                click.echo(json.dumps({"missed": event.get("missed")}), err=True)
             case "missed":
                 missed = int(event.get("missed") or 0)
-                click.echo(f"{count(missed, 'match', 'matches')} came too fast to be shown", err=True)
+                app.note(f"{count(missed, 'match', 'matches')} came too fast to be shown")
         sys.stdout.flush()
     raise Failure(
         "cut-off", "pknd has stopped", f"start it with: {app.typed('up')}, and then run this command again"
