@@ -11,6 +11,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import can_ask
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.review import RESUME, REVIEW, ResumeRequest, Review
 from pkn_protocol.control.status import STATUS
 
@@ -26,10 +27,23 @@ _KINDS = {
     "setting": ("Settings", "config set KEY VALUE"),
 }
 """The heading of each kind, and the command that changes it."""
+_MOST_LISTS = 10
+"""Limit on lists in one review. After a restore, peers bring people, circles and machines back in steps."""
 
 
 def review_sharing(app: App, *, yes: bool) -> None:
-    """Show what waits, and resume sharing if the user agrees."""
+    """Show what waits, and resume sharing if the user agrees. A list that changes is shown again."""
+    for number in range(1, _MOST_LISTS + 1):
+        try:
+            _review_once(app, yes=yes)
+            return
+        except Failure as failure:
+            if failure.code != ErrorCode.CONFLICT or number == _MOST_LISTS:
+                raise
+            app.note("the list has changed meanwhile, so here it is again")
+
+
+def _review_once(app: App, *, yes: bool) -> None:
     with StatusLine("looking at what waits", enabled=not app.json):
         reply = app.client.json(REVIEW)
     review = read(Review, reply)

@@ -16,12 +16,14 @@ from pkn_protocol.control.folders import PAUSED, FollowRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest, JoinState
 from pkn_protocol.control.remarks import CommentRequest
 from pknd.base.errors import DomainError
+from pknd.faces.review import SharingReview
 from pknd.storage.home import Home
 from pknd.storage.repair import repair
 from pknd.storage.store.engine.backups import backups
 from tests.support.harness import Node, running
 from tests.support.homes import back_up, go_back
 from tests.support.inside import Inside, until
+from tests.support.inside_node import InsideNode
 from tests.support.machines import another_machine, befriend, join, key, meet, opinions, readable, write
 from tests.support.page import Browser
 from tests.support.settling import settle
@@ -190,6 +192,23 @@ def test_a_backup_of_the_released_program_is_restored_and_reviewed(tmp_path: Pat
         assert anna.pkn("status", "--review")["waiting"]
         assert not anna.pkn("status", "--review", "--yes")["waiting"]
         assert "--review" not in anna.run("status").stdout
+
+
+def test_a_script_resumes_with_a_list_that_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    anna, chiara = InsideNode("Anna", tmp_path), InsideNode("Chiara", tmp_path)
+    file = Path(__file__).with_name("homes") / "schema-20.backup"
+    Node("Anna", tmp_path).pkn("restore", str(file), "--yes", text="kale and leek")
+    resume, late = SharingReview.resume, [chiara.inside]
+
+    async def resume_after_a_change(review: SharingReview, digest: str | None = None) -> object:
+        if late:
+            await befriend(anna.inside, late.pop())
+        return await resume(review, digest)
+
+    monkeypatch.setattr(SharingReview, "resume", resume_after_a_change)
+    with running(anna, chiara):
+        assert chiara.id in [one["ref"] for one in anna.pkn("status", "--review", "--yes")["entries"]]
+        assert not anna.pkn("status", "--review")["waiting"]
 
 
 def test_a_first_start_without_a_name_is_no_recovery(tmp_path: Path) -> None:
