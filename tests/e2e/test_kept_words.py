@@ -216,6 +216,31 @@ def restore_backup(who: Inside) -> None:
     restore(home, file, secret="", replace=True, now=now, progress=lambda *_: None)
 
 
+@pytest.mark.parametrize("last", ["drop", "retraction"])
+async def test_a_line_that_outlasts_its_version_is_kept_later(office: Office, last: str) -> None:
+    anna, bruno, chiara, _ = office.people
+    page = await write(anna)
+    pasted = await change(chiara, page, "One.", "Key hunterone.\n\nKey huntertwo.")
+    own = await change(bruno, page, "Two.", "Bruno counts geese.")
+    first = await change(anna, page, "hunterone", "gone")
+    await drop(anna, page, first, pasted, own)
+    later = await change(chiara, page, "Three.", "Chiara counts quokkas.")
+    second = await change(anna, page, "huntertwo", "gone")
+    await drop(anna, page, second, first, later)
+    assert await kept(bruno) == []
+
+    if last == "drop":
+        await drop(anna, page, await change(anna, page, await text_at(anna, page), "Nothing.\n"), second)
+    else:
+        await retract_as_released(anna, page)
+    [copy] = await kept(bruno)
+    text = await text_at(bruno, copy.id)
+    assert "Bruno counts geese." in text and "quokkas" not in text and "Key" not in text
+    assert await traces(bruno, b"hunter") == []
+    hers = "".join([await text_at(chiara, one.id) for one in await kept(chiara)])
+    assert [hers.count(word) for word in ("hunterone", "huntertwo", "quokkas", "geese")] == [1, 1, 1, 0]
+
+
 @pytest.mark.parametrize("recover", [repair_damage, pytest.param(restore_backup, marks=pytest.mark.long)])
 async def test_a_dropped_file_is_kept_although_the_daemon_stops_before_that(
     office: Office, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, recover: Callable[[Inside], None]

@@ -62,11 +62,14 @@ class ErasedWords:
         self.lost = [one.record for one in saved if self._is_lost(one)]
         """The user's deleted records."""
         self._versions = [one for one in self.lost if one.is_item]
-        self._retracted = [one for one in self._versions if self.cause_of(one).kind != DROP]
+        self._retracted = [
+            one for one in self._versions if self.cause_of(one).kind != DROP and not self._is_heir(one)
+        ]
         present = [self.item, *later_items(db, self.item)]
         self._states = [state for item in present if (state := state_of(db, item)).heads]
-        texts = (current_text(db, files, one.item) for one in self._states)
-        self._remaining = {line for one in texts if one for line in _stripped(one.text.split("\n"))}
+        texts = [text for one in self._states if (text := current_text(db, files, one.item))]
+        self._remaining = {line for one in texts for line in _stripped(one.text.split("\n"))}
+        self._heads = {held.record.id: held.record for one in texts for held in one.versions}
 
     def cause_of(self, lost: Record) -> Record:
         return self._saved[self._saved[lost.id].cause or lost.id].record
@@ -153,23 +156,43 @@ class ErasedWords:
         return next(filter(None, (*live, *own, *(one for one in titles if one in kept_text))), None)
 
     def borrowed(self) -> dict[Cid, list[int]]:
-        """Find the lines that the user's remaining versions took over from other people's versions.
+        """Find other people's lines in the remaining versions that have lines by the user.
 
         Return line numbers by version id. After a later erasure, these lines must not be kept as the user's.
         """
         gone = {cid for cid in self._history.versions if get(self._db, cid) is None}
-        return {
+        return self._heirs() | {
             cid: [number for number, line in enumerate(self._lines(one)) if line.strip() in foreign]
             for cid, one in self._history.versions.items()
             if self._me in authors_of(one) and cid not in gone and not gone.isdisjoint(one.replaces)
             if (foreign := self._foreign(one)) is not None
         }
 
+    def _heirs(self) -> dict[Cid, list[int]]:
+        """Find others' current versions that have lines of the user's erased ones. Number their other lines.
+
+        Nothing else would tell a later erasure that the user wrote part of such an heir.
+        """
+        heads = [one for one in self._heads.values() if self._me not in authors_of(one)]
+        own = set[str]()
+        for version in (*self._versions, *filter(self._is_heir, heads)) if heads else ():
+            staying = (_stripped(self._lines(version)[_FIELDS:]) & self._remaining) - own
+            if staying and (foreign := self._foreign(version)) is not None:
+                own |= staying - foreign
+        return {
+            one.id: [number for number, line in enumerate(lines) if line.strip() not in own]
+            for one in heads
+            if own & _stripped(lines := self._lines(one))
+        }
+
+    def _is_heir(self, version: Record) -> bool:
+        saved = self._saved.get(version.id)
+        return saved is not None and saved.borrowed is not None and self._me not in authors_of(version)
+
     def _is_lost(self, saved: Saved) -> bool:
         record = saved.record
-        if saved.cause not in self._saved or (
-            record.is_item and (body_of(record).joined or is_notice(record))
-        ):
+        is_automatic = record.is_item and (body_of(record).joined or is_notice(record))
+        if saved.cause not in self._saved or (is_automatic and not self._is_heir(record)):
             return False
         if (cause := self.cause_of(record)).author != self._me:
             return True
@@ -197,8 +220,9 @@ class ErasedWords:
         if version.by != self._device and not self._knows_sources(version):
             return None
         found = set[str]()
-        for one in (version, *self._ancestors(version)):
-            if self._me not in authors_of(one):
+        # An heir's ancestors may have inherited the same lines.
+        for one in (version,) if self._is_heir(version) else (version, *self._ancestors(version)):
+            if self._me not in authors_of(one) and not self._is_heir(one):
                 found |= _stripped(self._lines(one))
             elif numbers := set(self._saved[one.id].borrowed or ()):
                 found |= _stripped(line for at, line in enumerate(self._lines(one)) if at in numbers)
@@ -229,7 +253,7 @@ class ErasedWords:
 
     def _text(self, cid: Cid) -> str | None:
         if cid not in self._texts:
-            version = self._history.versions.get(cid)
+            version = self._history.versions.get(cid) or self._heads.get(cid)
             self._texts[cid] = (
                 read_text(
                     self._db, self._files, Held(0, version, 0, False, False, b""), most=SHOWN_TEXT_BYTES

@@ -106,7 +106,7 @@ class KeptWords:
             made = await asyncio.to_thread(self._publisher.make_all, plan.drafts, epochs)
 
         def finish(db: sqlite3.Connection) -> None:
-            if saved_records(db, item) != plan.saved:
+            if saved_records(db, item) != plan.saved or not all(get(db, one) for one in plan.borrowed):
                 raise _ErasedMore
             for one in made:
                 if one.draft.same_as is not None:

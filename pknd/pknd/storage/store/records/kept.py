@@ -38,7 +38,7 @@ class Saved:
     is_current: bool
     has_content: bool
     borrowed: tuple[int, ...] | None
-    """The numbers of the lines that it took from other people's versions, which were erased earlier."""
+    """The numbers of the lines that are not the user's, if the versions that showed this are erased."""
 
 
 def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_owner: bool) -> None:
@@ -128,13 +128,15 @@ def _held(db: sqlite3.Connection, item: Cid, kinds: str, author: bytes | None = 
 
 
 def _cowritten(db: sqlite3.Connection, item: Cid, me: bytes | None) -> list[Held]:
-    """List the versions that name the user as a co-writer."""
+    """List others' versions that name the user as a co-writer, or inherited the user's lines."""
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM record WHERE item = ?1 AND +kind = 'page' AND +shown"  # noqa: S608
-        " AND +author <> ?2 AND instr(block, ?2) AND instr(block, CAST('gwriters' AS BLOB))",
+        f"SELECT {COLUMNS}, rowid IN (SELECT record FROM borrowed_lines) AS is_heir"  # noqa: S608
+        " FROM record WHERE item = ?1 AND +shown AND +author <> ?2"
+        " AND (is_heir OR +kind = 'page' AND instr(block, ?2) AND instr(block, CAST('gwriters' AS BLOB)))",
         (item, me),
     )
-    return [one for row in rows if me in authors_of((one := held_of_row(row)).record)]
+    found = ((held_of_row(row[:-1]), row[-1]) for row in rows)
+    return [one for one, is_heir in found if is_heir or me in authors_of(one.record)]
 
 
 def saved_items(db: sqlite3.Connection) -> list[Cid]:
