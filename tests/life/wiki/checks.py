@@ -125,7 +125,7 @@ def _lost_lines(team: Team):
         found = MARKER.findall((seen and seen["text"]) or "")
         yield from (f"{line} stands twice in {seen['text']}" for line in set(found) if found.count(line) > 1)
         for line, writer in page.lines.items():
-            if line in words:
+            if line in words or (page.deleted_by is not None and line in team.forgotten):
                 continue
             if page.deleted_by is None:
                 yield f"{line} by {writer} has left {page.id}: {words}"

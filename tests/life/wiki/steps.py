@@ -118,6 +118,7 @@ def drop_old(team: Team, at: Node) -> None:
     page, _ = team.page_at(at, trashed=None)
     team.tell(at, f"drops old versions of {page.id}")
     note_rewrite(team, at, page)
+    team.forgotten |= page.lines_by(at)
     with refusable("conflict", "not-yours", "unreachable"):
         ask(at, "DELETE", "items", page.id, "history")
 
@@ -249,6 +250,7 @@ def back_up(team: Team, at: Node) -> None:
     team.tell(at, "makes a backup")
     team.backups[at.name] = team.folder / f"{at.name}-{team.step}.backup"
     team.watched_then[at.name] = {one.id for one in team.pages if at.name in one.watchers}
+    team.lines_then[at.name] = {line for one in team.pages for line in one.lines}
     at.pkn("backup", str(team.backups[at.name]))
 
 
@@ -260,6 +262,7 @@ def restore(team: Team, at: Node) -> None:
     for page in team.pages:
         if page.deleted_by is not None or page.circle == BOARD:
             page.lines = {line: who for line, who in page.lines.items() if who != at.name}
+        team.forgotten |= page.lines_by(at) - team.lines_then[at.name]
         page.watchers.discard(at.name)
         page.watchers |= {at.name} if page.id in team.watched_then[at.name] else set()
     at.stop()

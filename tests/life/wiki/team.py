@@ -63,6 +63,9 @@ class Page:
     signatures: list[tuple[str, str, list[str]]] = field(default_factory=list)
     """Each signer's name and key, and the versions that they read."""
 
+    def lines_by(self, node: Node) -> set[str]:
+        return {line for line, writer in self.lines.items() if writer == node.name}
+
 
 @dataclass
 class Secret:
@@ -89,6 +92,10 @@ class Team:
         self.backups: dict[str, Path] = {}
         self.watched_then: dict[str, set[str]] = {}
         """The pages that each member watched at their backup."""
+        self.lines_then: dict[str, set[str]] = {}
+        """All lines at each member's backup."""
+        self.forgotten: set[str] = set()
+        """Lines whose version their writer dropped, or lost by a restore. An erasure need not keep them."""
 
     @property
     def peers(self) -> list[Node]:
