@@ -78,7 +78,7 @@ def results(town: Town, number: int, questions: list[str]) -> list[list[Cid]]:
 
 @pytest.mark.parametrize(
     ("size", "asked", "most"),
-    [(SMALL, 3, 0.01), pytest.param(WHOLE, 3, 0.001, marks=pytest.mark.long)],
+    [(SMALL, 3, 0.01), pytest.param(WHOLE, 3, 0.001, marks=[pytest.mark.long, pytest.mark.timeout(3600)])],
     ids=["small", "whole"],
 )
 def test_a_crowd_is_hardly_among_the_first_results(
