@@ -144,8 +144,9 @@ def find_words(
     plan = Erasure(state, Act.CLEANED, dropped, notes=(f"erases {described(dropped, view)}",))
     if not current:
         return Finding(with_survivor(db, plan, view) if versions else plan, problem)
-    beside = [one for one in current if one.id in state.wording.beside]
-    version = _clean_version(db, files, state, words, view, {one.id: texts[one.id] or "" for one in beside})
+    beside = {one.id: texts[one.id] or "" for one in current if one.id in state.wording.beside}
+    past = history_of(db, state).upto(state.wording.merged) if beside else ()
+    version = _clean_version(db, files, state, words, view, beside, [texts.get(one) or "" for one in past])
     notes = (*plan.notes, f"its current version gets {GAP} in place of the words")
     return Finding(replace(plan, version=version, notes=notes), problem)
 
@@ -165,16 +166,18 @@ def _clean_version(
     words: Words,
     view: PeopleView,
     beside: dict[Cid, str],
+    earlier: Sequence[str],
 ) -> Callable[[Store], Draft]:
     """Return a function that drafts a new version of the item, with "[erased]" in place of `words`.
 
     `beside` has the texts of unmerged concurrent versions that will be erased too.
     Lines that only those texts have are appended to the new version, so that they are not lost.
+    Lines of the current text's `earlier` versions are not: somebody has changed or deleted them since.
     """
     now = read_wording(db, files, state.wording)
     text = None
     if now is not None:
-        text = _with_lines(now.own_text(db, files, view.me), list(beside.values()))
+        text = _with_lines(now.own_text(db, files, view.me), list(beside.values()), earlier, words)
         text = words.cleaned(with_ids(text, _linked_by_words(db, now, words)))
     tags = tuple(tag for tag in state.wording.tags if not words.are_in(tag))
     request = EditRequest(text=text, title=words.cleaned(state.wording.title) or GAP, tags=tags)
@@ -205,10 +208,12 @@ def _linked_by_words(db: sqlite3.Connection, now: ItemText, words: Words) -> dic
     }
 
 
-def _with_lines(text: str, others: Sequence[str]) -> str:
-    known, lacking = set(text.split("\n")), list[str]()
+def _with_lines(text: str, others: Sequence[str], earlier: Sequence[str], words: Words) -> str:
+    known, lacking = {line for one in (text, *earlier) for line in one.split("\n")}, list[str]()
     for other in others:
-        lacking += [line for line in other.split("\n") if line.strip() and line not in known]
+        lines = filter(str.strip, other.split("\n"))
+        # An earlier erasure of the same words has left the line with a gap.
+        lacking += [line for line in lines if known.isdisjoint((line, words.cleaned(line)))]
         known.update(lacking)
     return text.rstrip("\n") + "\n\n" + "\n".join(lacking) + "\n" if lacking else text
 

@@ -213,3 +213,22 @@ async def test_erasing_words_spares_the_edit_whose_text_is_on_its_way(tmp_path: 
         await run(ann, words="qqsesame", circle=CIRCLE)
         assert "new counter" in str(await text_of(ann.daemon, item))
         assert not await has_on_disk(ann, b"qqsesame")
+
+
+async def test_erasing_a_late_edit_brings_back_no_old_line(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
+        item = await page(ann, "# Router\n\nKey: qqsesame\nRoom 1\nCall Cy\n")
+        await settle()
+        await ben.stop()
+        await run(ann, words="qqsesame", circle=CIRCLE)
+        await change(ann, item, "Room 1\nCall Cy", "Room 2")
+        await ann.stop()
+        await ben.start()
+        await change(ben, item, "Call Cy", "Call Cy\nBring a cable")
+        await ann.start()
+        await meet(ben, ann)
+        await settle()
+
+        await run(ann, words="qqsesame", circle=CIRCLE)
+        for one in (ann, ben):
+            assert await text_of(one.daemon, item) == "# Router\n\nKey: [erased]\nRoom 2\n\nBring a cable\n"
