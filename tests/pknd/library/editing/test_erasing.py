@@ -215,9 +215,10 @@ async def test_erasing_words_spares_the_edit_whose_text_is_on_its_way(tmp_path: 
         assert not await has_on_disk(ann, b"qqsesame")
 
 
-async def test_erasing_a_late_edit_brings_back_no_old_line(tmp_path: Path) -> None:
+async def test_erasing_a_late_edit_adds_only_its_writers_lines(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
-        item = await page(ann, "# Router\n\nKey: qqsesame\nRoom 1\nCall Cy\n")
+        item = await page(ann, "# Router\n\nBring a cable\n")
+        await change(ann, item, "Bring a cable", "Key: qqsesame\nRoom 1\nCall Cy")
         await settle()
         await ben.stop()
         await run(ann, words="qqsesame", circle=CIRCLE)
