@@ -145,9 +145,11 @@ def find_words(
     if not current:
         return Finding(with_survivor(db, plan, view) if versions else plan, problem)
     beside = {one.id: texts[one.id] or "" for one in current if one.id in state.wording.beside}
-    history = history_of(db, state)
-    # Not the common past: a colleague may have brought one of its lines back on purpose.
-    past = history.upto(state.wording.merged) - history.upto(beside) if beside else ()
+    past = set[Cid]()
+    if beside:
+        history = history_of(db, state)
+        # Not the common past: a colleague may have brought one of its lines back on purpose.
+        past = history.upto(state.wording.merged) - history.upto(beside)
     version = _clean_version(db, files, state, words, view, beside, [texts.get(one) or "" for one in past])
     notes = (*plan.notes, f"its current version gets {GAP} in place of the words")
     return Finding(replace(plan, version=version, notes=notes), problem)
