@@ -26,6 +26,11 @@ from typing import Any, TypeVar
 
 from pknd.storage.store.engine import writer
 
+if sys.platform == "win32":
+    from pkn_system.windows.event_loop import EventLoop
+else:
+    EventLoop = asyncio.SelectorEventLoop
+
 T = TypeVar("T")
 
 HORIZON_SECONDS = 3.0
@@ -71,22 +76,16 @@ class _Waiter:
     deadline: float
 
 
-class SettlingLoop(asyncio.SelectorEventLoop):
+class SettlingLoop(EventLoop):
     """A loop whose clock is `skipped` seconds ahead of the machine's."""
 
     _ready: Any
     _selector: Any
-    _write_to_self: Callable[[], None]
 
     def __init__(self) -> None:
         self.skipped = 0.0
         self._waiters: list[_Waiter] = []
-        if sys.platform == "win32":
-            from pkn_system.windows.selector import WideSelector
-
-            super().__init__(WideSelector())
-        else:
-            super().__init__()
+        super().__init__()
         self._wait: Callable[[float | None], list[tuple[selectors.SelectorKey, int]]] = self._selector.select
         self._selector.select = self._select
 
@@ -203,7 +202,7 @@ def _end(work: object) -> None:
     with _lock:
         _work.pop(work, None)
         while _waiting_for_work and not _work:
-            _waiting_for_work.pop()._write_to_self()
+            _waiting_for_work.pop().call_soon_threadsafe(lambda: None)
 
 
 _PAUSE_IS_OVER = object()

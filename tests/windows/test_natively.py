@@ -217,3 +217,12 @@ def test_the_shortcut_starts_the_daemon_and_again_after_a_crash(tmp_path: Path) 
         node.run("down")
     assert not shortcut.exists()
     assert "not running" in node.run("status").stderr
+
+
+def test_no_wake_up_is_lost_when_threads_call_the_loop_at_once(caplog: pytest.LogCaptureFixture) -> None:
+    with closing(system.new_event_loop()) as loop, ThreadPoolExecutor(4) as threads:
+        # Only then does asyncio report a wake-up that it could not send.
+        loop.set_debug(True)
+        caplog.set_level("DEBUG", "asyncio")
+        list(threads.map(loop.call_soon_threadsafe, [int] * 1000))
+        assert not caplog.messages

@@ -39,12 +39,9 @@ class WindowsNetwork(Files, Privacy, Processes, Network):
         return control.connect(address, seconds)
 
     def new_event_loop(self) -> AbstractEventLoop:
-        import asyncio
+        from pkn_system.windows.event_loop import EventLoop
 
-        from pkn_system.windows.selector import WideSelector
-
-        # The usual loop ties a socket to its completion port for good, so it cannot be handed on.
-        return asyncio.SelectorEventLoop(WideSelector())
+        return EventLoop()
 
     def share_port(self, connection: socket.socket) -> None:
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

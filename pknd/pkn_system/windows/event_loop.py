@@ -1,20 +1,43 @@
-"""A selector for more sockets than one `select` takes."""
+"""The daemon's event loop on Windows."""
 
 from __future__ import annotations
 
+import asyncio
 import select
 import selectors
 import sys
-from collections.abc import Iterable
+import threading
+from collections.abc import Callable, Iterable
+from contextvars import Context
+from typing import TypeVarTuple
 
 assert sys.platform == "win32"
+
+Ts = TypeVarTuple("Ts")
 
 _MOST_SOCKETS = 512
 """FD_SETSIZE in Python's build. One more would raise an error in the event loop, and end the daemon."""
 _TURN_SECONDS = 0.01
 
 
-class WideSelector(selectors.SelectSelector):
+class EventLoop(asyncio.SelectorEventLoop):
+    """A loop whose sockets can be handed on. The usual one ties each to its completion port for good."""
+
+    def __init__(self) -> None:
+        super().__init__(_WideSelector())
+        # Reentrant, since a signal's handler may interrupt the holder.
+        self._waking = threading.RLock()
+
+    def call_soon_threadsafe(
+        self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
+    ) -> asyncio.Handle:
+        # A thread wakes the loop with a byte on a socket. Wine refuses a send while another is under way,
+        # and asyncio takes that for a full buffer. The loop would then sleep until its next timer.
+        with self._waking:
+            return super().call_soon_threadsafe(callback, *args, context=context)
+
+
+class _WideSelector(selectors.SelectSelector):
     """Waits for one group of sockets, and polls any others in turns."""
 
     def select(self, timeout: float | None = None) -> list[tuple[selectors.SelectorKey, int]]:
