@@ -81,6 +81,7 @@ class SettlingLoop(EventLoop):
 
     _ready: Any
     _selector: Any
+    _write_to_self: Callable[[], None]
 
     def __init__(self) -> None:
         self.skipped = 0.0
@@ -202,7 +203,7 @@ def _end(work: object) -> None:
     with _lock:
         _work.pop(work, None)
         while _waiting_for_work and not _work:
-            _waiting_for_work.pop().call_soon_threadsafe(lambda: None)
+            _waiting_for_work.pop()._write_to_self()
 
 
 _PAUSE_IS_OVER = object()

@@ -221,7 +221,7 @@ def test_the_shortcut_starts_the_daemon_and_again_after_a_crash(tmp_path: Path) 
 
 def test_no_wake_up_is_lost_when_threads_call_the_loop_at_once(caplog: pytest.LogCaptureFixture) -> None:
     with closing(system.new_event_loop()) as loop, ThreadPoolExecutor(4) as threads:
-        # Only then does asyncio report a wake-up that it could not send.
+        # asyncio reports a failed wake-up only in debug mode.
         loop.set_debug(True)
         caplog.set_level("DEBUG", "asyncio")
         list(threads.map(loop.call_soon_threadsafe, [int] * 1000))

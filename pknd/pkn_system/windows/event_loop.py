@@ -7,13 +7,9 @@ import select
 import selectors
 import sys
 import threading
-from collections.abc import Callable, Iterable
-from contextvars import Context
-from typing import TypeVarTuple
+from collections.abc import Iterable
 
 assert sys.platform == "win32"
-
-Ts = TypeVarTuple("Ts")
 
 _MOST_SOCKETS = 512
 """FD_SETSIZE in Python's build. One more would raise an error in the event loop, and end the daemon."""
@@ -21,20 +17,18 @@ _TURN_SECONDS = 0.01
 
 
 class EventLoop(asyncio.SelectorEventLoop):
-    """A loop whose sockets can be handed on. The usual one ties each to its completion port for good."""
+    """A loop whose sockets can be handed on. The default loop ties them to a completion port for good."""
 
     def __init__(self) -> None:
         super().__init__(_WideSelector())
         # Reentrant, since a signal's handler may interrupt the holder.
         self._waking = threading.RLock()
 
-    def call_soon_threadsafe(
-        self, callback: Callable[[*Ts], object], *args: *Ts, context: Context | None = None
-    ) -> asyncio.Handle:
+    def _write_to_self(self) -> None:
         # A thread wakes the loop with a byte on a socket. Wine refuses a send while another is under way,
         # and asyncio takes that for a full buffer. The loop would then sleep until its next timer.
         with self._waking:
-            return super().call_soon_threadsafe(callback, *args, context=context)
+            super()._write_to_self()  # type: ignore[misc]
 
 
 class _WideSelector(selectors.SelectSelector):
