@@ -22,6 +22,15 @@ pytestmark = [pytest.mark.needs("chromium"), pytest.mark.needs("editor")]
 
 SHARED = "# Minutes\n\nHeat it  __slowly__.\n\n* Oven\n* Pump\n\n|Who|Day|\n|-|-|\n|Tom|Friday|\n\nThe end.\n"
 OWN = SHARED.replace("Pump", "Pump %%secret one%%")
+# Does what the End key does, in the instant before a colleague's typing arrives.
+MOVE_CARET = """WebSocket = class extends WebSocket {
+    constructor(...given) {
+        super(...given);
+        this.addEventListener("message", ({ data }) => {
+            if (JSON.parse(data).batches?.length) getSelection().modify("move", "forward", "lineboundary");
+        });
+    }
+}"""
 
 
 @contextmanager
@@ -85,6 +94,23 @@ def test_two_colleagues_write_one_page(chromium: Browser, tmp_path: Path) -> Non
             wanted.replace("it all", "it %%secret two%% all"),
         ]
         assert bruno.files_with(b"secret three") == anna.files_with(b"secret two") == []
+
+
+@pytest.mark.long
+def test_a_colleagues_key_does_not_undo_a_move_of_the_caret(chromium: Browser, tmp_path: Path) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    with running(anna, bruno):
+        edit = f"items/{team_page(SHARED, anna, bruno)}/edit"
+        with tab(chromium, anna, edit) as hers, tab(chromium, bruno, "") as his:
+            his.add_init_script(MOVE_CARET)
+            go(his, his.url + edit)
+            caret_behind(his, "The")
+            caret_behind(hers, "Oven")
+            hers.keyboard.type("s")
+            expect(visual(his)).to_contain_text("Ovens")
+            his.keyboard.type("X")
+            expect(visual(hers)).to_contain_text("X")
+            assert visual(hers).locator("p").last.text_content() == "The end.X"
 
 
 @pytest.mark.long

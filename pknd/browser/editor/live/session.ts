@@ -99,6 +99,8 @@ export class Session {
   }
 
   take(event: LiveEvent): void {
+    // The browser reports a click or an arrow key's move a moment later. A redraw before that would undo it.
+    document.dispatchEvent(new Event("selectionchange"));
     if (event.type === "draft") {
       this.pointing.sent = "";
       this.draft?.line.reconnected();
