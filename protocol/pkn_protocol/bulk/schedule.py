@@ -40,7 +40,8 @@ class Rules:
     """Blocks among which the rarest is chosen: enough for two who fetch the same to have something for each
     other, and near enough in order to be read while it comes."""
     low_water: int = 64
-    """A source is asked what it has when it is known to have fewer of the wanted blocks than this."""
+    """A source is asked what it has when it is known to have fewer of the wanted blocks than this, or
+    was not asked about the first one."""
     ask_again: float = 3.0
     most_ask_again: float = 60.0
     """After a source had not a block: it may be fetching it itself. Doubled while it has nothing."""
@@ -207,6 +208,9 @@ class Schedule(Generic[Source]):
         rules = self._rules
         state.ask_again = rules.ask_again if any(held) else min(2 * state.ask_again, rules.most_ask_again)
         for cid, has in zip(cids, held, strict=True):
+            if cid not in self._wanted:
+                # The reader has jumped since. Counted towards `low_water`, these would stop all asking.
+                continue
             if has:
                 state.has.add(cid)
                 state.lacks.pop(cid, None)
@@ -294,10 +298,13 @@ class Schedule(Generic[Source]):
         return [*self._give_up(now), *self._ask(now), *self._fetch(now)]
 
     def _ask(self, now: float) -> Iterator[AskHolder[Source]]:
+        head = next(iter(self._wanted), None)
+        if head is None:
+            return
         for source, state in self._sources.items():
             if state.asked or state.assumed or state.not_before > now:
                 continue
-            if len(state.has) >= self._rules.low_water:
+            if len(state.has) >= self._rules.low_water and self._may_have(state, head) is not None:
                 continue
             unknown = [cid for cid in self._wanted if self._is_unknown(state, cid, now)][:MOST_HAVE]
             if unknown:

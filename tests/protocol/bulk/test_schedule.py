@@ -452,3 +452,27 @@ def test_whatever_the_others_do_one_steady_holder_is_enough(
     # What the others spoil (a block that comes in full and is wrong) is fetched again, and each silence
     # costs its stall; never more than that.
     assert result.took < 4 * alone + 120
+
+
+@pytest.mark.parametrize("jump", [-WINDOW, -100, -1, 100, WINDOW])
+@pytest.mark.parametrize("answers_late", [False, True])
+def test_the_block_that_a_reader_jumps_to_comes_soon(jump: int, answers_late: bool) -> None:
+    blocks = cids(3 * WINDOW)
+    schedule: Schedule[str] = Schedule()
+    schedule.join("holder")
+    schedule.want([(cid, BLOCK_BYTES) for cid in blocks[WINDOW:][:WINDOW]])
+    pending = schedule.next(0.0)
+    if not answers_late:
+        schedule.told("holder", pending.pop().cids, [True] * WINDOW, 0.0)
+    schedule.want([(cid, BLOCK_BYTES) for cid in blocks[WINDOW + jump :][:WINDOW]])
+    came = []
+    for round_trip in range(3):
+        now = round_trip * TICK
+        for effect in pending:
+            if isinstance(effect, AskHolder):
+                schedule.told("holder", effect.cids, [True] * len(effect.cids), now)
+            else:
+                schedule.came("holder", effect.cid, BLOCK_BYTES, now)
+                came.append(effect.cid)
+        pending = schedule.next(now)
+    assert blocks[WINDOW + jump] in came
