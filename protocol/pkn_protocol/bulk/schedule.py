@@ -41,7 +41,7 @@ class Rules:
     other, and near enough in order to be read while it comes."""
     low_water: int = 64
     """A source is asked what it has when it is known to have fewer of the wanted blocks than this, or
-    was not asked about the first one."""
+    not known to have the first one."""
     ask_again: float = 3.0
     most_ask_again: float = 60.0
     """After a source had not a block: it may be fetching it itself. Doubled while it has nothing."""
@@ -304,7 +304,7 @@ class Schedule(Generic[Source]):
         for source, state in self._sources.items():
             if state.asked or state.assumed or state.not_before > now:
                 continue
-            if len(state.has) >= self._rules.low_water and self._may_have(state, head) is not None:
+            if len(state.has) >= self._rules.low_water and not self._is_unknown(state, head, now):
                 continue
             unknown = [cid for cid in self._wanted if self._is_unknown(state, cid, now)][:MOST_HAVE]
             if unknown:

@@ -476,3 +476,14 @@ def test_the_block_that_a_reader_jumps_to_comes_soon(jump: int, answers_late: bo
                 came.append(effect.cid)
         pending = schedule.next(now)
     assert blocks[WINDOW + jump] in came
+
+
+def test_a_source_with_many_later_blocks_is_asked_again_for_the_first() -> None:
+    blocks = cids(WINDOW)
+    schedule: Schedule[str] = Schedule()
+    schedule.join("holder")
+    schedule.want([(cid, BLOCK_BYTES) for cid in blocks])
+    schedule.told("holder", blocks, [cid != blocks[0] for cid in blocks], 0.0)
+    question = AskHolder("holder", (blocks[0],))
+    assert question not in schedule.next(TICK)
+    assert question in schedule.next(Rules().ask_again)

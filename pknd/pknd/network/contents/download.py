@@ -148,7 +148,7 @@ class ContentDownload:
         while True:
             if self._failure is not None:
                 raise self._failure
-            if await self._missing.look(self._writer.cids):
+            if await self._missing.look(lambda: self._writer.cids):
                 wanted = self._missing.window.values()
                 self._schedule.want([(one.cid, one.stored if one.level == 0 else 0) for one in wanted])
             if self._missing.is_empty and not self._writer.cids:

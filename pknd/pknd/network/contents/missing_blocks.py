@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Payload
@@ -75,13 +75,15 @@ class MissingBlocks:
         self._moved = self._moved or moved
         return moved
 
-    async def look(self, coming: Collection[Cid]) -> bool:
-        """Fill the window with blocks that are neither here nor `coming`. Return whether it may have
+    async def look(self, received: Callable[[], Collection[Cid]]) -> bool:
+        """Fill the window with blocks that are neither here nor `received`. Return whether it may have
         changed."""
         if not self._moved:
             return False
         self._moved = False
         while True:
+            # More blocks may have arrived while the store was read.
+            coming = received()
             ahead = self._walk.ahead(WINDOW, begin=self._focus)
             unseen = [one for one in ahead if one.cid not in self._missing and one.cid not in coming]
             if not unseen:
