@@ -463,7 +463,8 @@ def test_the_block_that_a_reader_jumps_to_comes_soon(jump: int, answers_late: bo
     schedule.want([(cid, BLOCK_BYTES) for cid in blocks[WINDOW:][:WINDOW]])
     pending = schedule.next(0.0)
     if not answers_late:
-        schedule.told("holder", pending.pop().cids, [True] * WINDOW, 0.0)
+        schedule.told("holder", blocks[WINDOW:][:WINDOW], [True] * WINDOW, 0.0)
+        pending.clear()
     schedule.want([(cid, BLOCK_BYTES) for cid in blocks[WINDOW + jump :][:WINDOW]])
     came = []
     for round_trip in range(3):
