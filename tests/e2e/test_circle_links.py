@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from pkn_client import connect
-from pkn_protocol.control.circles import CircleRequest
+from pkn_client import Error, connect
+from pkn_protocol.control.circles import CIRCLES, CircleRequest
 from pkn_protocol.control.invitations import INVITE, JOIN, InviteRequest, Joining, JoinRequest, JoinState
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.invitations.text import read_invitation, write_invitation
@@ -193,6 +193,17 @@ def test_forty_guests_get_in_at_once_while_all_connections_are_in_use(tmp_path: 
     def accept(guest: Node, text: str) -> Joining:
         return connect(guest.home).call(JOIN, JoinRequest(text))
 
+    def has_calmed_down() -> bool:
+        try:
+            (circle,) = (one for one in anna.control.call(CIRCLES).circles if one.name == "aero")
+            assert len(circle.members) == 40
+            return anna.online() <= 32
+        except Error as error:
+            # While forty guests catch up on Anna's cores, her answer can take longer than a client waits.
+            if error.code != "timed-out":
+                raise
+            return False
+
     with running(anna, *others), ThreadPoolExecutor(40) as pool:
         for friend in others[:32]:
             accept(friend, connect(anna.home).call(INVITE, InviteRequest()).invitation)
@@ -201,5 +212,4 @@ def test_forty_guests_get_in_at_once_while_all_connections_are_in_use(tmp_path: 
         link = anna.pkn("invite", "--circle", "aero")["invitation"]
         joined = list(pool.map(accept, others[32:], [link] * 40))
         assert [one.problems for one in joined if one.state is not JoinState.JOINED] == []
-        assert len(anna.pkn("circle", "show", "aero")["members"]) == 40
-        wait_for("the usual number of connections", lambda: anna.online() <= 32, seconds=60)
+        wait_for("the usual number of connections", has_calmed_down, seconds=60)
