@@ -17,7 +17,10 @@ from tempfile import TemporaryDirectory
 from pkn_system import system
 from tests.support.harness import Node
 
-RELEASES = {"0.3.0": "7de32090baac44936ee09208777ed047a828e191"}
+RELEASES = {
+    "0.3.0": "7de32090baac44936ee09208777ed047a828e191",
+    "0.4.0": "f2297ef2d9b4796dcaa60aa942fa91c3cd3d8def",
+}
 _REPOSITORY = Path(__file__).parents[2]
 
 
