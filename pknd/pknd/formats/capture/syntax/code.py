@@ -65,7 +65,7 @@ def _without_fenced(body: str) -> str:
         kept.append(body[at : opening.start()])
         fence = opening[1]
         length = len(fence) - len(fence.lstrip(fence[0]))
-        closing = re.compile(rf"^[ \t>]*{re.escape(fence[0])}{{{length},}}[ \t]*$", re.MULTILINE)
+        closing = re.compile(rf"^[ \t>]*{re.escape(fence[0])}{{{length},}}[ \t\r]*$", re.MULTILINE)
         end = closing.search(body, opening.end())
         if end is None:
             return "".join(kept)
