@@ -14,10 +14,11 @@ IN_PARALLEL := -n $(WORKERS) --dist worksteal
 unexport PYTHONDONTWRITEBYTECODE
 
 LONG_STAGES := test-long-sizes test-long-alone test-long-properties test-long-starts test-long-installs
+scenarios = $(wildcard $(1:%=tests/e2e/*/test_%.py))
 # These hold a promised time, race a transfer, start 73 daemons, or share one Wine server.
-ALONE := $(addprefix tests/e2e/test_,people.py twenty_hosts.py film.py circle_links.py) tests/windows/test_beside_linux.py
+ALONE := $(call scenarios,people twenty_hosts film circle_links) tests/windows/test_beside_linux.py
 # These are about how a process starts, which a fork cuts short.
-STARTS := $(addprefix tests/e2e/test_,$(addsuffix .py,demo denied joining_devices kills older_homes recovery refusals repair))
+STARTS := $(call scenarios,demo denied joining_devices kills older_homes recovery refusals repair)
 STARTS += tests/cli/test_terminal.py tests/cli/test_up_down.py tests/pknd/test_main.py
 
 .PHONY: editor bytecode demo test test-long $(LONG_STAGES) test-windows mutants check bench lock docs clean

@@ -22,14 +22,11 @@ from pkn_protocol.control.summaries import ItemSummary
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.faces.services import Services
-from pknd.faces.web import signs
-from pknd.faces.web.advice import way_on
-from pknd.faces.web.gate import Gate
-from pknd.faces.web.mentions import with_mentions
-from pknd.faces.web.pending import PendingFiles
-from pknd.faces.web.phone.access import PhoneAccess
-from pknd.faces.web.phone.allowed import is_offered
-from pknd.faces.web.words import (
+from pknd.faces.web.common import signs
+from pknd.faces.web.common.advice import way_on
+from pknd.faces.web.common.mentions import with_mentions
+from pknd.faces.web.common.pending import PendingFiles
+from pknd.faces.web.common.words import (
     AUDIENCES,
     KINDS,
     Speaker,
@@ -47,6 +44,9 @@ from pknd.faces.web.words import (
     when,
     worded,
 )
+from pknd.faces.web.gate import Gate
+from pknd.faces.web.phone.access import PhoneAccess
+from pknd.faces.web.phone.allowed import is_offered
 from pknd.formats.html.renderer import Renderer
 from pknd.storage.store.changes import Changes
 

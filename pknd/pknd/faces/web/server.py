@@ -17,45 +17,19 @@ from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.faces.control.acts import Acts
 from pknd.faces.control.replies import explained
-from pknd.faces.web import (
-    arriving,
-    asking,
-    circles,
-    collections,
-    copies,
-    devices,
-    editing,
-    feeds,
-    home,
-    importing,
-    inbox,
-    invitations,
-    linked_texts,
-    machine,
-    own_data,
-    people,
-    preview,
-    reading,
-    remarks,
-    review,
-    searching,
-    sharing,
-    shelf,
-    sidebar,
-    sign_offs,
-    sources,
-    suggestions,
-    together,
-    trash,
-    versions,
-    watching,
-    welcome,
-    writing,
-)
+from pknd.faces.web import arriving
+from pknd.faces.web.common import sidebar
+from pknd.faces.web.editors import copies, editing, preview, suggestions, together, writing
 from pknd.faces.web.face import COOKIE, FACE, Face, cookie_name
 from pknd.faces.web.gate import HOST
+from pknd.faces.web.imports import importing, sources
+from pknd.faces.web.imports.uploads import keep_uploads
+from pknd.faces.web.news import feeds, home, inbox, watching
+from pknd.faces.web.pages import linked_texts, reading, remarks, sharing, shelf, sign_offs, trash, versions
 from pknd.faces.web.phone import settings as phone_settings
-from pknd.faces.web.uploads import keep_uploads
+from pknd.faces.web.search import asking, searching
+from pknd.faces.web.settings import devices, machine, own_data, review, welcome
+from pknd.faces.web.teams import circles, collections, invitations, people
 from pknd.formats.html.texts import text_style
 
 COOKIE_SECONDS = 400 * 24 * 3600

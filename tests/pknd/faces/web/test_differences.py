@@ -5,7 +5,7 @@ from difflib import unified_diff
 from hypothesis import given
 from hypothesis import strategies as st
 
-from pknd.faces.web.differences import choices, chosen, places
+from pknd.faces.web.pages.differences import choices, chosen, places
 
 LINES = st.lists(st.sampled_from(["", "one", "two words", "- a", "+ b", "@@ x", "-- c"]), max_size=8)
 

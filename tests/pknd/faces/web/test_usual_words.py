@@ -10,8 +10,8 @@ import pytest
 from jinja2 import Environment, nodes
 
 from pknd.faces import web
-from pknd.faces.web.advice import WAYS
-from pknd.faces.web.words import sentence
+from pknd.faces.web.common.advice import WAYS
+from pknd.faces.web.common.words import sentence
 
 JARGON = re.compile(
     r"\b(sealed|horizon|distance|cuttings?|claimed|retract\w*|petname|circles?|items?|daemons?"

@@ -14,7 +14,7 @@ from tests.support.page import browser_of, published
 
 
 async def test_a_first_visit_ends_on_the_front_page_of_the_team(tmp_path, monkeypatch):
-    monkeypatch.setattr("pknd.faces.web.welcome._FRONT_PAGE_SECONDS", DEADLINE_SECONDS)
+    monkeypatch.setattr("pknd.faces.web.settings.welcome._FRONT_PAGE_SECONDS", DEADLINE_SECONDS)
     anna, new = Inside("Anna", tmp_path), Inside("new", tmp_path)
     new.settings = {"web": "true"}
     async with new.running():

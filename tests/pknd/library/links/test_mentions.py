@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from markupsafe import Markup
 
 from pkn_protocol.records.ids import AuthorId, did_key
-from pknd.faces.web.mentions import with_mentions
+from pknd.faces.web.common.mentions import with_mentions
 from pknd.library.links.mention_names import mentions_in
 from pknd.library.links.mentions import Readers, mention_warnings, mentioned, without_petnames
 from pknd.social.trust.view import PeopleView

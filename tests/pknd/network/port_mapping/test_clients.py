@@ -1,4 +1,4 @@
-"""The three clients with routers that answer wrongly. A real router is in tests/e2e/test_port_mapping.py."""
+"""The three clients with routers that answer wrongly. A real router is in tests/e2e/network."""
 
 from __future__ import annotations
 

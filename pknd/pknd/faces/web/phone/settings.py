@@ -6,8 +6,8 @@ from aiohttp import web
 
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, field, go_to
-from pknd.faces.web.invitations import qr_code
 from pknd.faces.web.phone.paired import CODE_SECONDS
+from pknd.faces.web.teams.invitations import qr_code
 
 
 def routes() -> list[web.RouteDef]:

@@ -1,0 +1,1 @@
+"""The editor and the views that open it."""

@@ -1,0 +1,203 @@
+"""Edit: the editor for the next version of an item."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import BY_SUGGESTION, NOT_AT_ALL, EditRequest, ItemDetail, TextState
+from pkn_protocol.text.conflicts import MOST_WORDINGS, after_choice
+from pknd.base.errors import DomainError
+from pknd.faces.web.common.trees import tree_around
+from pknd.faces.web.editors import together
+from pknd.faces.web.editors.editor import Sheet, has_visual_editor, submitted, takes_files, values_of
+from pknd.faces.web.editors.writing import as_new
+from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.headings import heading_of
+from pknd.formats.html.tasks import ticked
+from pknd.library.contents.hidden_comments import with_comments_of
+from pknd.library.links.targets import named_item
+from pknd.library.versions.editors import refusal
+
+_FETCH_SECONDS = 10.0
+_CHOICES: dict[str, int | None] = {"all": None, **{str(at): at for at in range(MOST_WORDINGS)}}
+_READERS_CHANGED = (
+    "It got other readers while you wrote, so nothing was saved. "
+    "Publishing again gives your text to the new readers, and replaces the current one."
+)
+_BASE_GONE = (
+    "The version that you began with is gone, so your changes cannot be merged with later ones. "
+    "Compare your text with the current one: publishing again replaces that."
+)
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/items/{item}/edit", _open),
+        web.post("/items/{item}/edit", _edit),
+        web.post("/items/{item}/tasks", _tick),
+    ]
+
+
+async def editable(face: Face, ref: str) -> ItemDetail:
+    """Fetch an item with its whole text, as its editor needs it."""
+    item = await face.services.items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, hidden=True)
+    if item.text is None or item.text_state is not TextState.WHOLE:
+        raise DomainError(ErrorCode.CONFLICT, "Its text cannot be edited here: it is too long, or none.")
+    if item.editing == NOT_AT_ALL:
+        raise DomainError(ErrorCode.NOT_YOURS, "You cannot change it, because you are no longer in its team.")
+    return item.for_editor()
+
+
+async def _open(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    item = await editable(face, request.match_info["item"])
+    if item.reader:
+        return go_to(f"/items/{item.item}/suggest")
+    if item.editing == BY_SUGGESTION:
+        raise refusal(item.kind, item.item, in_circle=item.in_circle)
+    if item.id not in item.heads:
+        # The old text takes the place of the current one.
+        current = await face.services.items.show(item.item, fetch=True, timeout_s=_FETCH_SECONDS)
+        item = replace(item, shown=current.shown)
+    return face.render(request, "edit.html", values=values_of(item), **await _edit_context(face, item))
+
+
+async def _edit(request: web.Request) -> web.StreamResponse:
+    face, ref = request.app[FACE], request.match_info["item"]
+    try:
+        item = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
+    except DomainError as error:
+        if error.code not in (ErrorCode.RETRACTED, ErrorCode.NO_SUCH_ITEM):
+            raise
+        return await as_new(request, "It is no longer here. You can keep your text as a new one.")
+
+    async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
+        change = await change_in(sheet, item)
+        try:
+            published = await together.publish(face, item.item, ref, sheet, change)
+        except DomainError as error:
+            if error.code != ErrorCode.NO_SUCH_ITEM:
+                raise
+            sheet.values["base"] = values_of(item)["base"]
+            has_moved = named_item(f"pkn:{ref}") is not None and ref not in (item.id, item.item)
+            raise DomainError(ErrorCode.CONFLICT, _READERS_CHANGED if has_moved else _BASE_GONE) from error
+        return f"/items/{published.item}", published.warnings
+
+    context = await _edit_context(face, item)
+    if item.reader:
+        # The user became a reader while typing. The refused text comes back as a suggestion.
+        return await submitted(request, save, "suggest.html", action=f"/items/{ref}/suggest", **context)
+    return await submitted(request, save, "edit.html", **context)
+
+
+async def change_in(sheet: Sheet, item: ItemDetail) -> EditRequest:
+    """Read the edit of an item in a form."""
+    return EditRequest(
+        text=_with_line_ends_of(item.text or "", await sheet.attach(item)),
+        title=sheet.title or None,
+        tags=sheet.tags,
+        shown=tuple(sheet.values["base"].split()),
+    )
+
+
+def _with_line_ends_of(old: str, text: str) -> str:
+    """Give a text from Windows its line ends again. A form cannot tell them apart."""
+    is_windows = 2 * old.count("\r\n") > old.count("\n")
+    return text.replace("\n", "\r\n") if is_windows else text
+
+
+async def context_of(face: Face, item: ItemDetail) -> dict[str, Any]:
+    """Gather what editor.html shows of the item that is edited."""
+    near = await face.speakers()
+    readers = await face.readers(item, near)
+    return {
+        "near": near,
+        "item": item,
+        "readers": readers,
+        "tree": await tree_around(face, item, near),
+        "team": next((one.name for one in await face.circles() if one.name == item.audience), ""),
+        "takes_no_files": not takes_files(item),
+        "has_visual": takes_files(item) and await has_visual_editor(),
+    }
+
+
+async def _edit_context(face: Face, item: ItemDetail) -> dict[str, Any]:
+    context = await context_of(face, item)
+    # An earlier version replaces the text, so it cannot be a part of the shared draft.
+    may_share = context["has_visual"] and item.in_circle and item.id in item.heads
+    return context | {"is_shared": may_share and await face.services.live.is_shared(item.item)}
+
+
+def may_tick(item: ItemDetail) -> bool:
+    """Tell whether a click may change the text: tick a task, or choose a wording."""
+    is_current = item.id in item.heads and item.text_state is TextState.WHOLE
+    return is_current and item.trashed is None and item.editing not in (BY_SUGGESTION, NOT_AT_ALL)
+
+
+async def _tick(request: web.Request) -> web.StreamResponse:
+    """Tick a task, or open it again. The script asks for JSON, and stays in its view."""
+    face, ref = request.app[FACE], request.match_info["item"]
+    fields = await face.form(request)
+    task = field(fields, "done") or field(fields, "open")
+    ticking = _write_tick(face, ref, task, done="done" in fields)
+    if request.headers.get("Accept") != "application/json":
+        return face.saved(request, f"/items/{ref}#task-{task}", await ticking)
+    try:
+        is_saved, said = True, await ticking
+    except DomainError as error:
+        is_saved, said = False, [error.message]
+    message = " ".join(f"{one[:1].upper()}{one[1:].rstrip('.')}." for one in said)
+    return web.json_response({"saved": is_saved, "message": message})
+
+
+async def _write_tick(face: Face, ref: str, task: str, *, done: bool) -> list[str]:
+    return await _rewrite(face, ref, "task", lambda item: ticked(item.text or "", task, done=done))
+
+
+async def write_choice(face: Face, ref: str, choice: str) -> list[str]:
+    """Keep the wording that a button names, and return warnings."""
+    name, _, kept = choice.partition(".")
+    # The buttons name the places of the text without the user's hidden comments.
+    shared = (await face.services.items.show(ref, fetch=False, timeout_s=0)).for_editor()
+
+    def chosen(item: ItemDetail) -> str | None:
+        if kept not in _CHOICES or item.shown != shared.shown:
+            return None
+        text = after_choice(shared.text or "", name, _CHOICES[kept])
+        if text is None or item.text == shared.text:
+            return text
+        return with_comments_of(item.text or "", text, item.media_type)
+
+    return await _rewrite(face, ref, "place", chosen)
+
+
+async def _rewrite(
+    face: Face, ref: str, part: str, change_of: Callable[[ItemDetail], str | None]
+) -> list[str]:
+    """Change one part of the current text. `change_of` returns None if the part is gone."""
+    item = await editable(face, ref)
+    if item.trashed is not None:
+        raise DomainError(ErrorCode.CONFLICT, "This page was moved to the trash meanwhile. Restore it first.")
+    text = await asyncio.to_thread(change_of, item)
+    if text is None:
+        raise DomainError(ErrorCode.CONFLICT, f"This {part} was changed meanwhile. Load the page again.")
+    if text == item.text:
+        return []
+    change = EditRequest(text=text, title=_title_after(item, text), tags=item.tags, shown=item.shown)
+    published = await face.services.items.edit(ref, change)
+    # Other warnings are about the words of the text, which a click leaves alone.
+    return list(published.warnings) if item.source_file or published.kind == "comment" else []
+
+
+def _title_after(item: ItemDetail, text: str) -> str:
+    """Let the title follow a choice among the wordings of the heading."""
+    before = item.text or ""
+    was_disputed = f"# {item.title}" in before.splitlines() and not heading_of(before)
+    return (was_disputed and heading_of(without_comments(text))) or item.title

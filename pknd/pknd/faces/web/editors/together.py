@@ -1,0 +1,218 @@
+"""Writing together: the editor's connection to a shared draft, and the list of writers for readers."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from collections.abc import Coroutine, Mapping
+from contextlib import suppress
+from typing import Any
+
+from aiohttp import WSMsgType, web
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest, Published
+from pkn_protocol.text.matching import TooDifferent
+from pkn_protocol.text.merge import merge_texts
+from pknd.base.errors import DomainError
+from pknd.faces.control.replies import explained
+from pknd.faces.web.common.signs import hue
+from pknd.faces.web.editors.editor import Sheet
+from pknd.faces.web.face import FACE, Face, field
+from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
+from pknd.library.contents.hidden_comments import with_comments_of
+from pknd.library.live.tab import Tab
+from pknd.storage.store.changes import Topic
+
+_MOST_MESSAGE_BYTES = 1 << 20
+"""An offer has up to 384 KiB of steps, which grow as a string within JSON."""
+_HELLO_SECONDS = 30.0
+_HEARTBEAT_SECONDS = 30.0
+"""A phone that has left the network closes nothing, and would be shown as writing."""
+_FETCH_SECONDS = 10.0
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/items/{item}/writers", _writers),
+        web.get("/items/{item}/live", _attend),
+        web.post("/items/{item}/live/merge", _merge),
+        web.post("/items/{item}/live/files", _share_file),
+        web.post("/items/{item}/live/forget", _discard),
+    ]
+
+
+async def _opened(request: web.Request, heartbeat: float | None = None) -> web.WebSocketResponse:
+    # The guard has checked the origin, if there is one. Browsers always name it for a WebSocket.
+    if "Origin" not in request.headers:
+        raise DomainError(ErrorCode.BAD_REQUEST, "this address is for the editor")
+    socket = web.WebSocketResponse(max_msg_size=_MOST_MESSAGE_BYTES, heartbeat=heartbeat, compress=False)
+    await socket.prepare(request)
+    return socket
+
+
+async def _message(socket: web.WebSocketResponse) -> dict[str, Any]:
+    """Wait for a message. Anything but a JSON object ends the connection."""
+    received = await socket.receive()
+    with suppress(ValueError, RecursionError):
+        if received.type is WSMsgType.TEXT and isinstance(message := json.loads(received.data), dict):
+            return message
+    raise ConnectionResetError("the browser went away")
+
+
+async def _until_one_ends(*works: Coroutine[Any, Any, object]) -> None:
+    tasks = [asyncio.ensure_future(work) for work in works]
+    try:
+        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        done.pop().result()
+    finally:
+        for task in tasks:
+            task.cancel()
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+
+async def _writers(request: web.Request) -> web.StreamResponse:
+    """Name the people who edit an item: at once, and then at each change."""
+    face = request.app[FACE]
+    changed = face.changes.wakeup(Topic.WRITING)
+    item = request.match_info["item"]
+    try:
+        face.services.live.writing(item)
+    except ValueError:
+        raise web.HTTPNotFound from None
+    socket = await _opened(request)
+
+    async def tell() -> None:
+        sent = None
+        while True:
+            if (writers := face.services.live.writing(item)) != sent:
+                await socket.send_json([{"name": w.name, "own": w.own, "hue": hue(w.id)} for w in writers])
+                sent = writers
+            await changed.wait()
+
+    with suppress(ConnectionError):
+        await _until_one_ends(tell(), _message(socket))
+    return socket
+
+
+async def _attend(request: web.Request) -> web.StreamResponse:
+    """Pass a tab's offers and cursor to the shared draft, and its events back."""
+    face, socket = request.app[FACE], await _opened(request, _HEARTBEAT_SECONDS)
+    with suppress(ConnectionError, TimeoutError):
+        try:
+            hello = await asyncio.wait_for(_message(socket), _HELLO_SECONDS)
+            face.check_token(request, hello.get("token"))
+            name, resumes = str(hello.get("tab")), hello.get("resumes") is True
+            async with face.services.live.attend(request.match_info["item"], name, resumes=resumes) as tab:
+                await _until_one_ends(_tell(socket, tab), _listen(socket, tab))
+        except DomainError as error:
+            await socket.send_json({"type": "ended", "reason": "refused", "message": error.message})
+    return socket
+
+
+async def _tell(socket: web.WebSocketResponse, tab: Tab) -> None:
+    async for event in tab.events():
+        coloured = {
+            name: [one | {"hue": hue(one["id"])} for one in event[name]]
+            for name in ("people", "cursors")
+            if name in event
+        }
+        await socket.send_json(event | coloured)
+
+
+async def _listen(socket: web.WebSocketResponse, tab: Tab) -> None:
+    while True:
+        match await _message(socket):
+            case {"type": "offer", "head": str(head), "batches": list(batches)}:
+                tab.offer(head, batches)
+            case {"type": "point", "cursor": str(cursor)}:
+                tab.point(cursor)
+            case {"type": "join", "key": str(key), "head": str(head), "steps": str(steps)}:
+                tab.join(key, head, steps)
+            case {"type": "forget", "key": str(key)}:
+                # The tab leaves right after Discard. A draft in which others write stays.
+                with suppress(DomainError):
+                    await asyncio.shield(tab.forget(key))
+            case _:
+                raise DomainError(ErrorCode.BAD_REQUEST, "this editor is too old", "open the page again")
+
+
+async def _merge(request: web.Request) -> web.StreamResponse:
+    """Merge a text that was written apart with the shared one."""
+    face = request.app[FACE]
+    fields = await face.form(request)
+    since: str | None = field(fields, "since")
+    if "since" not in fields:
+        try:
+            versions = field(fields, "base").split()
+            since = (await face.services.items.show_versions(versions, timeout_s=_FETCH_SECONDS)).text
+        except (DomainError, ValueError):
+            since = None
+    text = await asyncio.to_thread(_merged, since, field(fields, "mine"), field(fields, "theirs"))
+    return web.json_response({"text": text})
+
+
+def _merged(since: str | None, mine: str, theirs: str) -> str:
+    """The hidden comments of `mine` stay. Without `since`, each difference becomes a choice of wordings."""
+    base = None if since is None else without_comments(since).replace("\r\n", "\n")
+    own = without_comments(mine)
+    try:
+        text = theirs if own == base else merge_texts(base, theirs, own, ("", "")).text
+    except TooDifferent:
+        text = f"{theirs.rstrip()}\n\n{own}"
+    return with_comments_of(mine, text, MARKDOWN)
+
+
+async def _share_file(request: web.Request) -> web.StreamResponse:
+    """Publish an attachment before its page, so that the other writers see it."""
+    face = request.app[FACE]
+    sheet = Sheet(face, await face.form(request))
+    try:
+        item = await face.services.items.show(request.match_info["item"], fetch=False, timeout_s=0)
+        if not await face.services.live.is_shared(item.item):
+            raise DomainError(ErrorCode.CONFLICT, "this item cannot be written together")
+        await asyncio.to_thread(sheet.receive_files)
+        await sheet.attach(item)
+        await sheet.publish_files()
+    except (DomainError, OSError) as error:
+        await asyncio.to_thread(face.pending.remove, sheet.files)
+        return web.json_response({"message": explained(error, request).message})
+    return web.json_response({"item": next(iter(sheet.items.values()), None)})
+
+
+async def _discard(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await _forget(face, request.match_info["item"], _note_in(field(await face.form(request), "live")))
+    return web.json_response({})
+
+
+def _note_in(given: str) -> Mapping[str, Any]:
+    """Read the point of a shared draft that a form's text has reached (`Note` in the editor)."""
+    with suppress(ValueError, RecursionError):
+        match json.loads(given):
+            case {"key": str(), "tab": str(), "count": int()} as note:
+                return dict(note)
+    return {}
+
+
+async def _forget(face: Face, ref: str, note: Mapping[str, Any]) -> None:
+    """Delete this machine's shared draft, unless it has words that the form did not know."""
+    if not note or face.services.live.writing(ref):
+        return
+    with suppress(DomainError):
+        await face.services.live.forget(ref, note["key"], note["tab"], note["count"])
+
+
+async def publish(face: Face, item: str, ref: str, sheet: Sheet, change: EditRequest) -> Published:
+    """Publish an edit: as the shared draft if the form has that, or else for the ordinary merge."""
+    note = _note_in(sheet.values["live"])
+    if note and sheet.values["head"]:
+        try:
+            return await face.services.live.publish(ref, note["key"], sheet.values["head"], change)
+        except DomainError as error:
+            if error.code != ErrorCode.NO_SUCH_ITEM:
+                raise
+    published = await face.services.items.edit(ref, change)
+    # Left there, the draft would come back with the next edit.
+    await _forget(face, item, note)
+    return published

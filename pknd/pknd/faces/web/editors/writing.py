@@ -1,0 +1,111 @@
+"""Write: the editor for a new note, page or question."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from typing import Any
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.kinds import Kind
+from pknd.base.errors import DomainError
+from pknd.faces.web.common.trees import folder_meant
+from pknd.faces.web.common.usual_readers import usual_readers
+from pknd.faces.web.common.words import few
+from pknd.faces.web.editors.editor import BLANK, Sheet, has_visual_editor, submitted
+from pknd.faces.web.face import FACE, Face
+from pknd.formats.capture.captured import first_line
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.notes.typed_fields import unsaved_fields
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.formats.capture.syntax.marks import plain_markdown, plain_prose
+from pknd.library.publishing.uploads import hidden_names
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
+
+_KINDS = {"note": Kind.NOTE, "question": Kind.QUESTION, "page": Kind.PAGE}
+
+
+def routes() -> list[web.RouteDef]:
+    return [web.get("/write", _blank), web.post("/write", _write)]
+
+
+async def _blank(request: web.Request) -> web.StreamResponse:
+    """Open an empty editor, or one that begins with what the address gives."""
+    face = request.app[FACE]
+    values = BLANK | {name: request.query.get(name, "") for name in ("title", "text", "tags", "folder")}
+    values["kind"] = _KINDS.get(request.query.get("kind", ""), "")
+    values["to"] = await usual_readers(request, request.query.get("to", ""))
+    return face.render(request, "write.html", values=values, **await _context(face))
+
+
+async def _write(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+
+    async def save(sheet: Sheet) -> tuple[str, Sequence[str]]:
+        audience = sheet.values["to"]
+        if not audience:
+            raise DomainError(ErrorCode.BAD_REQUEST, "Choose who can read it.")
+        if not (sheet.text.strip() or sheet.title or sheet.files):
+            raise DomainError(ErrorCode.BAD_REQUEST, "There is nothing to publish yet.")
+        if sheet.files:
+            await asyncio.to_thread(_check_same_readers, sheet.text, audience)
+        text = await sheet.attach(audience)
+        is_for_circle = any(one.name == audience for one in await face.circles())
+        wanted = PublishRequest(
+            text=text if text.strip() else sheet.title,
+            title=sheet.title or await asyncio.to_thread(_title_from_words, sheet),
+            tags=sheet.tags,
+            folder=await folder_meant(face, audience, sheet.values["folder"]) or None,
+            kind=_KINDS.get(sheet.values["kind"], Kind.PAGE if is_for_circle else None),
+            audience=audience,
+            secret=sheet.values.get("secret") == "yes",
+        )
+        published = await face.services.items.publish(wanted)
+        said = await asyncio.to_thread(capture_markdown, sheet.text, fallback_title="")
+        differs = {"title": said.stated_title != published.title, "kind": said.kind != published.kind}
+        overruled = [name for name, is_so in differs.items() if is_so]
+        lost = await asyncio.to_thread(unsaved_fields, sheet.text, overruled=overruled)
+        return f"/items/{published.item}", (*published.warnings, *lost)
+
+    return await submitted(request, save, "write.html", **await _context(face))
+
+
+async def as_new(request: web.Request, reason: str) -> web.StreamResponse:
+    """Offer the text and files of another editor's form as a new item."""
+
+    async def refuse(_: Sheet) -> tuple[str, Sequence[str]]:
+        raise DomainError(ErrorCode.CONFLICT, reason)
+
+    return await submitted(
+        request, refuse, "write.html", action="/write", **await _context(request.app[FACE])
+    )
+
+
+async def _context(face: Face) -> dict[str, Any]:
+    circles = await face.writable_circles()
+    return {"near": await face.speakers(), "circles": circles, "has_visual": await has_visual_editor()}
+
+
+def _title_from_words(sheet: Sheet) -> str | None:
+    """Name an untitled text by its first words as they are read, or else by its files."""
+    note = capture_markdown(sheet.text, fallback_title="")
+    if note.title:
+        return None
+    # The text has the names of its files only until they are signed.
+    seen, hidden = without_comments(note.excerpt or note.text or ""), hidden_names(sheet.text)
+    names = [one.name for one in sheet.files if one.name not in hidden]
+    return first_line(plain_prose(seen)) or few(names) or first_line(plain_markdown(seen)) or None
+
+
+def _check_same_readers(text: str, chosen: str) -> None:
+    """Refuse a text that names other readers than its form: its files would go to those of the form."""
+    note = capture_markdown(text, fallback_title="")
+    stated = note.circle or note.audience or chosen
+    if chosen != PRIVATE and stated.casefold() not in (PUBLIC, chosen.casefold()):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            f'The text names its own audience, "{stated}". Choose the same readers.',
+        )

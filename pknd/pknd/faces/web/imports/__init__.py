@@ -1,0 +1,1 @@
+"""Views of imports, bookmarks, and followed feeds and folders."""

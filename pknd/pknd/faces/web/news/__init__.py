@@ -1,0 +1,1 @@
+"""The home view, the inbox, watches and served feeds."""

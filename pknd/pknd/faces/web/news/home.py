@@ -1,0 +1,119 @@
+"""The home view: news, and questions that wait for an answer."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.news import News, NewsReason
+from pkn_protocol.control.people import Trust
+from pkn_protocol.control.summaries import ItemSummary, ListFilter
+from pknd.base.advice import in_words
+from pknd.base.errors import DomainError
+from pknd.faces.web.common.events import send_changes
+from pknd.faces.web.face import FACE, ON_PHONE, Face, digest, field, go_to
+
+_NEWS_LINES = 12
+_LATELY, _QUESTIONS = 5, 3
+_ALIKE = 3
+"""An own note is named below a question if it is among so many that are most like it."""
+_NUMBER_CHARS = 16
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/", _home),
+        web.post("/news/seen", _seen),
+        web.get("/events", _events),
+    ]
+
+
+async def _home(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    services = face.services
+    on_phone = ON_PHONE in request.app
+    if not on_phone and await services.identity.awaits_name():
+        return go_to("/welcome")
+    news, mine, questions, watches = await asyncio.gather(
+        services.news.news(limit=_NEWS_LINES, bundled=True),
+        services.items.listed(ListFilter(mine=True, limit=_LATELY, attachments=False)),
+        _questions(face),
+        services.news.watches(with_pages=False),
+    )
+    # After the news: the view is renewed only for notes that its digest lacks.
+    near = await face.near()
+    return face.render(
+        request,
+        "home.html",
+        near=near,
+        news=[line for line in news.lines if line.reason is not NewsReason.QUESTION],
+        upto=news.upto,
+        looked=news.looked,
+        left=news.left,
+        trusting=news.trusting,
+        joined=news.joined,
+        members=news.members,
+        refused=news.refused,
+        roles=news.roles,
+        questions=[(one, await _own_note_on(face, one)) for one in questions],
+        digest=_digest(news, questions),
+        circles=await face.circles(counted=True),
+        viewed=await services.shelf.viewed(_LATELY),
+        mine=mine.items,
+        watches=watches.watches,
+        notes=sum(one.items for one in near.people),
+        # They name paths and addresses, and are mended on the computer.
+        problems=() if on_phone else services.problems(),
+        alerts=() if on_phone else [one for one in await services.status.alerts() if in_words(one.next)],
+        strangers=[one for one in near.people if one.distance is None and one.online and not one.circles],
+        colleagues_online=any(one.online and one.circles for one in near.people),
+        within_reach=[near.called(one) for one in near.people if one.online and one.distance],
+    )
+
+
+async def _seen(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    upto = field(fields, "upto")
+    if not (upto.isascii() and upto.isdigit() and len(upto) < _NUMBER_CHARS):
+        raise DomainError(ErrorCode.BAD_REQUEST, "the form does not say which news were shown")
+    await face.services.news.seen(int(upto))
+    return go_to("/inbox" if "inbox" in fields else "/")
+
+
+async def _questions(face: Face) -> list[ItemSummary]:
+    asked = await face.services.items.listed(ListFilter(unanswered=True, limit=10 * _QUESTIONS))
+    return [one for one in asked.items if one.distance][:_QUESTIONS]
+
+
+async def _own_note_on(face: Face, question: ItemSummary) -> ItemSummary | None:
+    alike = await face.services.discovering.related(question.id, limit=_ALIKE)
+    return next((one for one in alike.items if one.trust is Trust.SELF and one.kind != Kind.QUESTION), None)
+
+
+def _digest(news: News, questions: Sequence[ItemSummary]) -> str:
+    return digest(
+        (
+            news.upto,
+            news.total,
+            news.trusting,
+            news.joined,
+            news.members,
+            news.refused,
+            news.roles,
+            [one.id for one in questions],
+        )
+    )
+
+
+async def _events(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+
+    async def current() -> str:
+        return _digest(await face.services.news.news(limit=_NEWS_LINES, bundled=True), await _questions(face))
+
+    return await send_changes(request, current)

@@ -1,0 +1,124 @@
+"""The inbox, its count in every view, and the one stream that keeps all open views up to date."""
+
+from __future__ import annotations
+
+import json
+
+from aiohttp import web
+from aiohttp.typedefs import Handler
+
+from pkn_protocol.control.news import MOST_LINES, NewsLine
+from pkn_protocol.control.sign_offs import ReadRequest
+from pknd.faces.web.common.events import send_changes
+from pknd.faces.web.common.words import entry, worded
+from pknd.faces.web.face import COOKIE, FACE, UNREAD, digest, number
+from pknd.storage.store.changes import Topic
+
+_LINES, _NOTICES = 50, 20
+_NOTICE_CHARS = 200
+
+
+def routes() -> list[web.RouteDef]:
+    return [web.get("/inbox", _inbox), web.get("/inbox/events", _events), web.get("/inbox/unread", _unread)]
+
+
+@web.middleware
+async def counted(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Count the unread entries for the menu of a whole view."""
+    if COOKIE in request and _is_navigation(request):
+        request[UNREAD] = await _count(request)
+    return await handler(request)
+
+
+async def read_entries(request: web.Request, item: str) -> None:
+    """Mark the news about an item as read."""
+    news = request.app[FACE].services.news
+    if is_read(request) and await news.opened(item):
+        request[UNREAD] = await _count(request)
+
+
+async def _count(request: web.Request) -> int:
+    news = request.app[FACE].services.news
+    return await news.unread() + len(await news.to_read())
+
+
+def is_read(request: web.Request) -> bool:
+    """Tell whether a person will see the answer, which is not so for a refresh or a prefetch."""
+    return _is_navigation(request) and "Sec-Purpose" not in request.headers
+
+
+def _is_navigation(request: web.Request) -> bool:
+    return request.headers.get("Sec-Fetch-Dest", "document") == "document"
+
+
+async def _inbox(request: web.Request) -> web.StreamResponse:
+    face, every = request.app[FACE], "all" in request.query
+    feed = face.services.news
+    news, skip = await feed.news(limit=MOST_LINES, bundled=True), number(request.query, "skip")
+    personal = await feed.personal(limit=_LINES, bundled=not every, skip=skip)
+    shown = min(max(number(request.query, "earlier"), _LINES), MOST_LINES)
+    return face.render(
+        request,
+        "inbox.html",
+        near=await face.speakers(),
+        personal=personal,
+        skip=skip,
+        total=await feed.unread(bundled=not every),
+        more_earlier=min(2 * shown, MOST_LINES) if shown < MOST_LINES else None,
+        others=[line for line in news.lines if not line.personal],
+        upto=news.upto,
+        earlier=await feed.news(limit=shown, bundled=not every, seen=True),
+        every=every,
+        to_read=news.to_read,
+        digest=digest((news.upto, news.total, news.to_read)),
+    )
+
+
+async def _events(request: web.Request) -> web.StreamResponse:
+    async def current() -> str:
+        news = await request.app[FACE].services.news.news(limit=MOST_LINES, bundled=True)
+        return digest((news.upto, news.total, news.to_read))
+
+    return await send_changes(request, current)
+
+
+async def _unread(request: web.Request) -> web.StreamResponse:
+    """Send the count and the words for notifications, after every change of the store."""
+    face = request.app[FACE]
+
+    async def current() -> str:
+        unread = await face.services.news.unread()
+        lines = await face.services.news.personal(limit=_NOTICES, bundled=True) if unread else ()
+        to_read = await face.services.news.to_read()
+        notices = [_request_notice(one) for one in to_read[:_NOTICES] if one.shut_out or not one.asker.own]
+        notices += map(_notice, lines)
+        unread += len(to_read)
+        return json.dumps(
+            {"commits": face.changes.count(Topic.COMMITS), "unread": unread, "notices": notices}
+        )
+
+    return await send_changes(request, current)
+
+
+def _request_notice(one: ReadRequest) -> dict[str, str]:
+    act = "reminds" if one.reminded else "asks"
+    title = f"{one.asker.author_name} {act} you to read" if not one.shut_out else "A new member cannot open"
+    return {
+        "tag": digest((one.id, one.reminded, one.shut_out)),
+        "title": f"{title} {one.title}",
+        "body": one.note[:_NOTICE_CHARS],
+        "address": f"/items/{one.item}" + ("/signed" if one.shut_out else ""),
+    }
+
+
+def _notice(line: NewsLine) -> dict[str, str]:
+    told, by = entry(line), line.comment or line.item
+    who = line.by or by
+    name = f"“{who.author_name}”" if who.author_claimed else who.author_name
+    return {
+        # A line that grows, as during an import, stays one notification.
+        "tag": digest((by.id if line.count == 1 else (who.author, line.reason, line.mention), line.event)),
+        "title": f"{name} {told.act} {line.item.title}",
+        "body": worded(line.event_words[1]) if line.event else told.quote[:_NOTICE_CHARS],
+        "address": told.address if line.count == 1 else "/inbox",
+    }

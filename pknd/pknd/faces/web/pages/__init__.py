@@ -1,0 +1,1 @@
+"""Views of one item: its text, versions, comments, readers, signatures and deletion."""

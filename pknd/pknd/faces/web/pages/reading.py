@@ -1,0 +1,189 @@
+"""The view of an item, and its content for the browser."""
+
+from __future__ import annotations
+
+import asyncio
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode, http_status
+from pkn_protocol.control.items import ItemDetail, Version
+from pkn_protocol.control.people import Trust
+from pknd.base.errors import DomainError
+from pknd.faces.control.contents import byte_range, send_content
+from pknd.faces.web.common.events import send_changes
+from pknd.faces.web.common.paging import Paging, asked_page
+from pknd.faces.web.common.trees import tree_around
+from pknd.faces.web.common.usual_readers import usual_readers
+from pknd.faces.web.common.words import measures
+from pknd.faces.web.face import FACE, Face, digest
+from pknd.faces.web.news.inbox import read_entries
+from pknd.faces.web.news.watching import page_bell
+from pknd.faces.web.pages import documents
+from pknd.faces.web.pages.differences import suggested_places
+from pknd.faces.web.pages.formatted import formatted
+from pknd.faces.web.pages.linked_texts import CommentLinks
+from pknd.faces.web.pages.threads import threads
+from pknd.faces.web.pages.versions import may_edit, note_read, render_about
+from pknd.library.links.resolved import PICTURES, player_of
+from pknd.library.links.targets import named_item
+
+_FETCH_SECONDS = 5.0
+_CONTENT_SECONDS = 30.0
+_IN_PLACE = ("audio/", "video/", "application/pdf", "application/ogg")
+"""Other contents that open in the browser; everything else is saved."""
+_CONTENT_POLICY = "default-src 'none'; img-src 'self'; media-src 'self'; style-src 'unsafe-inline'; sandbox"
+"""A picture that is opened by itself may hold a script (SVG): it does not run."""
+_PDF_POLICY = "default-src 'none'; style-src 'unsafe-inline'"
+"""WebKit applies it to its own viewer too, which is a small box without its styles."""
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/items/{item}", _item),
+        web.get("/items/{item}/links", _links),
+        web.get("/items/{item}/similar", _similar),
+        web.get("/items/{item}/events", _events),
+        web.get("/items/{item}/content", _content),
+        web.get("/items/{item}/small", _small),
+        *documents.routes(),
+    ]
+
+
+async def _item(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    items, ref = face.services.items, request.match_info["item"]
+    since, page = items.memo.clears, await _comments_page(request)
+    try:
+        detail = await items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, page=page)
+    except DomainError as error:
+        # A hint leads to the item that took its place.
+        is_deleted = error.code == ErrorCode.RETRACTED and not error.hint
+        if not (is_deleted or error.code == ErrorCode.NO_SUCH_ITEM) or not named_item(f"pkn:{ref}"):
+            raise
+        return face.render(request, "absent.html", status=http_status(error.code), is_deleted=is_deleted)
+    near = await face.speakers_of(detail)
+    by = near.by_id(
+        detail.author,
+        detail.author_name,
+        claimed=detail.author_claimed,
+        own=detail.trust is Trust.SELF,
+    )
+    await read_entries(request, detail.item)
+    has_changed = await note_read(request, detail)
+    document = await documents.document_of(face, detail)
+    text = document.text or await formatted(face, detail, has_byline=True, since=since)
+    digests = _digests(detail)
+    suggests = any(one.suggestion for one in detail.comments)
+    return face.render(
+        request,
+        "item.html",
+        item=detail,
+        near=near,
+        tree=await tree_around(face, detail, near),
+        by=by,
+        document=document,
+        text=text.html,
+        contents=text.contents,
+        has_changed=has_changed and detail.versions > 1 and not (by.own or detail.moved_to),
+        readers=await face.readers(detail, near),
+        is_tagging="tagging" in request.query,
+        marks=await face.services.shelf.marks(detail.item),
+        bell=await page_bell(face, detail.item),
+        has_old_versions=await items.has_old_versions(detail),
+        circles=await face.circles()
+        if detail.from_feed or (detail.audience == "public" and not by.own)
+        else (),
+        usual=await usual_readers(request) if detail.from_feed or detail.audience == "public" else None,
+        threads=await threads(face, detail, near, text.html, since=since),
+        paging=Paging(page, detail.comment_count),
+        suggested=await asyncio.to_thread(suggested_places, detail.comments) if suggests else {},
+        with_links=await CommentLinks.of(face, detail),
+        beside=await _beside(face, detail, ref),
+        rating=next((one.value for one in detail.ratings.by if one.own), None),
+        is_picture=detail.media_type in PICTURES,
+        player=player_of(detail.media_type),
+        digest=digest(digests),
+        links_digest=digests[0],
+        comments_digest=digests[1],
+        may_edit=may_edit(detail),
+        measures=measures(detail),
+    )
+
+
+async def _comments_page(request: web.Request) -> int:
+    if comment := request.query.get("comment"):
+        return await request.app[FACE].services.items.page_with(request.match_info["item"], comment)
+    return asked_page(request)
+
+
+async def _beside(face: Face, item: ItemDetail, ref: str) -> list[Version]:
+    """List the current versions that could not be merged into the text."""
+    if len(item.heads) > len(item.shown) and ref != item.item:
+        item = await face.services.items.show(item.item, fetch=False, timeout_s=0)
+    if len(item.heads) < 2 or not (beside := set(item.heads).difference(item.shown)):
+        return []
+    return [one for one in (await face.services.items.history(item.item)).versions if one.id in beside]
+
+
+async def _links(request: web.Request) -> web.StreamResponse:
+    """List the pages that link to one."""
+    face, page = request.app[FACE], asked_page(request)
+    item = await face.services.items.show(request.match_info["item"], fetch=False, timeout_s=0, page=page)
+    paging = Paging(page, item.backlink_count)
+    return await render_about(request, "linked.html", item, references=item.backlinks, paging=paging)
+
+
+async def _similar(request: web.Request) -> web.StreamResponse:
+    """List similar pages. The search costs more than the whole view, which asks for `part` afterwards."""
+    face, ref = request.app[FACE], request.match_info["item"]
+    item = await face.services.items.show(ref, fetch=False, timeout_s=0, related=True)
+    if "part" not in request.query:
+        return await render_about(request, "linked.html", item, references=item.related, paging=None)
+    named = {one.title for one in item.backlinks if not one.stranger}
+    others = [one for one in item.related if one.title not in named]
+    return face.render(request, "item/similar.html", references=others)
+
+
+def _digests(item: ItemDetail) -> tuple[str, str, str]:
+    """Digest the links, the comments and the rest of what a view shows."""
+    return (
+        digest(" ".join(f"{href} {target}" for href, target in item.targets.items())),
+        digest((item.comments, item.comment_count, item.verdicts, item.sign_offs)),
+        digest((item.id, item.heads, item.shown, item.awaited, item.text_state, item.ratings, item.tags_by)),
+    )
+
+
+async def _events(request: web.Request) -> web.StreamResponse:
+    items, ref = request.app[FACE].services.items, request.match_info["item"]
+    page = asked_page(request)
+
+    async def current() -> str:
+        return digest(_digests(await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS, page=page)))
+
+    return await send_changes(request, current)
+
+
+async def _content(request: web.Request) -> web.StreamResponse:
+    """The bytes of a content. What a browser could run is saved instead of shown."""
+    first, last = byte_range(request)
+    content = await request.app[FACE].services.items.payload(
+        request.match_info["item"],
+        timeout_s=_CONTENT_SECONDS,
+        first=first,
+        last=last,
+        saves="save" in request.query,
+    )
+    shown = content.media_type in PICTURES or content.media_type.startswith(_IN_PLACE)
+    policy = _CONTENT_POLICY if content.media_type != "application/pdf" else _PDF_POLICY
+    return await send_content(request, content, shown=shown and "save" not in request.query, policy=policy)
+
+
+async def _small(request: web.Request) -> web.StreamResponse:
+    """A small picture for lists, or the cover of a recording."""
+    found = await request.app[FACE].services.items.small_picture(request.match_info["item"])
+    if found is None:
+        raise DomainError(ErrorCode.NO_PAYLOAD, "There is no picture of it on this machine.")
+    return web.Response(
+        body=found, content_type="image/jpeg", headers={"Content-Security-Policy": _CONTENT_POLICY}
+    )

@@ -1,0 +1,148 @@
+"""Forms below an item: comments, verdicts, ratings, tags and sharing."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any
+
+from aiohttp import web
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.remarks import CommentRequest, ShareRequest, TagRequest
+from pkn_protocol.control.summaries import ListFilter
+from pkn_protocol.records.quotes import RESOLVED
+from pknd.base.errors import DomainError
+from pknd.faces.web.editors.editor import typed_tags
+from pknd.faces.web.face import FACE, Face, field, go_to
+from pknd.library.remarks.seen_readers import ReadersChangedError
+from pknd.library.remarks.service import PASSES_ON
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.post("/items/{item}/comments", _comment),
+        web.post("/items/{item}/rating", _about(_rate)),
+        web.post("/items/{item}/tags", _about(_tag)),
+        web.post("/items/{item}/share", _share),
+        web.post("/items/{item}/verdict", _verdict),
+        web.get("/unconfirmed", _unconfirmed),
+    ]
+
+
+Act = Callable[[Face, str, Mapping[str, Any]], Awaitable[str]]
+
+
+def _about(act: Act) -> Callable[[web.Request], Awaitable[web.StreamResponse]]:
+    """Make a handler that applies a form about an item, and returns to that part of the item's view."""
+
+    async def handle(request: web.Request) -> web.StreamResponse:
+        face, ref = request.app[FACE], request.match_info["item"]
+        fields = await face.form(request)
+        part = await act(face, ref, fields)
+        return go_to(f"/items/{ref}{part}")
+
+    return handle
+
+
+async def _comment(sent: web.Request) -> web.StreamResponse:
+    face, ref = sent.app[FACE], sent.match_info["item"]
+    fields: Mapping[str, Any] = await face.form(sent)
+    try:
+        return await _write_comment(sent, face, ref, fields)
+    except DomainError as error:
+        if error.code != ErrorCode.CONFLICT:
+            raise
+        # A section may wait for a removal. The text must outlast that.
+        kept = {name: field(fields, name) for name in ("edit", "reply_to")}
+        if quote := field(fields, "quote"):
+            # The words may be the reason. Without their place they are an ordinary part of the comment.
+            fields = {"text": f"“{' '.join(quote.split())}”\n\n{field(fields, 'text')}"}
+        reason, text = error.line(), field(fields, "text")
+        return face.render(
+            sent, "comment_refused.html", status=409, ref=ref, kept=kept, reason=reason, text=text
+        )
+
+
+async def _write_comment(
+    sent: web.Request, face: Face, ref: str, fields: Mapping[str, Any]
+) -> web.StreamResponse:
+    if edited := field(fields, "edit"):
+        changed = await face.services.items.edit(edited, EditRequest(text=field(fields, "text")))
+        name, warnings = edited, changed.warnings
+    else:
+        # The form has promised the readers of the item that it names. An item's id is its first version's.
+        request = CommentRequest(
+            field(fields, "text"),
+            field(fields, "reply_to") or None,
+            mark=field(fields, "mark") or None,
+            base=tuple(field(fields, "base").split()) or (ref,),
+            quote=field(fields, "quote") or None,
+            before=field(fields, "before"),
+            after=field(fields, "after"),
+        )
+        try:
+            written = await face.services.remarks.comment(ref, request)
+        except ReadersChangedError as error:
+            return face.render(sent, "unsent.html", status=409, refusal=error, text=request.text)
+        name, warnings = written.id, written.warnings
+        if request.mark == RESOLVED and not warnings:
+            # The thread is folded away, and the reader goes on in the text.
+            return go_to(f"/items/{ref}")
+    # The form has said who reads the comment. Other warnings stand at the top of the view.
+    warnings = tuple(one for one in warnings if not one.endswith(PASSES_ON))
+    return face.saved(sent, f"/items/{ref}" + ("" if warnings else f"#c-{name}"), warnings)
+
+
+async def _rate(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
+    value = field(fields, "value")
+    if value not in {"", "1", "2", "3", "4", "5"}:
+        raise DomainError(ErrorCode.BAD_REQUEST, "a rating is a number from 1 to 5")
+    await face.services.remarks.rate(ref, int(value) if value else None, (ref,))
+    return "#useful"
+
+
+async def _tag(face: Face, ref: str, fields: Mapping[str, Any]) -> str:
+    remove = field(fields, "remove")
+    request = TagRequest(
+        add=typed_tags(field(fields, "tag")), remove=(remove,) if remove else (), shown=(ref,)
+    )
+    await face.services.remarks.tag(ref, request)
+    # The field stays open for the next tag.
+    return "#tags" if remove else "?tagging#tags"
+
+
+async def _share(sent: web.Request) -> web.StreamResponse:
+    face, ref = sent.app[FACE], sent.match_info["item"]
+    fields = await face.form(sent)
+    request = ShareRequest(audience=field(fields, "to") or "trusted", note=field(fields, "note").strip())
+    shared = await face.services.remarks.share(ref, request)
+    # An entry of a feed has become an item of its own.
+    return go_to(f"/items/{shared.id}" if shared.kind == Kind.BOOKMARK else f"/items/{ref}#shared")
+
+
+async def _verdict(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    wanted = CommentRequest(
+        field(fields, "text"),
+        reply_to=field(fields, "answer") or None,
+        mark=field(fields, "mark"),
+        base=tuple(field(fields, "base").split()),
+    )
+    try:
+        written = await face.services.remarks.comment(request.match_info["item"], wanted)
+    except ReadersChangedError as error:
+        if not wanted.text:
+            raise
+        return face.render(request, "unsent.html", status=409, refusal=error, text=wanted.text)
+    return go_to(f"/items/{written.item}")
+
+
+async def _unconfirmed(request: web.Request) -> web.StreamResponse:
+    """List a circle's texts that need a verdict."""
+    face, circle = request.app[FACE], request.query.get("circle") or None
+    wanted = ListFilter(audience=circle, cursor=request.query.get("after") or None, unconfirmed=True)
+    found = await face.services.items.listed(wanted)
+    return face.render(request, "unconfirmed.html", circle=circle, found=found, near=await face.speakers())

@@ -1,0 +1,85 @@
+"""An item's comments in threads: beside their passages, below the text, or folded away."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+from markupsafe import Markup
+
+from pkn_protocol.control.comments import Comment
+from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.threads import in_threads, standing, unfolded, without_decisions
+from pkn_protocol.values import value_class
+from pknd.base.memo import Slot
+from pknd.faces.web.common.words import Speaker
+from pknd.faces.web.face import Face, Near
+from pknd.formats.html.passages import Highlighted, highlighted
+from pknd.library.remarks.quotes import in_record, with_words
+
+
+@value_class
+class Said:
+    """A comment in its thread, whose first comment is `first`. `to` names the person whom it answers."""
+
+    comment: Comment
+    by: Speaker
+    to: str | None
+    standing: str
+    first: str
+
+
+@value_class
+class Threads:
+    """`folded` and `resolved` are shown when asked for. `text` has HTML, and keys of `beside`."""
+
+    shown: tuple[Said, ...]
+    folded: tuple[Said, ...]
+    resolved: tuple[Said, ...]
+    beside: Mapping[str, Sequence[Said]]
+    text: Sequence[Markup | tuple[str, ...]]
+
+
+async def threads(face: Face, item: ItemDetail, near: Near, html: Markup | None, *, since: int) -> Threads:
+    """Order comments: the threads of near people first, and answers below what they answer."""
+    quotes = face.services.remarks.quotes
+    if html is None:
+        item = await quotes.placed(item, quotes.memo.clears)
+    said = _ordered(item, near)
+    visible = unfolded([one.comment for one in said]) | {one.answer for one in item.verdicts}
+    resolved = {one.first for one in said if one.comment.resolved and one.first in visible}
+    wanted = {one.first for one in said if one.comment.quote and one.first in visible} - resolved
+    marked = Highlighted(() if html is None else (html,), {})
+    if html is not None and wanted:
+        marked = await _highlighted(
+            face, html, [one.comment for one in said if one.comment.id in wanted], since
+        )
+    shown, folded, done = list[Said](), list[Said](), list[Said]()
+    beside = {name: list[Said]() for name in marked.words}
+    for one in said:
+        comment = one.comment
+        if html is not None and comment.quote and comment.id in wanted:
+            comment = replace(comment, quote=with_words(comment.quote, marked.words.get(comment.id), item))
+        place = done if one.first in resolved else beside.get(one.first, shown)
+        (place if comment.id in visible else folded).append(replace(one, comment=comment))
+    return Threads(tuple(shown), tuple(folded), tuple(done), beside, marked.parts)
+
+
+def _ordered(item: ItemDetail, near: Near) -> list[Said]:
+    speakers = {comment.id: near.commenter(comment) for comment in item.comments}
+    said, first = [], ""
+    for depth, comment in in_threads(without_decisions(item.comments), item.verdicts):
+        first = first if depth else comment.id
+        to = speakers[comment.reply_to].name if comment.reply_to in speakers else None
+        said.append(Said(comment, speakers[comment.id], to, standing(comment, item.verdicts), first))
+    return said
+
+
+async def _highlighted(face: Face, html: Markup, comments: Sequence[Comment], since: int) -> Highlighted:
+    quotes = {one.id: in_record(one.quote) for one in comments if one.quote}
+    slot: Slot[Highlighted] = face.services.items.memo.slot(
+        ("highlighted", html), since=since, stamp=tuple(quotes.items())
+    )
+    size = 2 * len(html) + 3 * sum(len(one.exact) for one in quotes.values())
+    return slot.value or slot.keep(await asyncio.to_thread(highlighted, html, quotes), size)

@@ -1,0 +1,1 @@
+"""Search results, and suggestions while the user types."""

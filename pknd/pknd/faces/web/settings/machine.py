@@ -1,0 +1,142 @@
+"""The view Settings, with the state of this machine and of those around it."""
+
+from __future__ import annotations
+
+import asyncio
+
+from aiohttp import web
+
+from pkn_protocol.control.meaning import MODEL_BYTES
+from pkn_protocol.control.people import Trust
+from pkn_protocol.control.references import PAGE_PORT
+from pkn_protocol.control.status import SettingSource
+from pkn_system import system
+from pknd.base.errors import DomainError
+from pknd.faces.web.common.words import speaker
+from pknd.faces.web.face import FACE, field, go_to
+from pknd.faces.web.settings.login import run_service
+
+_SETTINGS = ("name", "default_audience", "max_disk", "lang", "reach")
+_SWITCHES = ("mdns",)
+_OPEN_ENDED = ("max_disk", "backup_folder")
+# The limits keep the address within the 8 KiB of a request line.
+_BOOKMARKLET = (
+    "javascript:void(open('http://HOST/bookmarks?'+new URLSearchParams({url:location.href,"
+    "title:document.title.slice(0,150),note:String(getSelection()).slice(0,500)}),'_blank','noopener'))"
+)
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/machine", _show),
+        web.get("/settings", _show),
+        web.post("/machine", _change),
+        web.post("/machine/login", _login),
+        web.post("/machine/nightly", _nightly),
+        web.get("/meaning", _meaning),
+        web.post("/meaning", _change_meaning),
+    ]
+
+
+async def _show(
+    request: web.Request, *, trouble: str = "", typed: dict[str, str] | None = None
+) -> web.StreamResponse:
+    face = request.app[FACE]
+    services = face.services
+    status, peers, settings, near = await asyncio.gather(
+        services.status.status(), services.peers.peers(), services.config.settings(), face.near()
+    )
+    around = [
+        (
+            peer,
+            speaker(
+                peer.author or "",
+                peer.petname or peer.name or peer.device[:10],
+                claimed=peer.petname is None,
+                trust=peer.trust,
+                distance=peer.distance,
+                circles=peer.circles,
+                former_circles=peer.former_circles,
+                via=near.via(peer.author) if peer.author and peer.distance not in (None, 0, 1) else None,
+            ),
+        )
+        for peer in peers.peers
+        if peer.trust is not Trust.BLOCKED
+    ]
+    # What holds without a setting is told in words, which the form could not send back.
+    values = {
+        one.key: "" if one.key in _OPEN_ENDED and one.source is SettingSource.DEFAULT else one.value
+        for one in settings.settings
+    }
+    values |= {"name": status.name} | (typed or {})
+    circles = {values["default_audience"], *(one.name for one in await face.writable_circles())}
+    try:
+        at_login, no_login = await run_service(status.home, "show"), ""
+    except DomainError as error:
+        at_login, no_login = False, error.message
+    return face.render(
+        request,
+        "machine.html",
+        status=422 if trouble else 200,
+        state=status,
+        around=around,
+        values=values,
+        circles=sorted(circles - {"private", "trusted", "public"}),
+        hint=peers.hint,
+        trouble=trouble,
+        at_login=at_login,
+        login_risk=system.login_risk,
+        has_usual_port=face.port == PAGE_PORT,
+        no_login=no_login,
+        words_unseen=await services.identity.words_unseen(),
+        bookmarklet=_BOOKMARKLET.replace("HOST", request.host),
+    )
+
+
+async def _change(request: web.Request) -> web.StreamResponse:
+    """Save the settings that were changed."""
+    face = request.app[FACE]
+    fields = await face.form(request)
+    now = {one.key: one.value for one in (await face.services.config.settings()).settings}
+    wanted = {key: field(fields, key).strip() for key in _SETTINGS if key in fields}
+    wanted |= {key: "true" if key in fields else "false" for key in _SWITCHES}
+    try:
+        for key, value in wanted.items():
+            if value and value != now.get(key):
+                await face.services.config.set(key, value)
+    except DomainError as error:
+        return await _show(request, trouble=error.message, typed=wanted)
+    return go_to("/machine")
+
+
+async def _login(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    is_on = field(await face.form(request), "login") == "on"
+    try:
+        await run_service((await face.services.status.status()).home, "install" if is_on else "remove")
+    except DomainError as error:
+        return await _show(request, trouble=error.message)
+    return go_to("/machine#login")
+
+
+async def _nightly(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    folder, config = field(await face.form(request), "backup_folder").strip(), face.services.config
+    try:
+        await (config.set("backup_folder", folder) if folder else config.unset("backup_folder"))
+    except DomainError as error:
+        return await _show(request, trouble=error.message, typed={"backup_folder": folder})
+    return go_to("/machine#backup")
+
+
+async def _meaning(request: web.Request) -> web.StreamResponse:
+    """Show the switch of search by meaning, and its progress."""
+    face = request.app[FACE]
+    status = await face.services.status.status()
+    return face.render(request, "meaning.html", meaning=status.meaning, sizes=MODEL_BYTES)
+
+
+async def _change_meaning(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await face.services.config.set("meaning", field(await face.form(request), "model"))
+    return go_to("/meaning")

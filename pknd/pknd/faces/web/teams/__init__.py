@@ -1,0 +1,1 @@
+"""Views of teams, their folders, people and invitations."""

@@ -1,0 +1,177 @@
+"""Views of a collection: a folder with its front page, recent changes, and moves."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from contextlib import aclosing
+from dataclasses import replace
+from typing import Any
+from urllib.parse import parse_qsl, quote
+
+from aiohttp import web
+
+from pkn_protocol.control.collections import MoveRequest, MoveSummary, TreeRequest
+from pkn_protocol.records.paths import TOP
+from pknd.base.errors import DomainError
+from pknd.faces.web.common.trees import TreeView, folder_meant
+from pknd.faces.web.common.words import sentence
+from pknd.faces.web.face import FACE, Face, Near, field, go_to, number
+from pknd.faces.web.news.watching import folder_bell
+from pknd.faces.web.pages.formatted import formatted
+from pknd.faces.web.pages.versions import may_edit, note_read
+from pknd.faces.web.teams.recent_changes import recent_lines
+from pknd.library.editing.moves import no_folder
+
+_LISTED, _CHANGES, _NAMED = 100, 50, 10
+_POSITIONS = 500
+"""Neighbours that the form for a move offers."""
+_FETCH_SECONDS = 2.0
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.get("/mine", _mine),
+        web.get("/folder", _folder),
+        web.get("/recent", _recent),
+        web.get("/move", _move_form),
+        web.post("/move", _move),
+    ]
+
+
+async def folder_context(face: Face, wanted: TreeRequest, near: Near, *, skip: int = 0) -> dict[str, Any]:
+    """Gather what the templates in collection/ show of one folder."""
+    tree = TreeView(await face.services.collections.branch(replace(wanted, limit=_LISTED), skip=skip), near)
+    entries = tree.folder.entries
+    titles = Counter(one.title for one in entries)
+    context: dict[str, Any] = {"tree": tree, "skip": skip, "titles": titles, "front": None, "text": None}
+    context["bell"] = await folder_bell(face, tree.root, tree.folder.path)
+    context["may_share"] = bool(tree.circle) and any(
+        one.admin and one.name == tree.circle for one in await face.circles()
+    )
+    if entries and entries[0].is_front:
+        front = await face.services.items.show(
+            tree.key_of(entries[0]), fetch=True, timeout_s=_FETCH_SECONDS, related=False
+        )
+        text = await formatted(face, front)
+        context |= {"front": front, "text": text.html, "contents": text.contents, "may_edit": may_edit(front)}
+        context["marks"] = await face.services.shelf.marks(front.item)
+    return context
+
+
+def _wanted(query: Mapping[str, str], near: Near) -> TreeRequest:
+    circle = query.get("circle") or None
+    author = None if circle else query.get("author") or (near.me.id if near.me else None)
+    return TreeRequest(circle, author, query.get("path", TOP), limit=TreeView.rows)
+
+
+async def _mine(request: web.Request) -> web.StreamResponse:
+    return go_to(f"/people/{_wanted({}, await request.app[FACE].speakers()).author}")
+
+
+async def _folder(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    near = await face.speakers()
+    wanted = _wanted(request.query, near)
+    context = await folder_context(face, wanted, near, skip=number(request.query, "skip"))
+    folder = context["tree"].folder
+    if folder.path != TOP and not folder.children:
+        raise no_folder(folder.path)
+    if context["front"] is not None:
+        await note_read(request, context["front"])
+    return face.render(request, "collection/folder.html", near=near, **context)
+
+
+async def _recent(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    near = await face.speakers()
+    wanted = _wanted(request.query, near)
+    tree = TreeView(await face.services.collections.branch(wanted), near)
+    skip = number(request.query, "skip")
+    recent = await recent_lines(face, wanted, limit=_CHANGES, skip=skip)
+    return face.render(
+        request, "collection/recent.html", near=near, tree=tree, recent=recent, later=skip + _CHANGES
+    )
+
+
+async def _move_form(request: web.Request, **refused: Any) -> web.StreamResponse:
+    face = request.app[FACE]
+    near, collections, item = await face.speakers(), face.services.collections, None
+    wanted = _wanted(request.query, near)
+    if ref := request.query.get("item"):
+        item = await face.services.items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS)
+    around = item and await collections.branch_of(item.id, limit=_POSITIONS)
+    tree = TreeView(around or await collections.branch(replace(wanted, limit=_POSITIONS)), near)
+    return face.render(
+        request,
+        "collection/move.html",
+        item=item,
+        tree=tree,
+        folders=(await collections.tree(TreeRequest(tree.circle, limit=1))).folders,
+        title="" if item else await collections.folder_title(wanted),
+        **refused,
+    )
+
+
+async def _move(request: web.Request) -> web.StreamResponse:
+    """Take the form for a move, or a drag, which names the view that it was made in and gets JSON."""
+    face, item, form = request.app[FACE], request.query.get("item"), await request.app[FACE].form(request)
+    near = await face.speakers()
+    wanted, collections = _wanted(request.query, near), face.services.collections
+    side, _, neighbour = field(form, "position").partition(":")
+    folder = field(form, "folder") if "folder" in form else None
+    # A drag sends the exact path, and a folder's own path may be meant as a new spelling.
+    if item and folder and "viewed" not in form:
+        moved = await face.services.items.show(item, fetch=False, timeout_s=0, related=False)
+        folder = await folder_meant(face, moved.audience, folder)
+    move = MoveRequest(
+        folder,
+        item,
+        request.query.get("path"),
+        wanted.circle,
+        before=neighbour if side == "before" else None,
+        after=neighbour if side == "after" else None,
+        first=side == "first",
+        # An untouched field must not undo a colleague's new title.
+        title=field(form, "title") if field(form, "title") != field(form, "old_title") else None,
+        mine=wanted.circle is None and (not item or "author" in request.query or "viewed" in form),
+    )
+    try:
+        async with aclosing(collections.move(move)) as steps:
+            [done] = [step async for step in steps if isinstance(step, MoveSummary)]
+    except DomainError as error:
+        if "viewed" in form:
+            return web.json_response({"warnings": [sentence(error.message)]})
+        return await _move_form(request, status=422, refusal=error, typed=form)
+    warnings = [
+        *done.notes,
+        *(f"“{one.title}” stays where it was: {one.reason}" for one in done.left[:_NAMED]),
+    ]
+    if done.left[_NAMED:]:
+        warnings.append(f"{len(done.left) - _NAMED} more stay there too")
+    if "viewed" in form:
+        onward = await _onward(face, near, field(form, "viewed"), done.to)
+        if onward is not None:
+            face.saved(request, onward, warnings)
+        return web.json_response({"to": done.to, "onward": onward, "warnings": [*map(sentence, warnings)]})
+    if item:
+        return face.saved(request, f"/items/{quote(item, safe='')}", warnings)
+    return face.saved(request, (await _first_folder(face, near, wanted, done.to, wanted.folder))[1], warnings)
+
+
+async def _onward(face: Face, near: Near, viewed: str, to: str) -> str | None:
+    """Find another address for the view of a folder that has moved, or has lost its last item."""
+    if not viewed.startswith("/folder?"):
+        return None
+    wanted = _wanted(dict(parse_qsl(viewed.partition("?")[2])), near)
+    path, address = await _first_folder(face, near, wanted, wanted.folder, to)
+    return None if path == wanted.folder else address
+
+
+async def _first_folder(face: Face, near: Near, wanted: TreeRequest, *paths: str) -> tuple[str, str]:
+    """Choose the first of some folders that exists, or else the top. Return its path and its address."""
+    for path in (*paths, TOP):
+        tree = TreeView(await face.services.collections.branch(replace(wanted, folder=path, limit=1)), near)
+        if tree.folder.children:
+            break
+    return path, tree.address(tree.folder.path)

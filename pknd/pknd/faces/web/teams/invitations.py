@@ -1,0 +1,102 @@
+"""Views of invitations: make one, show it with a code for phones, and accept one."""
+
+from __future__ import annotations
+
+import asyncio
+from urllib.parse import urlencode
+
+from aiohttp import web
+from markupsafe import Markup
+
+from pkn_protocol.control.invitations import InviteRequest, JoinRequest
+from pkn_protocol.control.people import ConnectRequest
+from pkn_protocol.invitations.invitation import BadInvitation, Flaw
+from pkn_protocol.invitations.text import read_invitation
+from pknd.base.errors import DomainError
+from pknd.faces.web.face import FACE, field, go_to
+from pknd.faces.web.teams.circles import ask_or_raise
+
+_DIAL_SECONDS = 15.0
+_MODULE_PIXELS = 6
+_MINUTES = {"day": 24 * 60, "month": 30 * 24 * 60, "year": 365 * 24 * 60}
+
+
+def routes() -> list[web.RouteDef]:
+    return [
+        web.post("/invitations", _invite),
+        web.get(r"/invitations/{number:\d{1,15}}", _show),
+        web.post(r"/invitations/{number:\d{1,15}}/remove", _remove),
+        web.post("/connect", _connect),
+        web.post(r"/joins/{number:\d{1,15}}/give-up", _give_up),
+    ]
+
+
+async def _invite(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    fields = await face.form(request)
+    name = " ".join(field(fields, "name").split()) or None
+    minutes, circle = _MINUTES.get(field(fields, "lasts")), field(fields, "circle") or None
+    made = await face.services.invitations.invite(
+        InviteRequest(minutes, name, circle=circle, reader=field(fields, "role") == "reader")
+    )
+    return go_to(f"/invitations/{made.number}")
+
+
+async def _show(request: web.Request) -> web.StreamResponse:
+    face, number = request.app[FACE], int(request.match_info["number"])
+    known = (await face.services.invitations.invitations()).invitations
+    found = next((one for one in known if one.number == number), None)
+    if found is None:
+        raise web.HTTPNotFound
+    return face.render(request, "invitation.html", invitation=found, code=qr_code(found.invitation))
+
+
+async def _remove(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await face.form(request)
+    gone = await face.services.invitations.remove(int(request.match_info["number"]))
+    if gone.circle in face.services.collections.circle_names():
+        return go_to("/circle/people?" + urlencode({"name": gone.circle}))
+    return go_to({"device": "/devices", "circle": "/circles"}.get(gone.kind, "/people"))
+
+
+async def _connect(request: web.Request) -> web.StreamResponse:
+    """Accept an invitation, or find somebody by the address that they gave."""
+    face = request.app[FACE]
+    fields = await face.form(request)
+    given = field(fields, "address").strip()
+    if _is_invitation(given):
+        try:
+            joining = await face.services.joins.join(JoinRequest(given, yes=field(fields, "sure") == "yes"))
+        except DomainError as error:
+            return ask_or_raise(request, error, fields.items(), back="/circles")
+        if joining.circle is not None:
+            return go_to("/circle?" + urlencode({"name": joining.circle.name}))
+        return go_to("/people#invite" if joining.person is None else f"/people/{joining.person.id}")
+    async with asyncio.timeout(_DIAL_SECONDS):
+        peer = await face.services.peers.connect(ConnectRequest(given))
+    return go_to("/people" if peer.author is None else f"/people/{peer.author}/meet")
+
+
+async def _give_up(request: web.Request) -> web.StreamResponse:
+    face = request.app[FACE]
+    await face.form(request)
+    await face.services.joins.give_up(int(request.match_info["number"]))
+    return go_to("/people#invite")
+
+
+def _is_invitation(text: str) -> bool:
+    """Tell an invitation, also a damaged one, from an address."""
+    try:
+        read_invitation(text)
+    except BadInvitation as error:
+        return error.flaw is not Flaw.NO_INVITATION
+    return True
+
+
+def qr_code(text: str) -> Markup:
+    """Draw the QR code, black on white in the dark theme too."""
+    import segno
+
+    code = segno.make(text, error="l", micro=False)
+    return Markup(code.svg_inline(scale=_MODULE_PIXELS, light="#fff"))  # noqa: S704 - our own drawing
