@@ -79,7 +79,7 @@ _PLAIN = frozenset((str, int, float, bool, type(None)))
 
 def in_words(text: str) -> str:
     """Put the next step of a sentence into words; a sentence without one stays as it is."""
-    if not isinstance(text, Notice):
+    if not isinstance(text, Notice) or text.next_step is None:
         return text
     return "; ".join(part for part in (str(text), _command(text.next_step)) if part)
 

@@ -29,9 +29,8 @@ class DomainError(Exception):
 
     def body(self) -> ErrorBody:
         """The error as the control API shows it."""
-        if not isinstance(self.hint, Notice):
+        if not isinstance(self.hint, Notice) or (next_step := self.hint.next_step) is None:
             return ErrorBody(self.code, self.message, self.hint, self.candidates)
-        next_step = self.hint.next_step
         return ErrorBody(
             self.code, self.message, self.hint, self.candidates, str(next_step.step), next_step.facts
         )

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from enum import StrEnum
+from enum import Enum, StrEnum, auto
 
 
 class Step(StrEnum):
@@ -84,14 +84,29 @@ class NextStep:
     facts: Mapping[str, str] = field(default_factory=dict)
 
 
+class NoticeCode(Enum):
+    """Meanings of the notices that the daemon branches on. Replies carry the sentence alone."""
+
+    UNREAD_ARCHIVE = auto()
+    UNKNOWN_AUDIENCE = auto()
+    ERASED_WORDS = auto()
+    FOLDER_DENIED = auto()
+    READERS_AS_BEFORE = auto()
+    READERS_OF_SOURCES = auto()
+
+    def marks(self, text: object) -> bool:
+        return isinstance(text, Notice) and text.code is self
+
+
 class Notice(str):
-    """A sentence and the next step. The sentence is complete without it; each face adds the step in words."""
+    """A complete sentence with a next step, which each face adds in its own words, or with a code."""
 
-    next_step: NextStep
+    next_step: NextStep | None
+    code: NoticeCode | None
 
-    def __new__(cls, text: str, next_step: NextStep) -> Notice:
+    def __new__(cls, text: str, next_step: NextStep | None = None, code: NoticeCode | None = None) -> Notice:
         notice = super().__new__(cls, text)
-        notice.next_step = next_step
+        notice.next_step, notice.code = next_step, code
         return notice
 
 

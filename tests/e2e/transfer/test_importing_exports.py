@@ -217,7 +217,7 @@ def test_a_folder_of_a_released_home(tmp_path: Path) -> None:
     (tmp_path / "anna").chmod(0o700)
     with running(anna := InsideNode("Anna", tmp_path)):
         told = anna.run("import", str(tmp_path / "files"), "--yes").stderr
-        assert "jpeg.png: it was retracted" in told and "old.7z: it is still for" in told
+        assert "jpeg.png: it was deleted" in told and "old.7z: it is still for" in told
         anna.pkn("publish", str(tmp_path / "files/old.7z"))
         assert "is still for" not in anna.run("import", str(tmp_path / "files"), "--yes").stderr
 

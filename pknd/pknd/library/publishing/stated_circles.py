@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId
 from pknd.base.errors import DomainError
@@ -20,8 +21,7 @@ def with_circle(captured: Captured, view: PeopleView, asked: str | None) -> Capt
         audience = find_audience(view, captured.circle, members=False)
     except DomainError:
         return captured  # an unknown name leaves the text private
-    # The warning that there is no such audience begins with the reason.
-    warnings = tuple(one for one in captured.warnings if not one.startswith(captured.audience_reason))
+    warnings = tuple(one for one in captured.warnings if not NoticeCode.UNKNOWN_AUDIENCE.marks(one))
     # A friend could choose a name that old notes use, and so receive them. Such a name counts only
     # once the user has joined the circle, or has requested the audience explicitly (`asked`).
     if audience != asked and (doubt := _doubt(view, captured.circle, audience)) is not None:

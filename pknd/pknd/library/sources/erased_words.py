@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import sqlite3
 
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.drops import KIND as DROP
@@ -19,7 +20,7 @@ from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.lookup import decoded, get
 from pknd.storage.store.sources.source_files import Source
 
-ERASED = "an admin erased text from its item, and the file may still have that text"
+ERASED = Notice("an admin erased text that the file may still have", code=NoticeCode.ERASED_WORDS)
 CHECK_FILE = "check the file, then use import with --again on this file alone"
 
 

@@ -6,7 +6,7 @@ import sqlite3
 from dataclasses import field, replace
 from pathlib import Path
 
-from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.work import LeftItem
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
@@ -35,9 +35,9 @@ from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_file
 
-AS_BEFORE = "as before"
+AS_BEFORE = Notice("as before", code=NoticeCode.READERS_AS_BEFORE)
 """Reason shown to the user when a file keeps the audience of its earlier version."""
-SAVED = "pkn wrote it from items with fewer readers"
+SAVED = Notice("pkn wrote it from pages with fewer readers", code=NoticeCode.READERS_OF_SOURCES)
 _STAYS_TRASHED = "its item is in the trash and stays there, since the file has not changed"
 LEAVES_TRASH = "its item was in the trash, and the change brings it back"
 

@@ -36,7 +36,7 @@ _PART_NAME = ".pkn-export.part"
 _READ_BYTES = 1 << 20
 _FOREIGN = "no export wrote this file, so it stays; move it away, and export again"
 _CHANGED = "it was changed since the last export, so it stays; import it, or move it away"
-_LEFT = "its item is no longer here, but the file was changed, so it stays"
+_LEFT = "it is no longer in pkn, but the file was changed, so it stays"
 _LAST = "it stays, since this machine lacks what it has; import it, or delete it"
 _LINK = "a link leads out of the folder here; move it away, and export again"
 

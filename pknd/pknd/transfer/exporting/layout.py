@@ -31,7 +31,7 @@ from pknd.transfer.exporting.relative_links import Target
 
 MARKDOWN = "text/markdown"
 _BATCH = 1000
-_CO_WRITTEN = "another person began it, so it is only in an export of everybody's items"
+_CO_WRITTEN = "another person began it, so it is only in an export of everybody's pages"
 
 
 @dataclass(slots=True)
@@ -190,7 +190,7 @@ def described(db: sqlite3.Connection, held: Held, source: Source | None = None) 
     """Describe an item, without a path yet."""
     record, item = held.record, held.record.body
     if not isinstance(item, Item):
-        raise TypeError(f"a {record.kind} is not an item")
+        raise TypeError(f"a {record.kind} is not a page or file")
     state = state_of(db, record.item_id)
     wording = state.wording if state.is_current(record.id) else wording_of(record)
     owner = state.begun_by or record.author

@@ -64,7 +64,7 @@ class MarkdownExport:
         store, view = self._env.store, self._people.view
         folder = await asyncio.to_thread(ExportFolder, Path(request.path), LastCopies(self._env, view))
         if folder.generated(SEARCH_INDEX):
-            problem = f"{request.path} holds a site, whose visitors would get your private items"
+            problem = f"{request.path} holds a site, whose visitors would get your private notes"
             raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")
         last = await asyncio.to_thread(folder.last_copy_paths)
         others = CoWritten(folder.earlier)
@@ -130,7 +130,7 @@ class MarkdownExport:
         store = self._env.store
         held = store.read_now(lambda db: get_row(db, one.row))
         if held is None or not isinstance(item := held.record.body, Item):
-            raise LookupError("it was retracted meanwhile")
+            raise LookupError("it was deleted meanwhile")
         if one.is_markdown and (one.size or 0) <= _TEXT_BYTES:
             data = store.read_now(
                 partial(self._text, one=one, held=held, layout=layout, view=view, unshown=unshown)
@@ -162,7 +162,7 @@ class MarkdownExport:
         """The text of an item with its fields, and with what was said about it."""
         item = held.record.body
         if not isinstance(item, Item):
-            raise LookupError("it is not an item")
+            raise LookupError("it is not a page or file")
         files, records = self._env.store.files, [held.record]
         if joined := merged_text(db, files, held):
             data, records = joined.text.encode(), [version.record for version in reversed(joined.versions)]

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from pkn_protocol.control.folders import AWAY, PAUSED, SCANNED, STARTING, WATCHED
 from pkn_protocol.control.status import LogLevel
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.control.work import FailedFile, FileNote, ImportRequest, ImportSummary, PlannedFile
 from pkn_system import system
 from pknd.base import log
@@ -38,11 +39,11 @@ SCANNED_SECONDS = 30.0
 AWAY_SECONDS = 2.0
 RETRY_SECONDS = 600.0
 """After this time a failed file is tried again; before, only if it changes."""
-DENIED = "your daemon is not allowed to read the folder; its items stay"
+_DENIED = Notice("pkn is not allowed to read the folder; its pages stay", code=NoticeCode.FOLDER_DENIED)
 IDLE_SHARE, BUSY_SHARE = 1 / 200, 1 / 50
 """Most of the time that scans take while nothing changes, and while files change all the time."""
 _MOST_NOTES = 200
-_HELD = f"its change was not published: {ERASED}; {CHECK_FILE}"
+_HELD = Notice(f"its change was not published: {ERASED}; {CHECK_FILE}", code=ERASED.code)
 _TOO_MANY = "the system watches no more folders (on Linux: sysctl fs.inotify.max_user_watches)"
 
 
@@ -81,7 +82,7 @@ class Follower:
         return [
             FailedFile(shown(Path(path)), error)
             for path, (_, _, error) in self._failed.items()
-            if error != _HELD
+            if not NoticeCode.ERASED_WORDS.marks(error)
         ]
 
     async def run(self) -> None:
@@ -158,7 +159,7 @@ class Follower:
         found = None if is_denied else await in_own_thread(partial(scan, self.folder, self._known))
         self._scanned = self._env.monotonic()
         if found is None:
-            self._go_away(DENIED if is_denied else "the folder is missing or empty; its items stay")
+            self._go_away(_DENIED if is_denied else "the folder is missing or empty; its pages stay")
             return
         self._scan, self.others = found, found.others
         waiting = self._resting.files
@@ -254,12 +255,12 @@ class Follower:
         """Tell of published files that are empty now: a volume or a program may have failed."""
         for path in paths:
             if await self._env.store.read(partial(source_at, path=Path(path))) is not None:
-                self.notes[shown(Path(path))] = "it is empty now, and its item stays as it was"
+                self.notes[shown(Path(path))] = "it is empty now, and its published version stays as it was"
 
     def _note(self, summary: ImportSummary) -> None:
         """Keep what there is to say about single files."""
         for one in summary.unconfirmed:
-            self.notes[one.path] = f"the circle already has it from {one.note}, so it is there twice now"
+            self.notes[one.path] = f"the team already has it from {one.note}, so it is there twice now"
         held = [FileNote(path, _HELD) for path in held_files(summary)]
         for one in (*summary.notes, *summary.cautions, *summary.skipped, *held):
             self.notes.pop(one.path, None)
@@ -308,7 +309,7 @@ class Follower:
 
 def held_files(summary: ImportSummary) -> list[str]:
     """List the files that wait until the user has checked them for erased words."""
-    return [one.path for one in summary.skipped if one.note == ERASED]
+    return [one.path for one in summary.skipped if NoticeCode.ERASED_WORDS.marks(one.note)]
 
 
 def _is_denied(folder: Path) -> bool:

@@ -22,7 +22,7 @@ from pkn_protocol.control.folders import (
 )
 from pkn_protocol.control.review import ReviewEntry
 from pkn_protocol.control.status import Alert
-from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.control.steps import NextStep, NoticeCode, Step
 from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, Progress
 from pkn_protocol.records.ids import parse_cid
 from pknd.base.errors import DomainError
@@ -41,7 +41,7 @@ from pknd.storage.store.sources.folders import (
     unfollow_folder,
 )
 from pknd.storage.store.sources.source_files import places_below
-from pknd.transfer.folders.follower import DENIED, Follower, held_files
+from pknd.transfer.folders.follower import Follower, held_files
 from pknd.transfer.folders.own_thread import in_own_thread
 from pknd.transfer.folders.scan import scan
 from pknd.transfer.importing.file_selection import Chosen, ignored_files
@@ -126,11 +126,9 @@ class Folders:
             "on macOS allow Python in System Settings > Privacy & Security > Files & Folders"
         )
         return [
-            Alert(
-                "folder-denied", f"your daemon is not allowed to read the followed folder {shown(path)}", cure
-            )
+            Alert("folder-denied", f"pkn is not allowed to read the followed folder {shown(path)}", cure)
             for path, one in self._followers.items()
-            if one.note == DENIED
+            if NoticeCode.FOLDER_DENIED.marks(one.note)
         ]
 
     async def to_review(self) -> list[ReviewEntry]:
@@ -143,7 +141,7 @@ class Folders:
                 files = await one.planned()
                 note = "; it is away, so its files cannot be listed" if files is None else ""
                 if files:
-                    note = "; look for files that you retracted since, which may be listed as new"
+                    note = "; look for files that you deleted in pkn since, which may be listed as new"
             except DomainError as error:
                 files, note = None, f"; its files cannot be listed: {error.message}"
             entries.append(ReviewEntry("folder", path, f"{path}, to {audience}{note}", files or ()))

@@ -16,7 +16,7 @@ from pknd.storage.store.social.own_settings import shares_state
 from pknd.storage.store.sources.source_files import SourceFile, places_below, was_doubted
 from pknd.transfer.importing.survey import Survey
 
-DOUBTED = "it may have been retracted or private before (this machine cannot tell)"
+DOUBTED = "it may have been deleted or private before (this machine cannot tell)"
 _NEVER = 2**63 - 1
 
 

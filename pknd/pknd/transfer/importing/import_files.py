@@ -67,7 +67,7 @@ from pknd.transfer.importing.withheld import kept_narrow, withheld_files
 _READ_AT_ONCE = 128
 _MANY_FILES = 5000
 MOST_FILES = 1_000_000
-_WITHDRAWN = "an item with its name and title was moved to other readers; share that one to undo the move"
+_WITHDRAWN = "a page with its name and title was moved to other readers; share that one to undo the move"
 
 
 @dataclass(slots=True)
@@ -346,7 +346,7 @@ class Importer:
         def work(db: sqlite3.Connection) -> None:
             for one in survey.files.values():
                 if one.is_retracted or one.is_doubted:
-                    reason = "it was retracted" if one.is_retracted else DOUBTED
+                    reason = "it was deleted in pkn" if one.is_retracted else DOUBTED
                     reason = _WITHDRAWN if one.is_withdrawn else reason
                     planned.skipped.append(FileNote(shown(one.file.path), reason))
                 else:

@@ -61,7 +61,7 @@ async def leave_notices(
     """End the earlier items of files whose new items are stored."""
     for at in range(0, len(replaced), BATCH):
         await publisher.publish(await store.read(partial(_notices, replaced=replaced[at : at + BATCH])))
-        yield Progress(at, len(replaced), "earlier items")
+        yield Progress(at, len(replaced), "earlier pages")
 
 
 def _notices(db: sqlite3.Connection, replaced: list[tuple[Plan, Held]]) -> list[Draft]:

@@ -47,7 +47,7 @@ def gone_from(
 
 
 _EMPTY = (
-    "no files are there, and {} were published from it before; their items stay, because the volume of the"
+    "no files are there, and {} were published from it before; they stay in pkn, because the volume of the"
     " files may be away"
 )
 

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.work import FileNote
 from pknd.formats.capture.files.reading import shown
-from pknd.library.sources.planning import AS_BEFORE, SAVED, Plan
+from pknd.library.sources.planning import Plan
 from pknd.social.trust.audiences import audience_label, check_widening, readers_in_words, widens
 from pknd.social.trust.view import PeopleView
 from pknd.transfer.importing.survey import Survey
@@ -25,7 +25,7 @@ def withheld_files(survey: Survey, people: PeopleView, *, refuses: bool) -> list
             continue
         if one.is_shared_archive:
             text = f"it is still for {readers_in_words(people, one.before)}, but {one.readers.reason}"
-            advice = "retract it, or publish the file by itself to keep it shared"
+            advice = "delete it in pkn, or publish the file by itself to keep it shared"
             notes.append(FileNote(shown(one.file.path), f"{text}; {advice}"))
         (now, _), (wanted, _) = one.readers.audience(one.before), one.readers.wanted(one.before)
         if now == wanted:
@@ -45,19 +45,19 @@ def kept_narrow(survey: Survey, new: Mapping[int, Plan], people: PeopleView) -> 
     """Tell of items that have fewer readers than a new file gets, though their text does not say so."""
     usual = survey.asked or survey.default
     for number, plan in new.items():
-        if plan.why == SAVED:
+        if NoticeCode.READERS_OF_SOURCES.marks(plan.why):
             yield FileNote(
-                shown(plan.file.path), f"it is for {readers_in_words(people, plan.audience)}: {SAVED}"
+                shown(plan.file.path), f"it is for {readers_in_words(people, plan.audience)}: {plan.why}"
             )
         elif (
             survey.files[number].readers.keeps
-            and plan.why == AS_BEFORE
+            and NoticeCode.READERS_AS_BEFORE.marks(plan.why)
             and survey.files[number].readers.stated is None
             and widens(plan.audience, usual, people)
         ):
             path, label = shown(plan.file.path), audience_label(people, plan.audience)
             yield FileNote(
-                path, Notice(f"its item is still {label}, as before", _import_for(path, usual, people))
+                path, Notice(f"its audience is still {label}, as before", _import_for(path, usual, people))
             )
 
 

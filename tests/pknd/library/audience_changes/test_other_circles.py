@@ -263,7 +263,7 @@ async def test_the_usual_import_does_not_undo_a_move_to_other_readers(tmp_path: 
         )
 
         write_files(book, {"hr/pay.md": "# Pay\n\nA raise in May.\n"})
-        assert "its item is still board" in await imported(book)
+        assert "its audience is still board" in await imported(book)
         assert await in_team() == ["IT"]
         await reads(cem, "Pay", "# Pay\n\nA raise in May.\n")
         await reads(cem, "Rye", TEXT + "\nSalt.\n")

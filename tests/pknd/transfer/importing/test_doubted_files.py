@@ -89,7 +89,7 @@ async def test_an_import_after_a_recovery_leaves_them_out_until_the_user_asks(an
     garden = place(garden)
     summary = await imported(anna, garden, audience="trusted", widen=True)
     assert (summary["imported"], summary["unchanged"], skipped(summary)) == (0, 1, ["Diary.md", "Salary.md"])
-    assert "may have been retracted or private" in summary["skipped"][0]["note"]
+    assert "may have been deleted or private" in summary["skipped"][0]["note"]
 
     note(garden, "Diary", "It has changed.")
     (garden / "Salary.md").rename(garden / "Pay.md")

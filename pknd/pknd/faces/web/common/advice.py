@@ -58,7 +58,7 @@ WAYS: Mapping[Step, Way] = {
 
 def way_on(hint: str) -> Way | None:
     """Return the link for a hint, or None if no view offers its step."""
-    if not isinstance(hint, Notice):
+    if not isinstance(hint, Notice) or hint.next_step is None:
         return None
     return _way(hint.next_step)
 

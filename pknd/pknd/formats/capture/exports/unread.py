@@ -9,6 +9,7 @@ import re
 from dataclasses import replace
 from pathlib import Path
 
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.exports.formats import READABLE, XML_PROLOG, format_of_text, layouts_in, recognise
 from pknd.formats.capture.exports.layouts import (
@@ -83,7 +84,6 @@ _OTHER_TEXTS = {
 }
 _ORDINARY_NOTE = re.compile(rb"(?:\xef\xbb\xbf)?\s*+(?!From )(?:[^<\[{\s][^,;\t\n]*+(?:\n|\Z)|\Z)")
 """Regex for a first line that rules out an export, so that most notes skip the format detection."""
-_RISK = "may hold private notes"
 
 
 def with_archive_private(captured: Captured, path: Path) -> Captured:
@@ -107,7 +107,7 @@ def kept_private(captured: Captured, what: str, advice: str = "") -> Captured:
 
     The warning says `what` the file is, such as "an archive", and gives the `advice` on how to import it.
     """
-    reason = f"{what} {_RISK}"
+    reason = Notice(f"{what} may hold private notes", code=NoticeCode.UNREAD_ARCHIVE)
     ways = ", or ".join(filter(None, (advice, "publish the file by itself to share it whole")))
     warning = f"it stays private, because {reason}; {ways}"
     return replace(captured, audience=PRIVATE, audience_reason=reason, warnings=(*captured.warnings, warning))
@@ -142,7 +142,7 @@ def _cure(layout: Layout) -> str:
 
 def is_kept_private(captured: Captured) -> bool:
     """Tell whether an imported file was made private for being an archive or another program's export."""
-    return captured.audience_reason.endswith(_RISK)
+    return NoticeCode.UNREAD_ARCHIVE.marks(captured.audience_reason)
 
 
 def _described(path: Path, head: bytes) -> tuple[str, str] | None:

@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterable, Iterator, Sequence
 from functools import lru_cache
 
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.parsing import Field, Value, flat, joined
 
@@ -123,12 +124,8 @@ def _stated(said: Sequence[Field]) -> Readers:
         circle = " ".join(value.split())
     else:
         return Readers(name, f"it says audience: {name}" if name != "public" else "")
-    return Readers(
-        PRIVATE,
-        problem,
-        f"{problem}; it is kept private: write private, trusted, public, or the name of a circle or person",
-        circle,
-    )
+    warning = f"{problem}; it is kept private: write private, trusted, public, or a team's or person's name"
+    return Readers(PRIVATE, problem, Notice(warning, code=NoticeCode.UNKNOWN_AUDIENCE), circle)
 
 
 def _held_back(name: str, value: Value) -> str | None:

@@ -269,6 +269,6 @@ class SiteExport:
 def _site_folder(path: str, copies: LastCopies) -> ExportFolder:
     folder = ExportFolder(Path(path), copies)
     if folder.earlier and not folder.generated(SEARCH_INDEX):
-        problem = f"{path} holds an export as Markdown, which may have private items"
+        problem = f"{path} holds an export as Markdown, which may have private notes"
         raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")
     return folder
