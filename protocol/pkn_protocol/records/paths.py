@@ -13,6 +13,8 @@ MOST_LEVELS = 32
 """Bounds the nesting of trees that a peer can cause."""
 # Controls, line ends, halves of characters, and marks that reverse the text around them.
 UNFIT = re.compile("[\\\\\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+FRONT_RANK = "00000front"
+"""The rank that makes an item the front page of its folder, whatever its name."""
 _RANK = re.compile("[0-9a-z]*[1-9a-z]")
 
 

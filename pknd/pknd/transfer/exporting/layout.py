@@ -14,7 +14,7 @@ from pkn_protocol.control.work import FileNote
 from pkn_protocol.pages.history import body_of, wording_of
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
-from pkn_protocol.records.paths import TOP, names_in
+from pkn_protocol.records.paths import FRONT_RANK, TOP, names_in
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.media_types import text_type
 from pknd.library.links.file_names import Names
@@ -54,6 +54,7 @@ class Exported:
     tags: tuple[str, ...] = ()
     is_plain: bool = True
     """Whether readers get the version in `row` alone."""
+    rank: str | None = None
 
     @property
     def is_markdown(self) -> bool:
@@ -196,6 +197,7 @@ def described(db: sqlite3.Connection, held: Held, source: Source | None = None) 
     owner = state.begun_by or record.author
     found = Exported(held.rowid, record.item_id, record.author, owner, record.time, wording.title, item.name)
     found.tags, found.is_plain = wording.tags, state.wording == wording_of(record)
+    found.rank = state.position.rank
     if item.payload is not None:
         found.media_type, found.size = item.payload.type, item.payload.size
     if source is None:
@@ -212,6 +214,8 @@ def _wanted(one: Exported, place: Place | None, roots: tuple[Path, ...], view: P
         folders = [_decoded(part) for part in one.source.relative_to(root).parts[:-1]]
         return portable_path([*folders, name])
     folders = names_in(path or TOP)
+    if one.rank == FRONT_RANK and folders[-1:] == [PurePosixPath(name).stem]:
+        folders.pop()  # Its file lay beside the folder.
     if one.owner != view.me:
         folders.insert(0, view.name(one.owner)[0])
     return f"{portable_path(folders)}/{name}" if folders else name

@@ -51,6 +51,7 @@ from pknd.transfer.importing.book_outline import (
     section_folders,
     titles,
 )
+from pknd.transfer.importing.front_pages import plan_front_pages
 from pknd.transfer.importing.survey import Survey
 
 _CONTENTS = "SUMMARY.md"
@@ -110,6 +111,8 @@ async def order_tree(
         return _Planner(db, people, env.now()).sections(chapters, new) if new else {}
 
     plans: list[Callable[[sqlite3.Connection], _Plan | None]] = []
+    if roots:
+        plans.append(lambda db: (plan_front_pages(db, survey, people, env.now()), b"", ()))
     for place, entries in await asyncio.to_thread(_navigations, survey) if roots else ():
         plans.append(partial(plan_site, entries=entries, place=place))
         pages = [one.page for one in entries if one.page]
@@ -220,7 +223,7 @@ class _Planner:
         return isinstance(key, str) or obstacle(state_of(self._db, key), self._view) is None
 
     def _front_of(self, tree: str, folder: str) -> Cid | None:
-        return next((one.item for one in self._reader(tree).entries(folder, limit=1) if one.is_front), None)
+        return front.item if (front := self._reader(tree).front(folder)) else None
 
     def _reader(self, tree: str) -> TreeReader:
         return whole_tree(self._db, tree, self._view.me, self._now)

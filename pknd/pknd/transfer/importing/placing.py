@@ -279,7 +279,7 @@ class Placer:
             return False
         if now in (None, flat):
             return True
-        if now == TOP and state_of(self._db, item).position.rank and self._folders_of(item) == {TOP}:
+        if now == TOP and state_of(self._db, item).position.rank and folders_of(self._db, item) == {TOP}:
             # A rank needs a path, so an item that had none got the top with it.
             return True
         if self._into is not None:
@@ -289,22 +289,15 @@ class Placer:
             if root is None or (known is not None and known.into != self._into):
                 return True
             if known is None:
-                return path not in self._folders_of(item)
+                return path not in folders_of(self._db, item)
         else:
             root = self._top(file.parent, audience, before=True)
         if any(file.is_relative_to(one.place) for one in self._exports.values()):
             # Entries of exports are known by keys, which do not say where they lay.
-            return path not in self._folders_of(item)
+            return path not in folders_of(self._db, item)
         if root is None or not file.is_relative_to(root):
             return self._into is not None
         return file.parent.relative_to(root).parts != below
-
-    def _folders_of(self, item: Cid) -> set[str]:
-        """List all folders that an item has ever had."""
-        records = [held.record for held in records_of(self._db, item)]
-        stated = (one.body.path for one in records if isinstance(one.body, Item))
-        placed = (read_placement(one).path for one in records if one.kind == PLACE)
-        return {path for path in (*stated, *placed) if path is not None}
 
     def _path_now(self, item: Cid) -> str | None:
         place = self._place_of(item)
@@ -331,6 +324,14 @@ class Placer:
                 break
             path = longer
         return path
+
+
+def folders_of(db: sqlite3.Connection, item: Cid) -> set[str]:
+    """List all folders that an item has ever had."""
+    records = [held.record for held in records_of(db, item)]
+    stated = (one.body.path for one in records if isinstance(one.body, Item))
+    placed = (read_placement(one).path for one in records if one.kind == PLACE)
+    return {path for path in (*stated, *placed) if path is not None}
 
 
 def _above(path: str | None, names: Sequence[str]) -> str | None:

@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.paths import TOP
+from pkn_protocol.records.paths import FRONT_RANK, TOP
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, settings_in, split_path
 from pknd.storage.store.records.lookup import OWNER, Filter, filter_clauses
@@ -22,6 +22,9 @@ from pknd.storage.store.records.places import (
     position_of,
 )
 from pknd.storage.store.settings import get_setting
+
+_AFTER_FRONTS = f"{RANKED}{FRONT_RANK}!"
+"""All possible front pages have a lesser `position`."""
 
 
 class Entry(NamedTuple):
@@ -100,11 +103,15 @@ class TreeReader:
 
     def entries(self, folder: str, *, limit: int = -1) -> list[Entry]:
         """List a folder's own items in their order."""
-        # Of several texts that are named like a front page, the first is one. The others sort like the rest.
         found = self._entries(folder, "<", -1)
-        found[:1] = [one._replace(is_front=True) for one in found[:1]]
+        front = _front_among(found)
+        found = [one._replace(is_front=one is front) for one in found]
         found += self._entries(folder, ">=", limit)
         return sorted(found, key=_sort_key)[: None if limit < 0 else limit]
+
+    def front(self, folder: str) -> Entry | None:
+        """Find a folder's front page."""
+        return _front_among(self._entries(folder, "<", -1))
 
     def folders(self, folder: str) -> list[Folder]:
         """List a folder's own subfolders in their order."""
@@ -153,15 +160,16 @@ class TreeReader:
         return {key_path(found): count for found, count in rows}
 
     def _entries(self, folder: str, side: str, limit: int) -> list[Entry]:
-        """Read the possible front pages, which lie before all ranks, or the items after them."""
+        """Read the possible front pages, each marked as one, or the items after them."""
         rows = self._db.execute(
             f"SELECT record.item, title, kind, name, time, owner, audience, position FROM {self._rows}"
             f" AND folder = ? AND position {side} ? ORDER BY position, item_state.item LIMIT ?",
-            (*self._values, folder_key(folder), RANKED, limit),
+            (*self._values, folder_key(folder), _AFTER_FRONTS, limit),
         )
         return [
-            Entry._make((*row, False, position.partition(RANKED)[2].partition(" ")[0] or None))
+            Entry._make((*row, rank == FRONT_RANK or position.startswith(FRONT), rank or None))
             for *row, position in rows
+            for rank in [position.partition(RANKED)[2].partition(" ")[0]]
         ]
 
     def _folders(self, folder: str) -> Iterator[Folder]:
@@ -172,9 +180,9 @@ class TreeReader:
 
     def _titled(self, folder: Folder) -> Folder:
         """Give an untitled folder its front page's title, unless that is "Home" or "README"."""
-        for front in () if folder.title else self._entries(folder.path, "<", 1):
-            if front.title.casefold() not in (*FRONT_NAMES, (front.name or "").casefold()):
-                return folder._replace(title=front.title)
+        front = None if folder.title else self.front(folder.path)
+        if front and front.title.casefold() not in (*FRONT_NAMES, (front.name or "").casefold()):
+            return folder._replace(title=front.title)
         return folder
 
 
@@ -188,6 +196,11 @@ def whole_tree(db: sqlite3.Connection, tree: str, me: AuthorId, now: int) -> Tre
     if tree == OWN_TREE:
         return TreeReader(db, Filter(now=now), me)
     return TreeReader(db, Filter(audience=tree, now=now), None)
+
+
+def _front_among(entries: Iterable[Entry]) -> Entry | None:
+    """Choose the item that is ranked as the front page, else the first that is named like one."""
+    return min((one for one in entries if one.is_front), key=lambda one: one.rank != FRONT_RANK, default=None)
 
 
 def _sort_key(one: Child) -> tuple[str, bytes]:

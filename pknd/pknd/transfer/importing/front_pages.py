@@ -1,0 +1,73 @@
+"""Pages with subpages: an imported `X.md` beside `X/` becomes the front page of that folder.
+
+The page is imported where its file lies, and then moved. So other copies of the file still find its item.
+"""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+from collections.abc import Iterator
+from pathlib import Path
+
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.paths import FRONT_RANK, UNFIT, typed_path
+from pkn_protocol.records.places import Placement
+from pknd.library.editing.filing import Filing, obstacle
+from pknd.social.trust.own_circles import PRIVATE
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, split_path
+from pknd.storage.store.records.lookup import Filter
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.trees import TreeReader, whole_tree
+from pknd.storage.store.sources.source_files import source_at
+from pknd.transfer.importing.placing import folders_of
+from pknd.transfer.importing.survey import Survey
+
+
+def plan_front_pages(db: sqlite3.Connection, survey: Survey, people: PeopleView, now: int) -> Filing:
+    """Plan the moves, after the files of an import are stored; blocking. A person's move stays."""
+    filing, taken = Filing(), set[tuple[str, str]]()
+    for name, state in _pages_beside_folders(db, survey):
+        if state.path is None or obstacle(state, people):
+            continue
+        tree, parent, rank = state.circle or OWN_TREE, state.path, state.position.rank
+        whole = whole_tree(db, tree, people.me, now)
+        if rank == FRONT_RANK:
+            if len(whole.children(parent, limit=2)) > 1:
+                continue
+            # Its file and folder were renamed, and the subpages have moved already.
+            parent, rank = split_path(parent)[0], setting_of(db, tree, parent).rank
+        folder = typed_path(f"{parent}/{UNFIT.sub('-', name)}")
+        is_personal = state.circle is None and state.audience != PRIVATE
+        seen = TreeReader(db, Filter(audience=state.audience, now=now), people.me) if is_personal else whole
+        if (tree, folder) in taken or not seen.has(folder) or _has_front_page(seen, folder):
+            continue
+        if state.position.rank != FRONT_RANK and folder in folders_of(db, state.item):
+            continue
+        taken.add((tree, folder))
+        filing.items[state.item] = Placement(path=folder, rank=FRONT_RANK)
+        if rank and not setting_of(db, tree, folder).rank:
+            filing.set_folder(tree, folder, rank=rank)
+    return filing
+
+
+def _pages_beside_folders(db: sqlite3.Connection, survey: Survey) -> Iterator[tuple[str, ItemState]]:
+    """Yield the texts whose files lie beside a folder of their name, each after that name."""
+    places = {survey.path(number): one.file.path for number, one in survey.files.items()}
+    # A follower imports only what has changed, which may be the first subpage.
+    for folder in {above for near in {path.parent for path in places} for above in (near, *near.parents)}:
+        if folder.name:
+            places.setdefault(path := Path(f"{folder}.md"), path)
+    for path, place in places.items():
+        is_beside = os.path.isdir(os.path.splitext(path)[0])  # noqa: PTH112, PTH122 - quicker, and never raises
+        if is_beside and (source := source_at(db, place)) is not None:
+            state = state_of(db, source.item)
+            if state.kind in ("note", "page") and not (state.is_attached or state.is_trashed):
+                yield path.stem, state
+
+
+def _has_front_page(reader: TreeReader, folder: str) -> bool:
+    """Tell whether a folder has its own front page. Below a page, "Home" is a subpage like any other."""
+    front = reader.front(folder)
+    return front is not None and (front.rank == FRONT_RANK or Path(front.name or "").stem.lower() != "home")
