@@ -27,7 +27,6 @@ from mdit_py_plugins.deflist import deflist_plugin
 from mdit_py_plugins.dollarmath import dollarmath_plugin
 from mdit_py_plugins.footnote import footnote_plugin
 from mdit_py_plugins.front_matter import front_matter_plugin
-from mdit_py_plugins.gfm_autolink import gfm_autolink_plugin
 from pygments import highlight
 from pygments.formatters import HtmlFormatter
 from pygments.lexers import get_lexer_by_name
@@ -36,10 +35,12 @@ from pygments.util import ClassNotFound
 from pknd.base.worker import Pipes
 from pknd.formats.capture.syntax.links import with_plain_destinations
 from pknd.formats.capture.syntax.marks import plain_inline
+from pknd.formats.html.addresses import addresses_plugin
 from pknd.formats.html.anchors import anchor
 from pknd.formats.html.callouts import callouts_plugin
 from pknd.formats.html.conflicts import conflicts_plugin
 from pknd.formats.html.diagrams import UNDRAWN
+from pknd.formats.html.prose import prose_plugin
 from pknd.formats.html.texts import CODE, WEB, WIDE
 from pknd.formats.html.wordings import as_written
 
@@ -82,7 +83,7 @@ _CODE_FORMATTER = HtmlFormatter(nowrap=True, classprefix=CODE)
 
 def markdown_html(text: str, title: str = "", tasks: str = "") -> str:
     """Render a Markdown text; its links are as they were written."""
-    tokens = _MARKDOWN.parse(with_plain_destinations(text), {"tasks": tasks})
+    tokens = _MARKDOWN.parse(with_plain_destinations(text.removeprefix("\ufeff")), {"tasks": tasks})
     if any(token.level >= _MOST_NESTING - 1 for token in tokens):
         return as_written(text, tasks)
     at = next((number for number, token in enumerate(tokens) if token.type != "front_matter"), 0)
@@ -348,7 +349,8 @@ def _markdown() -> MarkdownIt:
         deflist_plugin,
         callouts_plugin,
         conflicts_plugin,
-        gfm_autolink_plugin,
+        prose_plugin,
+        addresses_plugin,
     ):
         markdown.use(plugin)
     markdown.use(

@@ -1,0 +1,37 @@
+"""Rule that tells HTML in Markdown from words in angle brackets, such as `ssh <user>@<host>`."""
+
+from __future__ import annotations
+
+import re
+
+_WORDS = (
+    "address|area|article|base|body|button|code|col|data|dialog|dir|embed|filter|form|frame|head|header"
+    "|image|input|label|line|link|main|map|mask|menu|meta|object|option|output|param|path|pattern|script"
+    "|section|select|slot|source|style|summary|symbol|table|template|text|time|title|track|var"
+)
+"""Elements whose names people also write as placeholders: `cp <source> <path>`."""
+_OTHERS = (
+    "a|abbr|acronym|aside|audio|b|bdi|bdo|big|blockquote|br|canvas|caption|center|cite|colgroup|datalist|dd"
+    "|del|details|dfn|div|dl|dt|em|fieldset|figcaption|figure|font|footer|h[1-6]|hgroup|hr|html|i|iframe|img"
+    "|ins|kbd|legend|li|mark|meter|nav|nobr|noscript|ol|optgroup|p|picture|pre|progress|q|rb|rp|rt|rtc|ruby|s"
+    "|samp|small|span|strike|strong|sub|sup|tbody|td|textarea|tfoot|th|thead|tr|tt|u|ul|video|wbr"
+    "|svg|circle|clippath|defs|desc|ellipse|g|lineargradient|marker|polygon|polyline|radialgradient|rect|stop"
+    "|tspan|use|math|annotation|semantics|mfrac|mi|mn|mo|mover|mpadded|mphantom|mroot|mrow|mspace|msqrt"
+    "|mstyle|msub|msubsup|msup|mtable|mtd|mtext|mtr|munder|munderover"
+)
+_MARKUP = re.compile(
+    rf"<(?:!--|!doctype html|(?P<word>{_WORDS})(?: [a-z ]{{1,80}})?>|/?(?:{_WORDS}|{_OTHERS})(?=[\s>]|/>|$))",
+    re.IGNORECASE | re.ASCII,
+)
+_END_TAG = re.compile(rf"</({_WORDS})\s*>", re.IGNORECASE | re.ASCII)
+
+
+def closed_elements(text: str) -> frozenset[str]:
+    """List the elements that could be placeholders, but have an end tag in the text."""
+    return frozenset(name.lower() for name in _END_TAG.findall(text))
+
+
+def is_markup(text: str, at: int, closed: frozenset[str]) -> bool:
+    """Tell whether HTML begins at an offset. `closed` has the `closed_elements` of the whole page."""
+    found = _MARKUP.match(text, at)
+    return found is not None and (not found["word"] or found["word"].lower() in closed)

@@ -1,0 +1,81 @@
+"""Links for bare web and mail addresses. They are found in the parsed text, where escapes are resolved."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+from linkify_it import LinkifyIt
+from markdown_it import MarkdownIt
+from markdown_it.common.utils import isLinkClose, isLinkOpen
+from markdown_it.rules_core import StateCore
+from markdown_it.rules_inline import StateInline
+from markdown_it.token import Token
+
+from pknd.formats.capture.syntax.at_signs import SPACELESS
+
+_LETTER = rf"[^\W{SPACELESS}]"
+# The library says where an address ends. Its own search would link `setup.py`, take the `Mail:` before a name
+# into the address, and miss one behind a Chinese word.
+_BEGINNING = re.compile(
+    rf"(?<!{_LETTER})(?:(?P<scheme>https?://)|(?<![./@-])(?P<www>www\.)"
+    rf"|(?<![/@])(?<!\w['.+%&-])(?:mailto:)?(?P<name>{_LETTER}(?>{_LETTER}|['.+%&-]){{0,63}}+)@)",
+    re.IGNORECASE,
+)
+_STOP = r"\s\u2018-\u201f«»\u3001-\u3003\u3008-\u301f\uff01-\uff0f\uff1a-\uff1f"
+_REST = re.compile(rf"(?>(?!(?<=[a-z])[{SPACELESS}])[^/{_STOP}]){{0,300}}+(?:/[^{_STOP}]{{0,8000}})?")
+"""The most that an address takes. East Asian words and punctuation follow it without a space."""
+_DOMAIN = re.compile(r"\.[^\W\d][\w-]+$")
+_SO_FAR = re.compile(r"(?:https?://|\bwww\.)[^\s<>()\[\]`]*\Z")
+_INNER_SIGNS = re.compile(r"(?:_++|\*|\$)(?=[./=&-]?[A-Za-z0-9])")
+_NEAR_CHARS = 500
+"""How far before a sign its address may begin."""
+_LINKIFY = LinkifyIt()
+
+
+def addresses_plugin(markdown: MarkdownIt) -> None:
+    markdown.inline.ruler.after("text", "address_signs", _inner_signs)
+    markdown.core.ruler.after("text_join", "addresses", _link_addresses)
+
+
+def _inner_signs(state: StateInline, silent: bool) -> bool:
+    """Read the underscores of `https://example.org/__init__.py` as text."""
+    signs = _INNER_SIGNS.match(state.src, state.pos, state.posMax)
+    if signs is None or not _SO_FAR.search(state.src, max(state.pos - _NEAR_CHARS, 0), state.pos):
+        return False
+    if not silent:
+        state.pending += signs[0]
+    state.pos = signs.end()
+    return True
+
+
+def _link_addresses(state: StateCore) -> None:
+    for text in (token for token in state.tokens if token.children):
+        children, is_in_link = list[Token](), False
+        for token in text.children or ():
+            tag = token.content if token.type == "html_inline" else ""
+            if token.type == "link_open" or isLinkOpen(tag):
+                is_in_link = True
+            elif token.type == "link_close" or isLinkClose(tag):
+                is_in_link = False
+            has_sign = token.type == "text" and any(sign in token.content for sign in ("://", "www.", "@"))
+            children += _with_links(token.content, state.md) if has_sign and not is_in_link else [token]
+        text.children = children
+
+
+def _with_links(words: str, markdown: MarkdownIt) -> Iterator[Token]:
+    done = 0
+    for found in _BEGINNING.finditer(words):
+        if found.start() < done or (rest := _REST.match(words, found.end())) is None:
+            continue
+        scheme, lead = ("mailto:", "a@") if found["name"] else ("http:", f"//{found['www'] or ''}")
+        tail = rest[0][: max(_LINKIFY.test_schema_at(lead + rest[0], scheme, 0) - len(lead), 0)]
+        if not (tail := tail.rstrip(":")) or (found["name"] and not _DOMAIN.search(tail)):
+            continue
+        head = f"mailto:{found['name']}@" if found["name"] else found["scheme"] or scheme + lead
+        yield Token("text", "", 0, content=words[done : found.start()])
+        yield Token("link_open", "a", 1, attrs={"href": markdown.normalizeLink(head + tail)}, info="auto")
+        yield Token("text", "", 0, content=found[0] + tail)
+        yield Token("link_close", "a", -1, info="auto")
+        done = found.end() + len(tail)
+    yield Token("text", "", 0, content=words[done:])
