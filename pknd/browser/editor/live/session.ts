@@ -17,13 +17,22 @@ const COMPOSING_MS = 50;
 export interface Earlier extends Start {
   batches: Batch[];
   known: number;
+  time: number;
+  ask: boolean;
 }
 
 export type LiveEvent =
   | ({ type: "draft"; versions: string[] } & Start)
   | { type: "batches"; keep: number; batches: Batch[]; head: string }
   | { type: "loose"; keep: number; batches: Batch[] }
-  | { type: "people"; people: unknown[]; cursors: Cursor[] };
+  | {
+      type: "people";
+      people: { name: string; hue: string; own: boolean }[];
+      cursors: Cursor[];
+      behind: boolean;
+    };
+export type FormEvent =
+  LiveEvent | { type: "earlier"; drafts: Earlier[] } | { type: "ended"; reason: string; message: string };
 
 /** The point of a draft that a form's text has reached. The form keeps it, with its own copy of the text. */
 export interface Note {

@@ -1,10 +1,12 @@
+// @ts-nocheck
 // Files that were chosen, pasted or dropped. They stand in the text by their names, and travel with the form.
 import { newId } from "./drafts.js";
 import { action, element, replace } from "./tools.js";
 
 export class Attachments {
-  all = []; // of { id, file, chosen }
-  visual = null; // the visual editor, while it shows the text
+  /** @type {{ id: string, file: File, chosen: boolean, tried?: boolean, copied?: Promise<unknown> }[]} */
+  all = [];
+  visual = /** @type {import("./switching.js").Visual | null} */ (null); // the visual editor, while it shows the text
 
   constructor(field) {
     const { form } = field;

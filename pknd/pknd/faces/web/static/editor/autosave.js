@@ -1,3 +1,4 @@
+// @ts-nocheck
 // Keep a form as a draft while it is filled, and bring it back.
 // A draft includes the versions that it began with, so the daemon merges it with what others wrote since.
 import * as drafts from "./drafts.js";

@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The browser's store of drafts. Texts lie in localStorage, which is written before a tab can close; files in IndexedDB.
 
 const PREFIX = "draft:";

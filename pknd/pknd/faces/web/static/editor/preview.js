@@ -1,3 +1,4 @@
+// @ts-nocheck
 // The preview follows the Markdown: beside it on wide screens, in its place on narrow ones.
 import { element } from "./tools.js";
 

@@ -2,7 +2,11 @@
 // The form always sends its textarea. The visual editor writes into it when typing pauses, and before anything reads it.
 import { rendered } from "./preview.js";
 import { Together } from "./together.js";
-import { action, element, inCodeBlock, replace, showState } from "./tools.js";
+import { action, element, inCodeBlock, part, replace, showState } from "./tools.js";
+
+/** @import * as Built from "/static/built/editor.js" */
+/** @import { Attachments } from "./attachments.js" */
+/** @import { Form } from "./tools.js" */
 
 const CHOICE = "editor";
 const PAUSE_MS = 500;
@@ -10,7 +14,7 @@ const LONGEST_MS = 5000; // of typing without a pause
 const EXCERPT_CHARS = 60;
 const NAMED_MARK = /^(<{7}|>{7}) (.*)$/gm;
 
-function remembered(mode) {
+function remembered(mode = "") {
   try {
     if (mode) localStorage.setItem(CHOICE, mode);
     return localStorage.getItem(CHOICE);
@@ -20,26 +24,27 @@ function remembered(mode) {
 }
 
 // The visual editor in its form. `module` is the built script.
-class Visual {
+export class Visual {
   timer = 0;
   changedAt = 0; // of the first change that the textarea lacks
 
+  /** @param {typeof Built} module @param {Form} form @param {Attachments} attachments */
   constructor(module, form, attachments) {
     const { text, title } = form.elements;
-    const item = form.elements.namedItem("item");
+    const item = /** @type {HTMLInputElement | null} */ (form.elements.namedItem("item"));
     this.field = text;
     this.present = () => JSON.stringify([title?.value, text.value]);
     this.known = this.present();
-    this.alert = form.querySelector("[data-read-back]");
-    const place = form.querySelector("[data-visual]");
+    this.alert = part(form, "[data-read-back]");
+    const place = part(form, "[data-visual]");
     // The form would keep its whole draft at each key.
     place.addEventListener("input", (event) => event.stopPropagation());
     // The marks of a merge name its two sides. In other texts such lines are quotations of Git.
-    this.unnamed = (value) => (form.elements.merged ? value.replace(NAMED_MARK, "$1") : value);
-    const sides = form.elements.merged ? [...text.defaultValue.matchAll(NAMED_MARK)].slice(0, 2).map(([, , name]) => name.replace(/^./, (first) => first.toUpperCase())) : [];
+    this.unnamed = (value = "") => (form.elements.merged ? value.replace(NAMED_MARK, "$1") : value);
+    const marks = form.elements.merged ? [...text.defaultValue.matchAll(NAMED_MARK)] : [];
     this.editor = new module.Editor(place, this.unnamed(text.value), {
-      sides,
-      title: () => title?.value ?? form.querySelector("h1").textContent,
+      sides: marks.slice(0, 2).map(([, , name]) => name.replace(/^./, (first) => first.toUpperCase())),
+      title: () => title?.value ?? part(form, "h1").textContent,
       changed: () => this.changed(),
       submit: () => form.requestSubmit(),
       render: (parts) => rendered(form, attachments, parts),
@@ -59,7 +64,7 @@ class Visual {
     clearTimeout(this.timer);
     this.changedAt ||= performance.now();
     const left = this.changedAt + LONGEST_MS - performance.now();
-    this.timer = setTimeout(() => this.flush(), Math.min(PAUSE_MS, left));
+    this.timer = window.setTimeout(() => this.flush(), Math.min(PAUSE_MS, left));
     showState("Saving…");
   }
 
@@ -91,13 +96,20 @@ class Visual {
     if (this.changedAt) return false; // `flush` has failed, and has said so
     const words = this.editor.difference();
     if (words === null) return true;
-    const place = words ? `The part that begins with “${words.slice(0, EXCERPT_CHARS)}”` : "A part of the text";
+    const place = words
+      ? `The part that begins with “${words.slice(0, EXCERPT_CHARS)}”`
+      : "A part of the text";
     const show = () => {
       this.alert.replaceChildren();
       this.editor.showAsSaved();
     };
     this.alert.append(
-      element("p", {}, element("b", {}, "Nothing was published. "), `${place} cannot be saved as you see it. Change it, or look at what readers would get.`),
+      element(
+        "p",
+        {},
+        element("b", {}, "Nothing was published. "),
+        `${place} cannot be saved as you see it. Change it, or look at what readers would get.`,
+      ),
       Object.assign(action("Show it as it would be saved", show), { className: "button" }),
     );
     return false;
@@ -107,47 +119,55 @@ class Visual {
     this.editor.focus();
   }
 
-  insert(markdown) {
+  insert(/** @type {string} */ markdown) {
     this.editor.insert(markdown);
     this.flush();
   }
 
-  removeFile(name) {
+  removeFile(/** @type {string} */ name) {
     this.editor.removeFile(name);
     this.flush();
   }
 }
 
 // Formatted text and cells of a spreadsheet become Markdown in the textarea too.
-function pasteAsMarkdown(field, { markdownOfClipboard }) {
+/** @param {HTMLTextAreaElement} field @param {typeof Built} module */
+function pasteAsMarkdown(field, module) {
   field.addEventListener("paste", (event) => {
     const { value, selectionStart: start, selectionEnd: end } = field;
-    const markdown = event.defaultPrevented || inCodeBlock(value, start) ? null : markdownOfClipboard(event.clipboardData);
+    if (event.defaultPrevented || !event.clipboardData || inCodeBlock(value, start)) return;
+    const markdown = module.markdownOfClipboard(event.clipboardData);
     if (markdown === null) return;
     event.preventDefault();
     // Blocks need empty lines around them.
-    const gap = (beside) => (markdown.trim().includes("\n") && beside.trim() ? "\n\n" : "");
-    replace(field, start, end, gap(value.slice(Math.max(0, start - 2), start)) + markdown + gap(value.slice(end, end + 2)));
+    const gap = (beside = "") => (markdown.trim().includes("\n") && beside.trim() ? "\n\n" : "");
+    replace(
+      field,
+      start,
+      end,
+      gap(value.slice(Math.max(0, start - 2), start)) + markdown + gap(value.slice(end, end + 2)),
+    );
   });
 }
 
+/** @param {Form} form @param {Attachments} attachments @param {string} opening */
 export async function switching(form, attachments, opening) {
   const { text, title } = form.elements;
-  const radios = [...document.querySelectorAll("input[name=editor]")];
+  const radios = [...document.querySelectorAll("input")].filter(({ name }) => name === "editor");
   const built = radios.length ? import("/static/built/editor.js") : null;
   const together = form.elements.live ? new Together(form, attachments, opening) : null;
-  let visual = null;
-  let entered = null;
-  built?.then((module) => pasteAsMarkdown(text, module), () => {});
+  let visual = /** @type {Visual | null} */ (null);
+  let entered = /** @type {Promise<unknown> | undefined} */ (undefined);
+  built?.then((module) => pasteAsMarkdown(text, module)).catch(() => {});
 
-  function show(mode) {
+  function show(/** @type {string} */ mode) {
     attachments.visual = mode === "visual" ? visual : null;
     form.dataset.mode = mode;
     for (const radio of radios) radio.checked = radio.value === mode;
     form.dispatchEvent(new Event("switched"));
   }
 
-  async function choose(mode) {
+  async function choose(/** @type {string} */ mode) {
     if (mode === "markdown") {
       attachments.visual?.flush();
       if (attachments.visual?.readsBack() === false) return show("visual");
@@ -155,7 +175,7 @@ export async function switching(form, attachments, opening) {
       return together?.leave();
     }
     try {
-      const module = await built;
+      const module = await import("/static/built/editor.js");
       visual ??= new Visual(module, form, attachments);
       visual.follow();
       show(mode);
@@ -169,18 +189,26 @@ export async function switching(form, attachments, opening) {
 
   const flush = () => attachments.visual?.flush();
   // These come before the listeners that keep the draft.
-  for (const type of ["beforeunload", "pagehide", "visibilitychange", "focusout"]) addEventListener(type, flush, true);
+  for (const type of ["beforeunload", "pagehide", "visibilitychange", "focusout"])
+    addEventListener(type, flush, true);
   addEventListener("beforeunload", (event) => attachments.visual?.changedAt && event.preventDefault());
-  form.addEventListener("submit", (event) => {
-    flush();
-    if (attachments.visual?.readsBack() !== false) {
-      // A form ignores a request from within its own event.
-      if (together?.returns()) choose("visual").then(() => entered).then(() => setTimeout(() => form.requestSubmit()));
-      else if (together?.mayPublish() !== false) return;
-    }
-    event.preventDefault();
-    event.stopImmediatePropagation();
-  }, true);
+  form.addEventListener(
+    "submit",
+    (event) => {
+      flush();
+      if (attachments.visual?.readsBack() !== false) {
+        // A form ignores a request from within its own event.
+        if (together?.returns())
+          choose("visual")
+            .then(() => entered)
+            .then(() => setTimeout(() => form.requestSubmit()));
+        else if (together?.mayPublish() !== false) return;
+      }
+      event.preventDefault();
+      event.stopImmediatePropagation();
+    },
+    true,
+  );
   text.addEventListener("input", () => attachments.visual?.follow());
   // The text may begin with a heading that repeats the title.
   title?.addEventListener("input", () => {
@@ -203,5 +231,6 @@ export async function switching(form, attachments, opening) {
   }
   await choose(first);
   // Only a new text takes the caret. A phone's keyboard would cover an old one.
-  if (document.activeElement === document.body && !text.value) (title?.value === "" ? title : (attachments.visual ?? text)).focus();
+  if (document.activeElement === document.body && !text.value)
+    (title?.value === "" ? title : (attachments.visual ?? text)).focus();
 }

@@ -3,11 +3,17 @@
 import { connect, namesOf, showFaces, watchWriters } from "../workplace/writers.js";
 import { discard } from "./autosave.js";
 import { newId } from "./drafts.js";
-import { action, element, showState } from "./tools.js";
+import { action, element, part, showState } from "./tools.js";
+
+/** @import * as Built from "/static/built/editor.js" */
+/** @import { Attachments } from "./attachments.js" */
+/** @import { Form } from "./tools.js" */
+/** @import { Visual } from "./switching.js" */
 
 const SETTLE_MS = 15000; // longer than a takeover
 const RETRY_MS = 1000;
-const FIELDS = ["title", "tags"];
+const FIELDS = /** @type {const} */ (["title", "tags"]);
+/** @type {Record<string, string>} */
 const ENDED = {
   reader: "You can no longer edit this page.",
   left: "You are no longer in this team.",
@@ -16,28 +22,36 @@ const ENDED = {
   discarded: "The shared draft was discarded.",
 };
 
-const line = (...parts) => element("p", {}, ...parts);
+const TOGETHER = "One person’s Done publishes the words of all, also of those who have left.";
+const APART = "In the visual editor you write together. Here your texts are merged afterwards.";
+const UNSHARED =
+  "Your last change cannot be shared, so you go on alone. Done merges your text with the others’.";
 
 export class Together {
-  session = null;
-  socket = null;
-  visual = null;
-  others = [];
-  earlier = [];
+  session = /** @type {Built.Session | null} */ (null);
+  others = /** @type {Parameters<typeof namesOf>[0]} */ ([]);
+  earlier = /** @type {Built.Earlier[]} */ ([]);
   agreed = new Set(); // the keys of earlier drafts that are being joined
+  watching = /** @type {{ close(): void } | null} */ (null);
   trouble = "";
-  waiting = null; // for Done
+  shown = "";
+  waiting = /** @type {(() => void) | null} */ (null); // for Done
 
   // `opening` says what the form began with: "page", "draft", or "apart" for a text beside a kept draft.
+  /** @param {Form} form @param {Attachments} attachments @param {string} opening */
   constructor(form, attachments, opening) {
-    Object.assign(this, { form, attachments, opening });
+    this.form = form;
+    this.attachments = attachments;
+    this.opening = opening;
     // After each key, `form.elements` would search the whole text for them again.
-    this.inputs = Object.fromEntries(["text", "token", "base", "live", "head", ...FIELDS].map((name) => [name, form.elements[name]]));
+    this.inputs = Object.fromEntries(
+      ["text", "token", "base", "live", "head", ...FIELDS].map((name) => [name, form.elements[name]]),
+    );
     const { text, live } = this.inputs;
-    this.item = form.elements.namedItem("item").value;
+    this.item = /** @type {HTMLInputElement} */ (form.elements.namedItem("item")).value;
     this.address = `/items/${this.item}/live`;
-    this.notice = form.querySelector("[data-together]");
-    this.leaving = form.querySelector("[data-leaving]");
+    this.notice = part(form, "[data-together]");
+    this.leaving = part(form, "[data-leaving]");
     this.note = opening === "draft" && live.value ? JSON.parse(live.value) : null;
     this.firstKey = this.note?.key;
     this.isResumed = this.note?.ahead === false;
@@ -47,7 +61,7 @@ export class Together {
     this.isOwn = opening === "draft" && !this.isResumed;
     this.isApart = this.isOwn || opening === "apart";
     this.known = this.words();
-    form.addEventListener("input", (event) => this.typed(event.target), true);
+    form.addEventListener("input", (event) => this.typed(/** @type {Form} */ (event.target)), true);
     form.addEventListener("discard", () => this.discard());
     if (!this.note) live.value = "";
     text.addEventListener("input", () => this.shareFiles());
@@ -57,26 +71,35 @@ export class Together {
     return JSON.stringify(["text", ...FIELDS].map((name) => this.inputs[name].value));
   }
 
-  post(part, fields, options = {}) {
+  /** @param {string} route @param {Record<string, string | File>} fields */
+  post(route, fields, options = {}) {
     const body = new FormData();
-    for (const [name, value] of Object.entries({ token: this.inputs.token.value, ...fields })) body.set(name, value);
-    return fetch(`${this.address}/${part}`, { method: "POST", body, ...options }).then((answer) => answer.json());
+    for (const [name, value] of Object.entries({ token: this.inputs.token.value, ...fields }))
+      body.set(name, value);
+    return fetch(`${this.address}/${route}`, { method: "POST", body, ...options }).then((answer) =>
+      answer.json(),
+    );
   }
 
   // The visual editor shows the text. Resolves once it shows the shared draft, or does not.
+  /** @param {typeof Built} module @param {Visual} visual */
   enter(module, visual) {
-    Object.assign(this, { module, visual });
+    this.module = module;
+    this.visual = visual;
     this.show();
     if (this.isApart) this.watch();
     if (this.isApart || this.session) return Promise.resolve();
     this.watching?.close();
     this.watching = null;
-    let resolve;
-    const promise = new Promise((done) => (resolve = done));
+    const { promise, resolve } = /** @type {PromiseWithResolvers<void>} */ (Promise.withResolvers());
     const session = new module.Session(visual.editor, {
-      send: (message) => this.socket?.readyState === WebSocket.OPEN && this.socket.send(JSON.stringify(message)),
+      send: (message) =>
+        this.socket?.readyState === WebSocket.OPEN && this.socket.send(JSON.stringify(message)),
       merge: async (texts) => (await this.post("merge", { ...texts, base: this.inputs.base.value })).text,
-      ready: () => this.join().catch((error) => this.fail(error)).finally(resolve),
+      ready: () =>
+        this.join()
+          .catch((error) => this.fail(error))
+          .finally(resolve),
       changed: () => this.follow(),
       failed: (error) => this.fail(error),
     });
@@ -90,28 +113,36 @@ export class Together {
     return this.session?.draft?.key !== this.firstKey;
   }
 
+  /** @param {Built.Session} session @param {() => void} closed @param {boolean} resumes */
   connect(session, closed, resumes) {
     const socket = connect(this.address);
     this.socket = socket;
-    socket.onopen = () => socket.send(JSON.stringify({ token: this.inputs.token.value, tab: session.tab, resumes }));
-    socket.onmessage = ({ data }) => session.whenComposed(() => {
-      try {
-        if (session === this.session) this.take(JSON.parse(data));
-      } catch (error) {
-        this.fail(error);
-      }
-    });
+    socket.onopen = () =>
+      socket.send(JSON.stringify({ token: this.inputs.token.value, tab: session.tab, resumes }));
+    socket.onmessage = ({ data }) =>
+      session.whenComposed(() => {
+        try {
+          if (session === this.session) this.take(JSON.parse(data));
+        } catch (error) {
+          this.fail(error);
+        }
+      });
     socket.onclose = () => {
       closed();
       if (session !== this.session) return;
-      if (this.others.length) this.trouble = "The connection to pkn is lost. Your typing reaches the others when it is back.";
+      if (this.others.length)
+        this.trouble = "The connection to pkn is lost. Your typing reaches the others when it is back.";
       this.others = [];
       this.show();
-      setTimeout(() => session === this.session && this.connect(session, closed, resumes || Boolean(session.draft)), RETRY_MS);
+      setTimeout(
+        () => session === this.session && this.connect(session, closed, resumes || Boolean(session.draft)),
+        RETRY_MS,
+      );
     };
   }
 
-  take(event) {
+  take(/** @type {Built.FormEvent} */ event) {
+    if (!this.session) return;
     if (event.type === "ended") {
       // A daemon that stops may be back soon.
       if (event.reason === "closed") return;
@@ -122,7 +153,8 @@ export class Together {
     }
     if (event.type === "earlier") {
       this.earlier = event.drafts;
-      for (const key of this.session.joining.keys()) if (!event.drafts.some((one) => one.key === key)) this.session.joining.delete(key);
+      for (const key of this.session.joining.keys())
+        if (!event.drafts.some((one) => one.key === key)) this.session.joining.delete(key);
       for (const one of event.drafts) if (!one.ask) this.bringIn(one);
       return this.show();
     }
@@ -139,13 +171,21 @@ export class Together {
 
   async join() {
     const { session, visual } = this;
+    if (!session?.draft || !visual) return;
     const { text, base } = this.inputs;
-    const own = FIELDS.filter((name) => this.inputs[name].value !== (this.fields?.[name] ?? this.inputs[name].defaultValue));
-    const fields = Object.fromEntries((this.isResumed ? [] : own).map((name) => [name, this.inputs[name].value]));
+    const own = FIELDS.filter(
+      (name) => this.inputs[name].value !== (this.fields?.[name] ?? this.inputs[name].defaultValue),
+    );
+    const fields = Object.fromEntries(
+      (this.isResumed ? [] : own).map((name) => [name, this.inputs[name].value]),
+    );
     const hadBatches = session.draft.line.entries.length > 0 && !this.isOwn;
     if (this.isOwn) {
-      const read = () => (visual.flush(), text.value);
-      const load = (merged) => {
+      const read = () => {
+        visual.flush();
+        return text.value;
+      };
+      const load = (merged = "") => {
         text.value = merged;
         visual.follow();
       };
@@ -156,7 +196,9 @@ export class Together {
     session.set(fields);
     this.follow();
     visual.flush();
-    const differs = ["text", ...FIELDS].some((name) => this.inputs[name].value !== this.inputs[name].defaultValue);
+    const differs = ["text", ...FIELDS].some(
+      (name) => this.inputs[name].value !== this.inputs[name].defaultValue,
+    );
     this.isUnpublished ??= differs && (hadBatches || this.opening === "draft");
     this.show();
     this.shareFiles();
@@ -165,7 +207,7 @@ export class Together {
   // Take over what the draft says of the form.
   follow() {
     const { session } = this;
-    if (!session?.isBound) return;
+    if (!session?.isBound || !session.draft || !this.visual) return;
     if (this.inputs.base.value !== session.versions) this.inputs.base.value = session.versions;
     this.fields = session.draft.line.fields;
     for (const name of FIELDS) {
@@ -180,15 +222,15 @@ export class Together {
     }
     if (!session.isSettled) return;
     // The kept draft must not claim words that the shared one has too. After more typing it is written anyway.
-    if (this.note?.ahead && !this.visual.changedAt && !session.note().ahead) this.attachments.changed();
+    if (this.note?.ahead && !this.visual.changedAt && !session.note()?.ahead) this.attachments.changed();
     this.waiting?.();
   }
 
   // This comes before the listener that keeps the draft.
-  typed(target) {
+  typed(/** @type {HTMLTextAreaElement | Form} */ target) {
     if (target.closest("[data-visual]")) return;
     if (this.session?.isBound) {
-      if (FIELDS.includes(target.name)) {
+      if (FIELDS.some((name) => name === target.name)) {
         delete target.dataset.shared;
         this.session.set({ [target.name]: target.value });
       }
@@ -199,7 +241,11 @@ export class Together {
       this.isResumed = false;
       if (this.note) this.note.ahead = true;
     }
-    const isAllShared = this.session?.isBound && !this.note.ahead && !this.visual.editor.binding.pieces.length && !this.attachments.all.length;
+    const isAllShared =
+      this.session?.isBound &&
+      !this.note.ahead &&
+      !this.visual?.editor.binding.pieces.length &&
+      !this.attachments.all.length;
     this.form.toggleAttribute("data-shared", Boolean(isAllShared && this.hadCompany));
     this.known = this.words();
     this.inputs.live.value = this.note ? JSON.stringify(this.note) : "";
@@ -209,10 +255,10 @@ export class Together {
   leave() {
     const { session } = this;
     if (session?.isBound) {
-      this.visual.flush();
+      this.visual?.flush();
       this.attachments.changed();
       this.isOwn = this.note.ahead;
-      if (this.note.company) this.note.since = session.draft.textOf(session.draft.line.confirmed);
+      if (this.note.company) this.note.since = session.draft?.textOf(session.draft.line.confirmed);
     }
     this.session = null;
     this.earlier = [];
@@ -229,20 +275,20 @@ export class Together {
     this.session?.leave();
     this.isOwn = true;
     if (this.note) this.note.ahead = true;
-    this.visual.flush();
+    this.visual?.flush();
     this.attachments.changed();
   }
 
-  stop(trouble) {
+  stop(/** @type {string} */ trouble) {
     this.isApart = true;
     this.trouble = trouble;
     this.leave();
   }
 
-  fail(error) {
+  fail(/** @type {unknown} */ error) {
     if (!(error instanceof RangeError)) reportError(error);
     this.keepOwn();
-    this.stop(this.others.length ? "Your last change cannot be shared, so you go on alone. Done merges your text with the others’." : "");
+    this.stop(this.others.length ? UNSHARED : "");
   }
 
   watch() {
@@ -250,7 +296,8 @@ export class Together {
       if (this.session) return;
       this.others = writers.filter((one) => !one.own);
       // With nothing of its own, the tab has nothing to ask.
-      if (this.others.length && this.isApart && !this.isOwn && !this.trouble && !this.visual?.changedAt) this.bringOwn();
+      if (this.others.length && this.isApart && !this.isOwn && !this.trouble && !this.visual?.changedAt)
+        this.bringOwn();
       this.show();
     });
   }
@@ -258,13 +305,13 @@ export class Together {
   bringOwn() {
     this.isApart = false;
     this.trouble = "";
-    if (this.attachments.visual) this.enter(this.module, this.visual);
+    if (this.module && this.attachments.visual) this.enter(this.module, this.attachments.visual);
   }
 
-  bringIn(draft) {
+  bringIn(/** @type {Built.Earlier} */ draft) {
     if (this.agreed.has(draft.key)) return;
     this.agreed.add(draft.key);
-    this.session.joinEarlier(draft).catch((error) => {
+    this.session?.joinEarlier(draft).catch((error) => {
       this.agreed.delete(draft.key);
       draft.ask = true;
       this.show();
@@ -274,63 +321,86 @@ export class Together {
   }
 
   discard() {
-    if (this.session?.isBound) this.socket.send(JSON.stringify({ type: "forget", key: this.session.draft.key }));
-    else if (this.note) this.post("forget", { live: JSON.stringify(this.note) }, { keepalive: true }).catch(() => {});
+    if (this.session?.isBound)
+      this.socket?.send(JSON.stringify({ type: "forget", key: this.session.draft?.key }));
+    else if (this.note)
+      this.post("forget", { live: JSON.stringify(this.note) }, { keepalive: true }).catch(() => {});
     this.session = null;
   }
 
   show() {
     const { others, form } = this;
-    const lines = [];
+    const lines = /** @type {HTMLElement[]} */ ([]);
+    /** @type {(words: (Node | string)[], ...actions: Node[]) => void} */
+    const say = (words, ...actions) =>
+      lines.push(element("p", {}, element("span", {}, ...words), ...actions));
     const who = element("b", {}, `${namesOf(others)} ${others.length > 1 ? "are" : "is"} editing too. `);
-    const kept = form.querySelector("[data-draft]");
-    if (this.trouble) lines.push(line(element("span", {}, this.trouble)));
-    else if (others.length && this.session) lines.push(line(element("span", {}, who, "One person’s Done publishes the words of all, also of those who have left.")));
-    else if (others.length && !this.attachments.visual) lines.push(line(element("span", {}, who, "In the visual editor you write together. Here your texts are merged afterwards.")));
+    const kept = part(form, "[data-draft]");
+    if (this.trouble) say([this.trouble]);
+    else if (others.length && this.session) say([who, TOGETHER]);
+    else if (others.length && !this.attachments.visual) say([who, APART]);
     else if (others.length && this.isOwn) {
       const later = element("a", { href: `${location.pathname}?draft=${newId()}` }, "Join without it");
-      lines.push(line(element("span", {}, who, "Only you see your draft. Shall it join the shared text?"), action("Add my draft", () => this.bringOwn()), later));
+      say(
+        [who, "Only you see your draft. Shall it join the shared text?"],
+        action("Add my draft", () => this.bringOwn()),
+        later,
+      );
     }
     for (const one of this.earlier.filter(({ ask, key }) => ask && !this.agreed.has(key))) {
       const time = new Date(one.time).toLocaleString("en-GB", { dateStyle: "long", timeStyle: "short" });
-      const forget = () => this.socket.send(JSON.stringify({ type: "forget", key: one.key }));
-      lines.push(line(element("span", {}, `You have an earlier draft of ${time}. Shall it join this text?`), action("Add my draft", () => this.bringIn(one)), action("Discard it", forget)));
+      const forget = () => this.socket?.send(JSON.stringify({ type: "forget", key: one.key }));
+      say(
+        [`You have an earlier draft of ${time}. Shall it join this text?`],
+        action("Add my draft", () => this.bringIn(one)),
+        action("Discard it", forget),
+      );
     }
     if (this.session?.isBound) {
       // The form's own words on its draft are true only of a text that nobody else is writing.
       if (others.length || !this.isUnpublished) kept.querySelector("[data-resumed]")?.remove();
       if (others.length) this.isUnpublished = false;
       if (this.isUnpublished && this.opening === "page") {
-        lines.push(line(element("span", {}, "This draft has changes that are not published."), action("Discard it", () => discard(form))));
+        say(
+          ["This draft has changes that are not published."],
+          action("Discard it", () => discard(form)),
+        );
       }
     }
-    if (this.session && this.isBehind) lines.push(line(element("span", {}, "The page was changed outside this draft. Those changes are kept when you press Done.")));
+    if (this.session && this.isBehind)
+      say(["The page was changed outside this draft. Those changes are kept when you press Done."]);
     // Each move of a cursor comes here, and a screen reader would repeat the notice.
-    const shown = JSON.stringify([lines.map((one) => one.textContent), others, this.earlier.map((one) => one.key)]);
+    const shown = JSON.stringify([
+      lines.map((one) => one.textContent),
+      others,
+      this.earlier.map((one) => one.key),
+    ]);
     if (shown === this.shown) return;
     this.shown = shown;
     this.notice.replaceChildren(...lines);
-    showFaces(document.querySelector("[data-faces]"), others);
+    showFaces(part(document, "[data-faces]"), others);
   }
 
   // Colleagues can show only a published file. A lone writer's files wait for Done.
   shareFiles() {
     if (!this.session?.isBound || !this.others.length) return this.sharing;
-    const files = this.attachments.all.filter((one) => !one.tried && this.visual.editor.hasFile(one.file.name));
+    const files = this.attachments.all.filter(
+      (one) => !one.tried && this.visual?.editor.hasFile(one.file.name),
+    );
     if (!files.length) return this.sharing;
     for (const one of files) one.tried = true;
     this.sharing = Promise.all([this.sharing, ...files.map((one) => this.shareFile(one))]);
     return this.sharing;
   }
 
-  async shareFile(one) {
+  async shareFile(/** @type {Attachments["all"][0]} */ one) {
     await one.copied;
     if (!this.attachments.all.includes(one)) return;
     const { item, message } = await this.post("files", { files: one.file }).catch(() => ({}));
     if (!item) return this.attachments.say(`The others do not see ${one.file.name} yet. ${message ?? ""}`);
     this.attachments.all = this.attachments.all.filter((other) => other !== one);
-    this.visual.editor.renameFile(one.file.name, `pkn:${item}`);
-    this.visual.flush();
+    this.visual?.editor.renameFile(one.file.name, `pkn:${item}`);
+    this.visual?.flush();
     this.attachments.changed();
   }
 
@@ -339,14 +409,15 @@ export class Together {
     if (this.session || this.trouble || this.hasReturned || !this.note?.company) return false;
     this.isApart = false;
     showState("Sending…");
-    return (this.hasReturned = true);
+    this.hasReturned = true;
+    return true;
   }
 
   // Done publishes the draft up to a numbered batch. Returns false if the form has to wait, and sends it later.
   mayPublish() {
     const { session, form, attachments } = this;
     this.inputs.head.value = "";
-    if (!session?.isBound) return true;
+    if (!session?.isBound || !session.draft || !this.visual) return true;
     const { editor } = this.visual;
     editor.binding.release(editor.view.state.doc);
     const hasFiles = this.others.length > 0 && attachments.all.some((one) => attachments.isSent(one));
@@ -364,8 +435,10 @@ export class Together {
     const { session, attachments } = this;
     this.waiting = () => {};
     showState("Sending…");
-    if (this.others.length) for (const one of attachments.all) if (one.chosen && !this.visual.editor.hasFile(one.file.name)) attachments.insert(one);
-    await Promise.all([this.shareFiles(), session.spelled]);
+    if (this.others.length)
+      for (const one of attachments.all)
+        if (one.chosen && !this.visual?.editor.hasFile(one.file.name)) attachments.insert(one);
+    await Promise.all([this.shareFiles(), session?.spelled]);
     // The form is sent at the very moment that nothing is pending.
     const send = () => {
       clearTimeout(timer);
@@ -377,6 +450,6 @@ export class Together {
     this.waiting = send;
     const timer = setTimeout(send, SETTLE_MS);
     // A form ignores a request from within its own event.
-    setTimeout(() => (session.isSettled || session !== this.session) && this.waiting?.());
+    setTimeout(() => (session?.isSettled || session !== this.session) && this.waiting?.());
   }
 }

@@ -1,10 +1,15 @@
+// @ts-nocheck
 // Small tools of the editor's scripts.
+/** @typedef {HTMLFormElement & { elements: Record<string, HTMLTextAreaElement> }} Form */
 
 export function element(tag, properties, ...children) {
   const made = Object.assign(document.createElement(tag), properties);
   made.append(...children);
   return made;
 }
+
+/** @type {(parent: ParentNode, selector: string) => HTMLElement} Find an element that the template always has. */
+export const part = (parent, selector) => parent.querySelector(selector);
 
 export const action = (words, onclick) => element("button", { type: "button", className: "button plain", onclick }, words);
 
