@@ -194,23 +194,23 @@ def write_together(ada: Person, bruno: Person) -> str:
 
 def form_team(ada: Person, bruno: Person, chiara: Person) -> None:
     title("Ada founds a team, and Bruno joins with its link")
-    ada.pkn("circle", "new", "aero")
+    ada.pkn("team", "new", "aero")
     page = str(ada.asked("publish", "-", "--kind", "page", "--to", "aero", text=HANDBOOK)["item"])
     bruno.pkn("join", team_link(ada))
     wait_for("the handbook to arrive", lambda: holds(bruno, page))
     wait_for("its text to arrive", lambda: bool(bruno.asked("show", page)["text"]))
     title("Ada hands over and leaves; Chiara joins later, and finds what Ada wrote")
-    ada.pkn("circle", "admin", "aero", "Bruno")
-    ada.pkn("circle", "leave", "aero", "--yes")
-    wait_for("Bruno to take over", lambda: bool(bruno.asked("circle", "show", "aero")["owner_left"]))
+    ada.pkn("team", "admin", "aero", "Bruno")
+    ada.pkn("team", "leave", "aero", "--yes")
+    wait_for("Bruno to take over", lambda: bool(bruno.asked("team", "show", "aero")["owner_left"]))
     chiara.pkn("join", team_link(bruno))
     wait_for("the handbook to arrive", lambda: holds(chiara, page))
-    chiara.pkn("query", "hangar key", "--circle", "aero")
-    chiara.pkn("circle", "show", "aero")
+    chiara.pkn("query", "hangar key", "--team", "aero")
+    chiara.pkn("team", "show", "aero")
 
 
 def team_link(admin: Person) -> str:
-    return next(word for word in admin.pkn("invite", "--circle", "aero").split() if word.startswith("PKN"))
+    return next(word for word in admin.pkn("invite", "--team", "aero").split() if word.startswith("PKN"))
 
 
 def holds(person: Person, item: str) -> bool:

@@ -166,9 +166,9 @@ class _Tools:
     def list_collection(
         self, circle: str = "", person: str = "", folder: str = "/", skip: int = 0
     ) -> JsonObject:
-        """List the notes and subfolders in a folder of a circle, of a person, or else of the user.
+        """List the notes and subfolders in a folder of a team (`circle`), of a person, or else of the user.
 
-        The answer names the user's circles. If it has `more`, ask again and `skip` the notes that you have.
+        The answer names the user's teams. If it has `more`, ask again and `skip` the notes that you have.
         """
         if skip < 0:
             raise Error("bad-request", "skip must be 0 or more")

@@ -79,7 +79,7 @@ COMMANDS: dict[str, Entry] = {
         ("block", "Block a person, and delete their items here."),
         ("unblock", "Unblock a person."),
         ("vouch", "Vouch publicly that a person is real."),
-        ("circle", "Share with a group of people."),
+        ("team", "Share with a group of people."),
         ("people", "List the people that your daemon knows."),
         ("identity", "Show your identity, or secure it with recovery words."),
     ),
@@ -102,10 +102,19 @@ COMMANDS: dict[str, Entry] = {
 EVERYDAY = ("up", "web", "invite", "join", "import", "publish", "query", "show", "edit", "news")
 """Commands that `pkn --help` lists first."""
 
-ALIASES: dict[str, str] = {"add": "publish"}
+ALIASES: dict[str, str] = {"add": "publish", "circle": "team"}
 
 # Names that people type from habit. They work, and a hint names the command.
 HABITS: dict[str, str] = {"search": "query", "rm": "retract", "cat": "get", "logs": "log"}
+
+# Acts that are options of another command.
+ACTS = {
+    "trash": "pkn retract --trash ITEM puts an item into the trash, and pkn list --trash shows it",
+    "sign": "pkn comment --read ITEM signs that you have read an item",
+    "approve": "pkn comment --approve ITEM approves a version",
+    **dict.fromkeys(("move", "mv"), "pkn edit ITEM --folder PATH (or --to TEAM) moves an item"),
+    **dict.fromkeys(("delete", "erase"), "pkn retract ITEM deletes an item"),
+}
 
 
 def resolve(name: str) -> str | None:

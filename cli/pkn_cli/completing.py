@@ -94,7 +94,7 @@ def _circles(app: App) -> Words:
 
     for circle in app.client.call(CIRCLES).circles:
         if circle.joined:
-            yield circle.name, "a circle"
+            yield circle.name, "a team"
 
 
 def _audiences(app: App) -> Words:

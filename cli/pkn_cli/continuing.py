@@ -23,7 +23,7 @@ continue_option = click.option(
 def ask_to_continue(planned: ImportSummary) -> bool:
     files = planned.unconfirmed
     names = some_names([short_path(one.path) for one in files])
-    click.echo(f"The circle already has {_items(files)} for these files: {names}", err=True)
+    click.echo(f"The team already has {_items(files)} for these files: {names}", err=True)
     return click.confirm("Continue these items with your files? If not, each gets a second copy.", err=True)
 
 

@@ -35,7 +35,7 @@ def folder_lines(summary: ImportSummary) -> Iterator[str]:
     if doubled := summary.doubled:
         people = some_names(sorted({one.note for one in doubled}))
         yield (
-            f"the circle already has {count(len(doubled), 'file')} at the same paths, from {people}; "
+            f"the team already has {count(len(doubled), 'file')} at the same paths, from {people}; "
             + (
                 "this import adds a second copy of each, and --folder PATH keeps them apart"
                 if summary.dry_run

@@ -11,7 +11,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.moments import minutes_of
 
 KINDS = tuple(kind.value for kind in Kind)
-AUDIENCES = "AUDIENCE is trusted, public, private, a circle or a person."
+AUDIENCES = "AUDIENCE is trusted, public, private, a team or a person."
 _Decorator = Callable[[Callable[..., None]], Callable[..., None]]
 
 
@@ -77,11 +77,15 @@ def to(name: str, *, default: str | None = None, **settings: Any) -> _Decorator:
         if len(different := dict.fromkeys(given)) > 1:
             named = " and ".join(f"'{one}'" for one in different)
             raise click.UsageError(
-                f"--to takes one audience, not {named}; a circle can hold several people", context
+                f"--to takes one audience, not {named}; a team can hold several people", context
             )
         return given[0] if given else default
 
     return _all(click.option("--to", name, multiple=True, callback=only, **settings))
+
+
+def team(help_text: str = "Only what is in this team.") -> _Decorator:
+    return _all(click.option("--team", "--circle", "circle", metavar="TEAM", help=help_text))
 
 
 def yes(help_text: str = "Do not ask.") -> _Decorator:
@@ -91,7 +95,6 @@ def yes(help_text: str = "Do not ask.") -> _Decorator:
 petname = click.option(
     "--name", metavar="NAME", help="Your name for them (default: the name that they gave themselves)."
 )
-circle = click.option("--circle", metavar="CIRCLE", help="Only what is in this circle.")
 keep_metadata = click.option(
     "--keep-metadata", is_flag=True, help="Keep place, owner and device in pictures and films."
 )

@@ -17,7 +17,7 @@ from pkn_protocol.control.status import STATUS
 
 _KINDS = {
     "person": ("People you trust", "untrust PERSON"),
-    "circle": ("Circles", "circle remove CIRCLE PERSON"),
+    "circle": ("Teams", "team remove TEAM PERSON"),
     "device": ("Your other machines, which get private items too", "device remove DEVICE"),
     "folder": ("Followed folders, and the files that would be published", "unfollow FOLDER"),
     "feed": ("Served feeds", "feed serve --stop NUMBER"),

@@ -11,7 +11,7 @@ from typing import Any, NoReturn
 import click
 from click.exceptions import Exit
 
-from pkn_cli.catalogue import ALIASES, COMMANDS, EVERYDAY, HABITS, resolve
+from pkn_cli.catalogue import ACTS, ALIASES, COMMANDS, EVERYDAY, HABITS, resolve
 from pkn_cli.command import write_examples
 from pkn_cli.context import App
 from pkn_cli.failures import Exit as Status
@@ -127,8 +127,10 @@ def _with_long_help(arguments: list[str]) -> list[str]:
 def _nearest(typed: str) -> str:
     import difflib
 
-    near = difflib.get_close_matches(typed, [*COMMANDS, *ALIASES, *HABITS], n=1)
-    return f"did you mean pkn {resolve(near[0])}?" if near else "pkn --help lists all commands"
+    near = difflib.get_close_matches(typed, [*COMMANDS, *ALIASES, *HABITS, *ACTS], n=1)
+    if not near:
+        return "pkn --help lists all commands"
+    return ACTS.get(near[0]) or f"did you mean pkn {resolve(near[0])}?"
 
 
 def _show_version(context: click.Context, _: click.Parameter, value: bool) -> None:

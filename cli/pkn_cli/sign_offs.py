@@ -20,7 +20,7 @@ from pkn_protocol.control import sign_offs
 _ACTS = {
     "read": ("Sign that you have read this version.", ()),
     "approve": ("Approve this version, as an admin.", ()),
-    "please-read": ("Ask the circle to read this version.", ("by", "person", "again")),
+    "please-read": ("Ask the team to read this version.", ("by", "person", "again")),
     "remind": ("Remind those who have not signed.", ("person", "request", "share")),
     "end-request": ("End a request to read.", ("request",)),
 }

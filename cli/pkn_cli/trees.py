@@ -57,7 +57,7 @@ def show_tree(app: App, wanted: TreeRequest) -> None:
     if tree.more:
         app.note(f"--limit N shows more than {len(tree.entries)} items")
     elif not tree.entries:
-        app.note("no items match; --circle NAME or --author NAME shows another collection")
+        app.note("no items match; --team NAME or --author NAME shows another collection")
 
 
 def _entry_line(twig: str, entry: TreeEntry) -> str:

@@ -55,7 +55,7 @@ LINES = {
     "unblock": "unblock x",
     "vouch": "vouch x",
     "people": "people x",
-    "circle": "circle show x",
+    "team": "team show x",
     "device": "device list",
     "identity": "identity show",
     "config": "config get x",

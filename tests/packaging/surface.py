@@ -93,9 +93,10 @@ def program() -> Entries:
     """List commands with their flags, routes and settings."""
     yield "aliases", [f"{alias}={name}" for alias, name in (ALIASES | HABITS).items()]
     yield "pknd", [flag for action in _parser()._actions for flag in action.option_strings]
-    for name, entry in COMMANDS.items():
+    for typed in (*COMMANDS, *ALIASES):
+        entry = COMMANDS[name := ALIASES.get(typed, typed)]
         found = vars(import_module(f"pkn_cli.commands.{entry.module}")).values()
-        yield from _command(name, next(c for c in found if isinstance(c, click.Command) and c.name == name))
+        yield from _command(typed, next(c for c in found if isinstance(c, click.Command) and c.name == name))
     yield "settings", list(SETTINGS)
     yield "routes", sorted({one.method + re.sub(r"{\w+}", "{}", one.path) for one in all_routes().values()})
 

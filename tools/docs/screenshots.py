@@ -42,9 +42,9 @@ def prepare(ada: Person, bruno: Person, chiara: Person) -> None:
     """Start three daemons, and let them work on one handbook."""
     for person in (ada, bruno, chiara):
         person.pkn("up", "--name", person.name, "--listen", "127.0.0.1:0", "--no-mdns")
-    bruno.pkn("circle", "new", "aero")
+    bruno.pkn("team", "new", "aero")
     bruno.pkn("import", str(GARDENS.parent / "handbook"), "--to", "aero", "--kind", "page", "--yes")
-    link = bruno.pkn("invite", "--circle", "aero").strip()
+    link = bruno.pkn("invite", "--team", "aero").strip()
     for person in (ada, chiara):
         person.pkn("join", link)
     wait_for("the handbook", lambda: all(title in chiara.pkn("list") for title in ("Wind tunnel", "Keys")))

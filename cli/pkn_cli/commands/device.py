@@ -62,7 +62,7 @@ def invite(app: App, minutes: int | None, addresses: tuple[str, ...]) -> None:
     """Make an invitation for another machine of yours.
 
     On that machine, type pkn up --join with it while your daemon runs here. It then has your items, private
-    ones too, your people, circles, saved questions and settings. Both machines stay in step.
+    ones too, your people, teams, saved questions and settings. Both machines stay in step.
 
     The invitation works once. The machine that uses it acts as you, so give it to nobody else. If the secret
     of your identity is off this machine, the command asks for your 24 recovery words, or reads them from
@@ -152,7 +152,7 @@ def remove(
     """Shut out a machine that was stolen or given away.
 
     Its records that are here stay valid. Everybody refuses all its other records, and its connections. Your
-    circles and those of your friends get new keys. This cannot be undone.
+    teams and those of your friends get new keys. This cannot be undone.
 
     If the secret of your identity is off the disk, the command asks for your 24 recovery words, or reads them
     from standard input.
@@ -174,7 +174,7 @@ def remove(
     app.say(f"{harmless(done.name)} is removed: {_numbers(done)}")
     app.say(f"The people you trust get new keys: {harmless(', '.join(done.trusted)) or 'nobody'}")
     app.note("leave your daemon running until a friend has been connected; friends pass the removal on")
-    app.note(f"check who is in your circles: {app.typed('circle list')}")
+    app.note(f"check who is in your teams: {app.typed('team list')}")
 
 
 def _ask(app: App, ref: str, request: RemoveDeviceRequest) -> JsonObject:

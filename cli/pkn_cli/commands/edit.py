@@ -37,10 +37,10 @@ from pkn_protocol.control.references import split_version
         "pkn edit h2kq7xmv3a --tag physics --tag drag",
         "pkn edit h2kq7xmv3a@3",
         "pkn edit h2kq7xmv3a --to team",
-        "pkn edit hr/ --folder people --circle team",
-        "pkn edit hr/ --title 'People and pay' --circle team",
+        "pkn edit hr/ --folder people --team aero",
+        "pkn edit hr/ --title 'People and pay' --team aero",
         "pkn edit h2kq7xmv3a --after hr/benefits/",
-        "pkn edit hr/ --circle team --to managers",
+        "pkn edit hr/ --team aero --to managers",
         "pkn edit h2kq7xmv3a --suggest",
     ],
 )
@@ -54,7 +54,7 @@ from pkn_protocol.control.references import split_version
 @click.option("--before", metavar="ITEM|FOLDER/", help="Put it before this item or folder in the tree.")
 @click.option("--after", metavar="ITEM|FOLDER/", help="Put it after this item or folder in the tree.")
 @click.option("--first", is_flag=True, help="Put it first in its folder, after the front page.")
-@click.option("--circle", metavar="NAME", help="The circle that has FOLDER/; without it, your own tree.")
+@options.team("The team that has FOLDER/; without it, your own tree.")
 @click.option("--no-tags", is_flag=True, help="Remove all tags.")
 @click.option("--lang", metavar="L", help="New language, such as en, de or pt-BR.")
 @click.option(
@@ -62,10 +62,10 @@ from pkn_protocol.control.references import split_version
 )
 @click.option("--suggest", is_flag=True, help="Send the change to the author, who accepts or declines it.")
 @click.option("--message", default="", metavar="TEXT", help="With --suggest: the reason for the change.")
-@options.audience("New readers of your own item, or another circle if you are an admin.")
+@options.audience("New readers of your own item, or another team if you are an admin.")
 @click.option("--keep", is_flag=True, help="With --to: share a copy, and leave the item with its readers.")
 @click.option(
-    "--others", is_flag=True, help="With --to, as an admin: erase other people's work in the old circle."
+    "--others", is_flag=True, help="With --to, as an admin: erase other people's work in the old team."
 )
 @options.yes("With --to: do it without asking, also for more readers.")
 def edit(
@@ -97,7 +97,7 @@ def edit(
     A file that the text newly shows, as `![](plan.png)`, is attached for the same readers. Its path begins
     beside FILE, or else in the current folder.
 
-    You can edit your own items and other people's pages, and an admin can edit anything in their circle.
+    You can edit your own items and other people's pages, and an admin can edit anything in their team.
     For any other text use --suggest. Your edit of a friend's page for trusted shows once their machine has
     taken it in. Your version of a public page is shown to people who have you within their horizon of trust.
 
@@ -111,13 +111,13 @@ def edit(
 
     --to gives your own item other readers, with its attachments. It gets a new reference, and the old one
     leads there. You first read what happens to old versions and comments; neither gets more readers.
-    An admin of two circles can move any page or folder from one into the other.
+    An admin of two teams can move any page or folder from one into the other.
     """
     positions = (before is not None) + (after is not None) + first
     if positions > 1:
         raise click.UsageError("give only one of --before, --after and --first")
     if circle is not None and not item.endswith("/"):
-        raise click.UsageError("--circle needs a folder, with a slash at its end: hr/")
+        raise click.UsageError("--team needs a folder, with a slash at its end: hr/")
     if (keep or others) and audience is None:
         raise click.UsageError(f"--{'keep' if keep else 'others'} needs --to")
     if audience is not None:
@@ -150,7 +150,7 @@ def edit(
             else "--before, --after and --first go only with --folder: edit the item first"
         )
     if is_folder and change == EditRequest() and not positions:
-        raise click.UsageError("--circle needs --folder, --title, --before, --after, --first or --to")
+        raise click.UsageError("--team needs --folder, --title, --before, --after, --first or --to")
     if is_move and (is_folder or positions or folder is not None):
         move(
             app,
@@ -186,7 +186,7 @@ def _from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditReques
         return comment.id, EditRequest(text=text_from_editor(comment.text))
     detail = with_whole_text(app, item, "edit").for_editor()
     if detail.editing == NOT_AT_ALL:
-        raise Failure(ErrorCode.CONFLICT, "you cannot change it, because you are no longer in its circle")
+        raise Failure(ErrorCode.CONFLICT, "you cannot change it, because you are no longer in its team")
     if detail.editing == BY_SUGGESTION and not suggest:
         editors = "its author or an admin" if detail.in_circle else "its author"
         problem = f"this {harmless(detail.kind)} is not yours, and only {editors} can edit it"

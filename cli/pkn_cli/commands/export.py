@@ -199,7 +199,7 @@ def export_signatures(app: App, item: str, file: str, request: str | None) -> No
     A FILE that ends in .csv is a table for a spreadsheet, with those who have not signed too.
 
     Any other FILE has one version's text and its signatures: the latest version that was signed, or ITEM@3.
-    pkn verify FILE checks it on any machine, with no daemon and no key of the circle.
+    pkn verify FILE checks it on any machine, with no daemon and no key of the team.
     """
     is_table = file.lower().endswith(".csv")
     if request and not is_table:

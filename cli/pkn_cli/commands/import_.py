@@ -106,7 +106,7 @@ def import_paths(
     Without --to a file goes to the same people as last time, else to the setting default_audience. Front
     matter can narrow the audience, never widen it. A file gets more readers than it had only after your yes.
 
-    A file continues the item that a circle already has of it, if you may edit that item. Colleagues' edits
+    A file continues the item that a team already has of it, if you may edit that item. Colleagues' edits
     are merged. If the item is from another present member, pkn asks first; a script needs --continue.
 
     A file can be an export of another program: Confluence (HTML or XML, also unpacked), MediaWiki, Notion,

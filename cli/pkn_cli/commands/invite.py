@@ -15,7 +15,7 @@ from pkn_cli.output.invitations import print_invitation
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import person_name
-from pkn_cli.output.tables import print_table
+from pkn_cli.output.tables import print_table, team_word
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.invitations import (
     INVITATIONS,
@@ -41,8 +41,8 @@ def invite() -> None:
     examples=[
         "pkn invite new",
         "pkn invite new --name Bruno --expires 12h",
-        "pkn invite new --circle aero",
-        "pkn invite new --circle aero --reader",
+        "pkn invite new --team aero",
+        "pkn invite new --team aero --reader",
     ],
 )
 @click.option(
@@ -54,8 +54,8 @@ def invite() -> None:
 )
 @options.petname
 @options.addresses
-@click.option("--circle", metavar="CIRCLE", help="Make a link with which many people join your circle.")
-@click.option("--reader", is_flag=True, help="With --circle: the people join as readers, who cannot edit.")
+@options.team("Make a link with which many people join your team.")
+@click.option("--reader", is_flag=True, help="With --team: the people join as readers, who cannot edit.")
 def new(
     app: App,
     minutes: int | None,
@@ -64,7 +64,7 @@ def new(
     circle: str | None,
     reader: bool,
 ) -> None:
-    """Make an invitation for one person, or a link for a circle.
+    """Make an invitation for one person, or a link for a team.
 
     Send it to them, or let them scan the code. They type pkn join with it. Then you both trust each other:
     each can read what the other publishes to trusted people, earlier items too.
@@ -72,7 +72,7 @@ def new(
     An invitation works once, and for the first person who has it. So send it on a way that you trust.
 
     A link works for all who have it, until it expires, or a member leaves or is removed. They read and write
-    in the circle, earlier items too. With --reader they only read, comment and suggest. It makes nobody trust
+    in the team, earlier items too. With --reader they only read, comment and suggest. It makes nobody trust
     anybody. A former member needs an admin to add them.
 
     It has the addresses of this machine, and of up to two friends who can pass the guest on from the
@@ -105,7 +105,7 @@ def list_invitations(app: App) -> None:
 
 def _name(one: Invitation) -> str:
     if one.circle is not None:
-        return f"{'readers of ' if one.reader else ''}the circle {harmless(one.circle)}"
+        return f"{'readers of ' if one.reader else ''}the {team_word()} {harmless(one.circle)}"
     return "a device of yours" if one.kind == "device" else person_name(one.petname, one.name)
 
 

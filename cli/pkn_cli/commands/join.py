@@ -27,7 +27,7 @@ from pkn_system import system
 
 @command(
     "join",
-    prints="what your daemon now knows about the inviter or the circle, or why it could not connect.",
+    prints="what your daemon now knows about the inviter or the team, or why it could not connect.",
     examples=[
         "pkn join PKN20PT0F2SEYZ6SEKGHKP3CBJYVMT7BR51V9B42ZQ8BRN9XAMFKEGQ7AR1QA0M0160N00GAWY9",
         "pkn join",
@@ -38,15 +38,15 @@ from pkn_system import system
 @click.option(
     "--give-up", "number", type=click.IntRange(1), metavar="N", help="Give up a waiting invitation."
 )
-@click.option("--yes", "-y", is_flag=True, help="Follow a link to other admins of a circle without asking.")
+@click.option("--yes", "-y", is_flag=True, help="Follow a link to other admins of a team without asking.")
 def join(app: App, words: tuple[str, ...], name: str | None, number: int | None, yes: bool) -> None:
     """Accept an invitation, or list those that are waiting.
 
     Then you and the inviter trust each other: each can read what the other publishes to trusted people,
     earlier items too. You need not compare fingerprints. Undo: pkn untrust.
 
-    A circle's link makes you a member instead, and nobody trusts anybody. Undo: pkn circle leave. If the link
-    is from a person who has continued your circle, you are asked first. A former member waits for an admin.
+    A team's link makes you a member instead, and nobody trusts anybody. Undo: pkn team leave. If the link
+    is from a person who has continued your team, you are asked first. A former member waits for an admin.
 
     If the inviter cannot be reached, the command says why. Your daemon goes on trying until the invitation
     expires, also after a restart.
@@ -92,7 +92,7 @@ def _welcome(app: App, circle: Circle) -> None:
     name, typed = harmless(circle.name), system.shell_word(circle.name)
     others = count(len(circle.members) - circle.owner_left, "other person", "other people")
     app.say(f"You are in {name} now, with {others}")
-    app.note(f"its items are on their way: {app.typed(f'list --circle {typed}')}")
+    app.note(f"its items are on their way: {app.typed(f'list --team {typed}')}")
     if circle.reader:
         app.note("you are a reader there: you can comment and suggest changes, but not publish or edit")
         return

@@ -16,7 +16,7 @@ from pkn_cli.output.amounts import moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import id_of, print_items, title_of
 from pkn_cli.output.references import item_ref, name_of
-from pkn_cli.output.tables import print_table
+from pkn_cli.output.tables import print_table, team_word
 from pkn_cli.trees import show_tree
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.kinds import Kind
@@ -31,11 +31,11 @@ _PAGE = 1_000
 @command(
     "list",
     prints="a table of items: reference, kind, title, author, age, size, audience and tags.",
-    examples=["pkn list --mine", "pkn list --tag physics --since 7d", "pkn list --tree --circle team"],
+    examples=["pkn list --mine", "pkn list --tag physics --since 7d", "pkn list --tree --team aero"],
 )
 @options.filters(default_limit=_DEFAULT_LIMIT, most=_MOST)
 @options.audience("Only items for this audience.")
-@options.circle
+@options.team()
 @click.option("--mine", is_flag=True, help="Only your own items.")
 @click.option("--unanswered", is_flag=True, help="Only questions that wait for an answer.")
 @click.option(
@@ -43,8 +43,8 @@ _PAGE = 1_000
     is_flag=True,
     help="Only texts that are out of date, or a year unchanged and unconfirmed.",
 )
-@click.option("--trash", is_flag=True, help="Show the trash of your circles, or of one.")
-@click.option("--tree", is_flag=True, help="Show the folders of a circle, of an author, or your own.")
+@click.option("--trash", is_flag=True, help="Show the trash of your teams, or of one.")
+@click.option("--tree", is_flag=True, help="Show the folders of a team, of an author, or your own.")
 @click.option("--folder", metavar="PATH", help="Show the tree below this folder.")
 def list_items(
     app: App,
@@ -68,7 +68,7 @@ def list_items(
     """
     if circle is not None:
         if audience is not None:
-            raise click.UsageError("--to and --circle cannot be used together")
+            raise click.UsageError("--to and --team cannot be used together")
         audience = circle
     wanted = ListFilter(
         tags,
@@ -82,7 +82,7 @@ def list_items(
     )
     if trash:
         if tree or folder is not None or wanted != ListFilter(audience=audience):
-            raise click.UsageError("--trash goes only with --circle and --limit")
+            raise click.UsageError("--trash goes only with --team and --limit")
         _show_trash(app, app.result(ItemList, _pages(app, replace(wanted, trash=True), limit)))
         return
     if tree or folder is not None:
@@ -119,7 +119,7 @@ def _show_trash(app: App, found: ItemList) -> None:
         ]
         for one in found.items
     ]
-    print_table(["item", "title", "circle", "trashed", "by"], rows, flexible=1)
+    print_table(["item", "title", team_word(), "trashed", "by"], rows, flexible=1)
     more = "" if found.cursor is None else "--limit N shows more; "
     app.note(f"{more}to bring one back: {app.typed('retract --undo ITEM')}")
 

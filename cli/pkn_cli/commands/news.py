@@ -54,7 +54,7 @@ from pkn_protocol.control.news import (
     help=f"Show at most N lines (default {DEFAULT_LINES}); the rest stays for next time.",
 )
 @click.option("--history", is_flag=True, help="Show the news that you have seen, the latest first.")
-@options.circle
+@options.team()
 @options.ready()
 def news(
     app: App,
@@ -71,7 +71,7 @@ def news(
     News counts as seen once it is printed, even into a pipe; --peek changes that. More than five items by one
     person share a line, and so do the ratings of an item. Retracted items and replaced versions are left out.
 
-    In a circle, it is news too when somebody trashes, restores or erases an item. If they erase your words,
+    In a team, it is news too when somebody trashes, restores or erases an item. If they erase your words,
     the news names the private copy that your machine has kept.
 
     Your daemon asks no peer for this, so nobody learns what you have seen.

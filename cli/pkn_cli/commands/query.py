@@ -45,7 +45,7 @@ from pkn_protocol.control.query import (
 )
 @click.argument("words", nargs=-1, required=True, type=click.UNPROCESSED)
 @options.filters(default_limit=DEFAULT_HITS, most=MOST_HITS)
-@options.circle
+@options.team()
 @click.option("--local", is_flag=True, help="Search only this machine; ask no peers.")
 @click.option("--everyone", is_flag=True, help="Ask strangers too.")
 @click.option("--all", "each", is_flag=True, help="Show copies and cuttings as separate results.")

@@ -63,21 +63,17 @@ _REFERENCE = re.compile(r"(?:pkn:)?[a-z2-7]{4,}", re.IGNORECASE)
         "pkn retract --import",
         "pkn retract h2kq7xmv3a --trash",
         "pkn retract h2kq7xmv3a@3 --erase --others",
-        "pkn retract --words - --circle team",
+        "pkn retract --words - --team aero",
     ],
 )
 @click.argument("what", nargs=-1, metavar="[ITEM|PATH]...")
 @click.option("--import", "last_import", is_flag=True, help="Everything that the last import added.")
-@click.option("--trash", is_flag=True, help="Put a circle's items into its trash, and erase nothing.")
+@click.option("--trash", is_flag=True, help="Put a team's items into its trash, and erase nothing.")
 @click.option("--undo", is_flag=True, help="Bring items back from the trash.")
-@click.option(
-    "--erase", is_flag=True, help="Erase all that you may of a circle's pages that others wrote on."
-)
+@click.option("--erase", is_flag=True, help="Erase all that you may of a team's pages that others wrote on.")
 @click.option("--others", is_flag=True, help="With --erase, as an admin: erase other people's work too.")
-@click.option(
-    "--words", metavar="TEXT|-", help="As an admin, erase these words wherever the circle has them."
-)
-@click.option("--circle", metavar="NAME", help="The circle for --words.")
+@click.option("--words", metavar="TEXT|-", help="As an admin, erase these words wherever the team has them.")
+@options.team("The team for --words.")
 @options.yes()
 def retract(
     app: App,
@@ -102,7 +98,7 @@ def retract(
     Pictures and attachments go with their note, unless another note shows them or you published them on
     their own.
 
-    Your page in a circle that others wrote on goes into the trash instead; pkn list --trash shows it. Of
+    Your page in a team that others wrote on goes into the trash instead; pkn list --trash shows it. Of
     another person's page, only your own versions are taken back.
 
     An admin erases anybody's item, version (ITEM@3) or comment with --erase. On a terminal the question is
@@ -117,7 +113,7 @@ def retract(
             "--others": others,
             "--words -": words is not None,
         }
-        named = (*what, *(() if circle is None else ("--circle", circle)))
+        named = (*what, *(() if circle is None else ("--team", circle)))
         typed = " ".join([*map(system.shell_word, named), *(flag for flag, is_on in flags.items() if is_on)])
         raise Failure(
             "usage",
@@ -162,9 +158,9 @@ def _check_usage(
     circle: str | None,
 ) -> None:
     if (words is None) != (circle is None):
-        raise click.UsageError("--words and --circle go together")
+        raise click.UsageError("--words and --team go together")
     if words is not None and (has_items or last_import or trash or undo):
-        raise click.UsageError("--words searches the whole circle, and takes no item")
+        raise click.UsageError("--words searches the whole team, and takes no item")
     if words is None and not has_items and (undo or not last_import):
         raise click.UsageError("name an item, a file or a folder, or use --import")
     if trash + undo + erase > 1:

@@ -21,7 +21,7 @@ from pkn_protocol.control.remarks import SHARE, ShareRequest
     "audience",
     metavar="AUDIENCE",
     default="trusted",
-    help="Who sees it: trusted (the default), public, a circle or a person.",
+    help="Who sees it: trusted (the default), public, a team or a person.",
 )
 @click.option("--note", metavar="TEXT", default="", help="Add a note, such as why it is worth reading.")
 def share(app: App, item: str, audience: str, note: str) -> None:

@@ -57,7 +57,7 @@ def watch() -> None:
 # Subcommands would take "page" and "folder" from the words that can be watched for.
 _page = click.option("--page", "item", metavar="ITEM", help="This page, or any other item.")
 _folder = click.option("--folder", metavar="PATH", help="This folder with all below it; / is the top.")
-_circle = click.option("--circle", metavar="CIRCLE", help="The circle that has the folder.")
+_circle = options.team("The team that has the folder.")
 
 
 @command(
@@ -66,7 +66,7 @@ _circle = click.option("--circle", metavar="CIRCLE", help="The circle that has t
     "saved question. With --page or --folder, its title.",
     examples=[
         "pkn watch for --page h2kq7xmv3a",
-        "pkn watch for --folder policies --circle aero",
+        "pkn watch for --folder policies --team aero",
         "pkn watch for boundary layer",
         "pkn watch for '\"boundary layer\"' kind:question --save layers",
         "pkn watch for tag:physics --author ada",
@@ -112,7 +112,7 @@ def watch_for(
     check_words(app, words)
     if (item, folder, circle) != (None, None, None):
         if words or tags or ready or (kind, since, name) != (None, None, None):
-            raise click.UsageError("--page, --folder and --circle take no words, filters, --save or --ready")
+            raise click.UsageError("--page, --folder and --team take no words, filters, --save or --ready")
         begun = app.answer(BEGIN_WATCHING, _wanted(item, folder, circle, author))
         app.say(f"watching {_called(begun)}; pkn news shows its changes")
         return
@@ -136,9 +136,9 @@ def watch_for(
 
 def _wanted(item: str | None, folder: str | None, circle: str | None, author: str | None) -> WatchedRequest:
     if item is not None and (folder, circle, author) != (None, None, None):
-        raise click.UsageError("--page cannot be used with --folder, --circle or --author")
+        raise click.UsageError("--page cannot be used with --folder, --team or --author")
     if circle is not None and author is not None:
-        raise click.UsageError("--circle and --author cannot be used together")
+        raise click.UsageError("--team and --author cannot be used together")
     return WatchedRequest(item, folder, circle, author)
 
 
@@ -241,7 +241,7 @@ def _day(time_ms: int) -> str:
 @command(
     "remove",
     prints="the name and the words of the removed question, or the page or folder.",
-    examples=["pkn watch remove layers", "pkn watch remove --folder policies --circle aero"],
+    examples=["pkn watch remove layers", "pkn watch remove --folder policies --team aero"],
 )
 @click.argument("name", required=False)
 @_page

@@ -30,4 +30,4 @@ def work_lines(work: CircleWork) -> Iterator[str]:
     if work.missing_texts:
         yield f"Not on this machine yet: {count(work.missing_texts, 'text')}"
     if work.cut:
-        yield "Older items are missing here, because the circle does not fit into max_disk"
+        yield "Older items are missing here, because the team does not fit into max_disk"

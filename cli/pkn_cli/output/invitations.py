@@ -28,7 +28,7 @@ def print_invitation(app: App, one: Invitation) -> None:
         )
         again = app.typed("device invite" if one.kind == "device" else "invite")
         if one.circle is not None:
-            again += f" --circle {system.shell_word(one.circle)}{' --reader' if one.reader else ''}"
+            again += f" --team {system.shell_word(one.circle)}{' --reader' if one.reader else ''}"
         app.note(f"it {event}; to make another one: {again}")
         return
     code = qr_code(one.invitation, beside=_OTHER_LINES)

@@ -53,7 +53,7 @@ def _print(app: App, written: Published | Remark, reference: str, parts: list[st
     if written.audience == "trusted" and written.readers == 0:
         app.note(
             f"only you can read it, because you trust nobody yet; to change that: {app.typed('trust PERSON')}"
-            ", or publish with --to CIRCLE"
+            ", or publish with --to TEAM"
         )
 
 

@@ -19,6 +19,11 @@ _LEAST_PROSE = 30
 _PROSE_INDENT = "    "
 
 
+def team_word() -> str:
+    """Scripts that read a table get the released word."""
+    return "circle" if columns() is None else "team"
+
+
 def print_table(
     headers: Sequence[str],
     rows: Sequence[Sequence[object]],

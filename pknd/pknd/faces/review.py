@@ -95,7 +95,7 @@ class SharingReview:
         for folder in await services.folders.to_review():
             yield folder
         for feed in (await services.own_feeds.served()).feeds:
-            text = f"number {feed.number}, with items for {feed.choice.audience}"
+            text = f"number {feed.number}, with pages for {feed.choice.audience}"
             yield ReviewEntry("feed", str(feed.number), text)
         for one in (await services.invitations.invitations()).invitations:
             if one.state is InvitationState.OPEN:
@@ -110,7 +110,7 @@ class SharingReview:
                 inviter = join.petname or ", ".join(join.addresses)
                 yield ReviewEntry("join", str(join.number), f"number {join.number}, from {inviter}")
         if await self._env.store.read(lambda db: due_remarks(db, view.me, most=1)):
-            yield ReviewEntry("remarks", "", "remarks on your items go on to the other readers of each item")
+            yield ReviewEntry("remarks", "", "remarks on what you published go on to its other readers")
         for setting in (await services.config.settings()).settings:
             if setting.key in _SETTINGS and setting.source is not SettingSource.COMMAND_LINE:
                 yield ReviewEntry("setting", setting.key, f"{setting.key} is {setting.value}")

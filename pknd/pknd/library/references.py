@@ -41,7 +41,7 @@ def find_item(db: sqlite3.Connection, typed: str) -> Held:
     item = cid_text(held.record.item_id).removeprefix(_BEGINNING)[:SHOWN_CHARS]
     raise DomainError(
         ErrorCode.CONFLICT,
-        f"{typed!r} is a {held.record.kind}, not an item",
+        f"{typed!r} is a {held.record.kind}, not a page or file",
         NextStep(Step.SHOW_ITEM, {"item": item}),
     )
 
@@ -103,7 +103,7 @@ def _with_title(db: sqlite3.Connection, typed: str) -> Held | None:
     if len(found) > 1:
         raise DomainError(
             ErrorCode.AMBIGUOUS,
-            f"{len(found)} items have the title {typed!r}",
+            f"{len(found)} pages or files have the title {typed!r}",
             "type the reference of one",
             tuple(_namesake(db, one) for one in found[:_MOST_CANDIDATES]),
         )
@@ -137,17 +137,15 @@ def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
         return later if number is None else _numbered(db, later, number)
     if not found and retracted and (new := new_item_within(db, low, high)) is not None:
         step = NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
-        raise DomainError(
-            ErrorCode.RETRACTED, f"{typed!r} was retracted, and a new item took its place", step
-        )
+        raise DomainError(ErrorCode.RETRACTED, f"{typed!r} was deleted, and a new copy took its place", step)
     if not found and retracted:
-        raise DomainError(ErrorCode.RETRACTED, f"{typed!r} was retracted by its author")
+        raise DomainError(ErrorCode.RETRACTED, f"{typed!r} was deleted by its author")
     if not found and (comment := edited_comment(db, low, high)) is not None:
         return comment
     if not found:
         raise DomainError(
             ErrorCode.NO_SUCH_ITEM,
-            f"no item matches {typed!r}",
+            f"nothing matches {typed!r}",
             "it has not arrived yet, or it is not shared with you"
             if len(reference) == _CID_CHARS
             else _by_title(typed),
@@ -177,7 +175,7 @@ def find_version(db: sqlite3.Connection, held: Held, typed: str) -> Held:
     if found.record.item_id != held.record.item_id:
         raise DomainError(
             ErrorCode.CONFLICT,
-            f"{typed} is a version of another item",
+            f"{typed} is a version of something else",
             NextStep(Step.SHOW_HISTORY, {"item": cid_text(held.record.item_id)}),
         )
     return found
@@ -271,7 +269,7 @@ def _range(typed: str) -> tuple[bytes, bytes]:
     if not all(char in _ALPHABET for char in text):
         raise DomainError(
             ErrorCode.BAD_REFERENCE,
-            f"{typed!r} is not an item's reference or title",
+            f"{typed!r} is not a reference or title",
             Notice("references have only the letters a to z and the digits 2 to 7", _by_title(typed)),
         )
     if not text.startswith(_BEGINNING):
@@ -279,18 +277,18 @@ def _range(typed: str) -> tuple[bytes, bytes]:
     if len(text) < len(_BEGINNING) + _LEAST_CHARS and len(text) != _CID_CHARS:
         raise DomainError(
             ErrorCode.BAD_REFERENCE,
-            f"{typed!r} is not an item's reference, or it is too short",
+            f"{typed!r} is not a reference, or it is too short",
             Notice(f"type {_LEAST_CHARS} or more characters of a reference", _by_title(typed)),
         )
     if len(text) > _CID_CHARS:
-        raise DomainError(ErrorCode.BAD_REFERENCE, f"{typed!r} is too long for an item's reference")
+        raise DomainError(ErrorCode.BAD_REFERENCE, f"{typed!r} is too long for a reference")
     try:
         low = _decoded(text.ljust(_CID_CHARS, "a"))
         high = _decoded(text.ljust(_CID_CHARS, "7"))
     except ValueError:
         raise DomainError(
             ErrorCode.BAD_REFERENCE,
-            f"{typed!r} is not an item's reference",
+            f"{typed!r} is not a reference",
             Notice("references have only the letters a to z and the digits 2 to 7", _by_title(typed)),
         ) from None
     return low, high

@@ -102,7 +102,7 @@ class Retention:
         if size > ceiling:
             raise DomainError(
                 ErrorCode.NO_ROOM,
-                f"it has {rounded_size(size)}; max_disk allows {rounded_size(ceiling)} for items of others",
+                f"it has {rounded_size(size)}; max_disk allows {rounded_size(ceiling)} for others' files",
                 NextStep(Step.CHANGE_SETTING, {"setting": "max_disk", "value": "SIZE"}),
             )
         free = await self._free()

@@ -47,7 +47,7 @@ EVENT_WORDS = {
     RESTORED: ("restored", ""),
     REVIVED: ("edited", "That brought it back from the trash."),
     OWN_REVIVED: ("had trashed", "Your edit brought it back."),
-    ERASED: ("erased an item for good, with its history and comments:", ""),
+    ERASED: ("erased a page for good, with its history and comments:", ""),
     MOVED: ("gave other readers to", "Its history and comments stayed behind."),
     PARTLY_ERASED: ("erased versions or comments of", ""),
     LATE: (

@@ -42,7 +42,7 @@ def split_filters(text: str) -> tuple[str, TypedFilters]:
         found[match[1]].append(match[2] if match[2] is not None else match[3])
     for name in ("author", "kind", "since"):
         if len(set(found[name])) > 1:
-            raise BadFilter(f"an item has only one {name}: leave out all but one {name}:")
+            raise BadFilter(f"a result has only one {name}: leave out all but one {name}:")
     rest = " ".join("".join([*kept, text[end:]]).split())
     one = {name: values[0] if values else None for name, values in found.items() if name != "tag"}
     return rest, TypedFilters(tuple(dict.fromkeys(found["tag"])), one["author"], one["kind"], one["since"])

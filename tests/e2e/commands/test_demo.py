@@ -30,7 +30,7 @@ STEPS = {
     "Bruno's note on the kingfisher is for those": ("in none of Chiara's",),
     "Chiara asks a question, and Ada answers": ("1 answer", "They keep the air close to the ball"),
     "Bruno edits a page of Ada's": ("2 by you, Bruno", "5.0 of 5", "Buzzards as guides, by Bruno"),
-    "Ada founds a team": ("pkn invite --circle aero", "pkn join PKN"),
+    "Ada founds a team": ("pkn invite --team aero", "pkn join PKN"),
     "Ada hands over and leaves": ("Your first day", "admin"),
     "What is stored where": ("items by", "pkn.db"),
 }

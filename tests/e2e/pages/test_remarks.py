@@ -135,7 +135,7 @@ def test_remarks_on_a_sealed_item_reach_its_readers_alone(three: Three) -> None:
         for words, why in (
             (("comment", marker, "x" * 9000), "may have 8192"),
             (("answer", marker, "So"), "not a question"),
-            (("comment", "zzzz", "So"), "no item matches"),
+            (("comment", "zzzz", "So"), "nothing matches"),
             (("rate", marker, "--remove"), "you have not rated"),
         ):
             with pytest.raises(CommandFailed, match=why):
@@ -143,7 +143,7 @@ def test_remarks_on_a_sealed_item_reach_its_readers_alone(three: Three) -> None:
         anna.pkn("retract", marker, "--yes")
         settle()
         assert bruno.titles("marker") == []
-        with pytest.raises(CommandFailed, match="was retracted"):
+        with pytest.raises(CommandFailed, match="was deleted"):
             bruno.pkn("comment", marker, "Too late")
         assert bruno.asked_of_disk(remarks) == before
 

@@ -110,7 +110,7 @@ def test_what_is_no_tag_is_refused_where_it_is_typed_and_left_out_of_a_file(
 def test_a_word_that_could_begin_an_id_is_looked_for_and_then_told(typed: str, ann: InsideNode) -> None:
     refused = ann.run("show", typed)
     assert refused.returncode == 1
-    assert f"no item matches '{typed}'" in refused.stderr
+    assert f"nothing matches '{typed}'" in refused.stderr
     assert f"pkn query {typed}" in refused.stderr
 
 
@@ -118,7 +118,7 @@ def test_a_word_that_could_begin_an_id_is_looked_for_and_then_told(typed: str, a
 def test_a_title_is_no_reference_and_the_message_says_how_to_find_it(typed: str, ann: InsideNode) -> None:
     refused = ann.run("show", typed)
     assert refused.returncode == 2
-    assert "not an item's reference" in refused.stderr
+    assert "not a reference" in refused.stderr
     assert "pkn query" in refused.stderr
 
 
@@ -180,7 +180,7 @@ def test_retracting_what_somebody_else_wrote_says_what_can_be_done(ann: InsideNo
     settle()
     assert ben.titles("whortleberry", "--local") == ["Hers"]
     refused = ben.run("retract", item, "--yes")
-    assert "only its author can retract" in refused.stderr
+    assert "only its author can delete" in refused.stderr
     assert "pkn block" in refused.stderr
     assert "you" in ann.run("history", item).stdout
     assert "Ann" not in ann.run("history", item).stdout

@@ -91,7 +91,7 @@ async def test_members_come_and_go(tmp_path: Path) -> None:
         assert b.social.people.view.circles
         await a.social.people.block("Bruno")
         assert [one.name for one in (await a.social.circles.circle("garden")).members] == ["Chiara"]
-        with pytest.raises(DomainError, match="already have a circle"):
+        with pytest.raises(DomainError, match="already have a team"):
             await a.social.circles.new("Garden", CircleRequest())
         with pytest.raises(DomainError, match="remove yourself"):
             await a.social.circles.remove("garden", CircleRequest(("me",)))

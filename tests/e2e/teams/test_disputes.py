@@ -74,7 +74,7 @@ async def test_witnesses_who_are_out_tell_the_member_who_was_away(office: Office
     assert office.members(dario) == {dario}
     for one in (chiara, dario):
         said = await alerts(one)
-        assert "aero has no admin left" in said and "pkn circle continue aero" in said
+        assert "aero has no admin left" in said and "pkn team continue aero" in said
         assert "Anna removed Bruno" in said and "Bruno removed Anna" in said
     page = await start_page(dario)
     assert "Anna removed Bruno" in page and "Continue the team" in page
@@ -86,10 +86,8 @@ async def test_witnesses_who_are_out_tell_the_member_who_was_away(office: Office
     await circles(dario).continue_("aero", CircleRequest((key(chiara),), yes=True))
     await settle()
     said = await alerts(chiara)
-    assert "Dario continues it" in said and "circle continue" not in said
-    await circles(chiara).join(
-        said.partition("pkn circle join ")[2].partition("`")[0], CircleRequest(yes=True)
-    )
+    assert "Dario continues it" in said and "team continue" not in said
+    await circles(chiara).join(said.partition("pkn team join ")[2].partition("`")[0], CircleRequest(yes=True))
     await settle()
     assert office.members(chiara) == {chiara, dario} and not await alerts(chiara)
 
@@ -119,7 +117,7 @@ async def test_a_demoted_admin_forgets_what_he_removed_from_a_backup(office: Off
     assert "tried to remove Anna" in await start_page(chiara)
     assert "Written apart" not in readable(chiara) and not await alerts(chiara)
     said = await alerts(bruno)
-    assert "refused your removal of Anna" in said and "pkn circle join aero" in said
+    assert "refused your removal of Anna" in said and "pkn team join aero" in said
     with pytest.raises(DomainError, match="would forget it"):
         await circles(bruno).join("aero", CircleRequest())
     await circles(bruno).join("aero", CircleRequest(yes=True))
@@ -145,7 +143,7 @@ async def test_a_third_admin_is_asked_who_comes_back(office: Office) -> None:
     await meet(dario, chiara)
     await settle()
     assert office.members(chiara) == office.members(dario) == {chiara, dario}
-    assert "pkn circle add aero" in await alerts(chiara) and "ask Chiara" in await alerts(dario)
+    assert "pkn team add aero" in await alerts(chiara) and "ask Chiara" in await alerts(dario)
     await circles(chiara).add("aero", CircleRequest((key(anna),), past=True, yes=True))
     await settle()
     assert not await alerts(chiara) and not await alerts(dario)

@@ -170,7 +170,7 @@ def _check(body: Any) -> None:
             _refuse("a cutting needs a text", "give one of path and text")
         case RetractRequest(words=str()):
             if body.circle is None or body.items or body.paths or body.last_import or body.trash:
-                _refuse("words go with a circle, and with nothing else")
+                _refuse("words go with a team, and with nothing else")
         case RetractRequest(items=(), paths=(), last_import=False):
             _refuse("nothing to retract", "give items, paths or last_import")
         case ImportRequest(paths=()):

@@ -28,7 +28,6 @@ from pknd.faces.web.common.mentions import with_mentions
 from pknd.faces.web.common.pending import PendingFiles
 from pknd.faces.web.common.words import (
     AUDIENCES,
-    KINDS,
     Speaker,
     calendar_day,
     day,
@@ -42,7 +41,6 @@ from pknd.faces.web.common.words import (
     speaker,
     speaker_of,
     when,
-    worded,
 )
 from pknd.faces.web.gate import Gate
 from pknd.faces.web.phone.access import PhoneAccess
@@ -197,9 +195,7 @@ class Face:
             "moment": moment,
             "digest": digest,
             "listed": listed,
-            "sentence": lambda message: sentence(message, services.collections.circle_names()),
-            "worded": lambda message: worded(message, services.collections.circle_names()),
-            "kind": lambda kind: KINDS.get(kind, kind),
+            "sentence": sentence,
             "counted": amounts.count,
             "way": way_on,
             "news_entry": entry,

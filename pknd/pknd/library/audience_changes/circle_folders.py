@@ -47,12 +47,10 @@ def find_folder(db: sqlite3.Connection, typed: str, asked: ReadersRequest, view:
     """Look up the folder at the path `typed`, with its items. Raise DomainError if it cannot be moved."""
     source, target = find_own_circle(view, asked.circle or "").id, find_audience(view, asked.audience)
     if target not in view.circles or target == source:
-        raise DomainError(
-            ErrorCode.BAD_REQUEST, "a folder can only go to another circle", "name one of yours"
-        )
+        raise DomainError(ErrorCode.BAD_REQUEST, "a folder can only go to another team", "name one of yours")
     if asked.kind is not None:
         raise DomainError(
-            ErrorCode.BAD_REQUEST, "the items of a folder keep their kinds", "leave the kind out"
+            ErrorCode.BAD_REQUEST, "everything in a folder keeps its kind", "leave the kind out"
         )
     path = checked_folder(typed)
     # The names of the folders above it are the old circle's.
@@ -60,7 +58,7 @@ def find_folder(db: sqlite3.Connection, typed: str, asked: ReadersRequest, view:
     folder = CircleFolder(source, target, path, new_path)
     found, there = _items_below(db, source, path), _items_below(db, target, folder.new_path)
     if not found and not there:
-        raise DomainError(ErrorCode.NO_SUCH_ITEM, f'the circle has no folder "{path[1:]}"')
+        raise DomainError(ErrorCode.NO_SUCH_ITEM, f'the team has no folder "{path[1:]}"')
     # A copy does not name its original, so only its place and title tell that it exists.
     copies = Counter(
         (one.path or TOP, one.wording.title) for one in there if asked.keep and one.owner == view.me

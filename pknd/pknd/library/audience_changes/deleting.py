@@ -262,7 +262,9 @@ class Deleting:
             told = partial(AttachmentOutcome, cid_text(state.item), state.wording.title)
             gone = told("retracted", "is erased with the last version that showed it")
             if not is_only_attached(db, state):
-                return told("kept", "stays, because it may be an item of its own; no version shows it"), None
+                return told(
+                    "kept", "stays, because it may have been published by itself; no version shows it"
+                ), None
             if is_own(state, view.me) and not is_joint(db, view, state):
                 return gone, current_version(db, state.item)
             if erases_others and is_admin(state, view):

@@ -54,7 +54,7 @@ def loses_readers(had: str, now: str, people: PeopleView) -> bool:
 
 def body_of(held: Held) -> Item:
     if not isinstance(held.record.body, Item):
-        raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} is not an item")
+        raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} is not a page or file")
     return held.record.body
 
 

@@ -96,20 +96,20 @@ class AudienceChangePlan:
 def changeable_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Held:
     """Find the current version of an item. Raises DomainError unless the user may change its audience."""
     if split_version(ref)[1] is not None:
-        raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name the item without the @")
+        raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name it without the @")
     named = find_item(db, ref)
     held = current_version(db, present_id(db, named.record.item_id)) or named
     state = state_of(db, held.record.item_id)
     check_writer(people, state.circle)
     if not governs(state, people):
-        hint = "ask them, or an admin of its circle" if state.circle else "ask them"
+        hint = "ask them, or an admin of its team" if state.circle else "ask them"
         raise DomainError(ErrorCode.NOT_YOURS, "only its first author can change who reads it", hint)
     if is_feed_entry(db, held):
         raise DomainError(ErrorCode.NOT_YOURS, "this text is from a feed", "share its address instead")
     if state.is_trashed:
         raise DomainError(ErrorCode.CONFLICT, "it is in the trash", "restore it first")
     if not held.head:
-        raise DomainError(ErrorCode.CONFLICT, "it has moved, and the new item is not on this machine")
+        raise DomainError(ErrorCode.CONFLICT, "it has moved, and its new copy is not on this machine")
     return held
 
 
@@ -204,12 +204,12 @@ def _is_by_admin(
         raise DomainError(
             ErrorCode.NOT_YOURS,
             "only its first author can change who reads it",
-            "as an admin you can move it into another of your circles",
+            "as an admin you can move it into another of your teams",
         )
     if not (asked.others or asked.keep):
         raise DomainError(
             ErrorCode.UNCONFIRMED,
-            f"moving {state.wording.title!r} erases other people's work in its circle",
+            f"moving {state.wording.title!r} erases other people's work in its team",
             "answer on a terminal, or add --others; --keep makes a copy instead",
         )
     return True

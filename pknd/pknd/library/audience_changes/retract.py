@@ -192,11 +192,11 @@ class Retracting:
     def _outcome(self, one: Attachment) -> AttachmentOutcome:
         told = partial(AttachmentOutcome, cid_text(one.held.record.item_id), one.item.title)
         if one.now is None:
-            return told("retracted", "is retracted with its note")
+            return told("retracted", "is deleted with its note")
         readers = readers_in_words(self._people.view, one.now)
         if one.now != one.audience:
             return told("narrowed", f"is for {readers} from now on, like the notes that still show it")
-        reason = "it may be an item of its own" if one.is_standalone else "another note shows it"
+        reason = "it may have been published by itself" if one.is_standalone else "another note shows it"
         return told("kept", f"stays for {readers}: {reason}")
 
     async def remembering(self, item: Cid) -> Callable[[sqlite3.Connection], None]:
@@ -250,7 +250,7 @@ def check_whole(ref: str) -> None:
     if version is not None:
         raise DomainError(
             ErrorCode.BAD_REQUEST,
-            f"{ref!r} is one version, and an item can only be retracted with all its versions",
+            f"{ref!r} is one version, and can only be deleted with all the others",
             NextStep(Step.RETRACT_ITEM, {"item": whole}),
         )
 
@@ -268,21 +268,21 @@ def items_from_files(db: sqlite3.Connection, paths: Sequence[Path], *, last: boo
         if not found:
             raise DomainError(
                 ErrorCode.NO_SUCH_ITEM,
-                f"no item was published from {shown(path)}",
+                f"nothing was published from {shown(path)}",
                 NextStep(Step.LIST_OWN_ITEMS),
             )
         items += found
     if last:
         imported = last_import(db)
         if imported is None or not imported.items:
-            raise DomainError(ErrorCode.NO_SUCH_ITEM, "no items of the last import are left")
+            raise DomainError(ErrorCode.NO_SUCH_ITEM, "nothing of the last import is left")
         items += imported.items
     return list(dict.fromkeys(items))
 
 
 def _own_remark(held: Held, view: PeopleView, state: ItemState) -> Held:
     if held.record.author != view.me:
-        problem = f"only its author can retract a {held.record.kind}"
+        problem = f"only its author can delete a {held.record.kind}"
         raise DomainError(ErrorCode.NOT_YOURS, problem, _instead_of_retracting(held, view, state))
     return held
 
@@ -347,12 +347,14 @@ def _planned(db: sqlite3.Connection, held: Held) -> _Planned:
 def _own_version(db: sqlite3.Connection, held: Held, view: PeopleView) -> Held:
     """Return the user's newest version of an item. Raises DomainError if the user wrote none."""
     if not isinstance(held.record.body, Item):
-        raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot be retracted", "name an item")
+        raise DomainError(
+            ErrorCode.CONFLICT, f"a {held.record.kind} cannot be deleted", "name a page or file"
+        )
     own = _newest(db, held.record.item_id, view.me)
     if own is None:
         raise DomainError(
             ErrorCode.NOT_YOURS,
-            "only its author can retract an item",
+            "only its author can delete it",
             _instead_of_retracting(held, view, state_of(db, held.record.item_id)),
         )
     return own

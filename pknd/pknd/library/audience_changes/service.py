@@ -180,7 +180,7 @@ class ItemReaders:
             async for step in self._items.retract_all(request):
                 if isinstance(step, RetractSummary) and step.former_readers:
                     names = ", ".join(one.name for one in step.former_readers)
-                    notes.append(f"former readers may still have the old item: {names}")
+                    notes.append(f"former readers may still have the old copy: {names}")
         return record, notes
 
     async def _erase(self, plan: AudienceChangePlan) -> None:
@@ -199,7 +199,7 @@ class ItemReaders:
             if set(state.heads) != {one.record.id for one in item.heads}:
                 raise DomainError(
                     ErrorCode.CONFLICT,
-                    "it was edited during the move, and is in both circles now",
+                    "it was edited during the move, and is in both teams now",
                     "move it again",
                 )
             await self._items.erasing.item(cid)

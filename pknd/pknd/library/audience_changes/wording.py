@@ -55,7 +55,7 @@ def sentences(
         yield "its readers can edit it"
     elif plan.kind is ItemKind.PAGE or plan.kind != item.held.record.kind or item.ending is Ending.ERASED:
         yield (
-            "only you and the circle's admins can edit it"
+            "only you and the team's admins can edit it"
             if plan.audience in people.circles
             else "only you can edit it"
         )
@@ -87,9 +87,9 @@ def folder_sentences(
     now: int,
 ) -> Iterator[str]:
     had, whom = readers_in_words(people, folder.source), _with_members(people, folder.target)
-    items = f'{count(len(plans), "item")} of the folder "{folder.path}"'
+    items = f'{count(len(plans), "page")} of the folder "{folder.path}"'
     if folder.copied:
-        yield f"you have copied {count(folder.copied, 'item')} there already"
+        yield f"you have copied {count(folder.copied, 'page')} there already"
     if not plans:
         yield "nothing is left to move"
         return
@@ -103,17 +103,17 @@ def folder_sentences(
         yield f"attachments that the new readers get: {_titles(files.values())}"
     yield from _erasure(db, plans, people, now)
     if trashed := trashed_below(db, folder):
-        yield f"the trash of {had} keeps {count(trashed, 'item')} of this folder"
+        yield f"the trash of {had} keeps {count(trashed, 'page')} of this folder"
     if retracted := [plan.item.held for plan in plans if plan.item.ending is Ending.RETRACTED]:
-        yield f"these items, which you wrote alone, are deleted for {had}: {_titles(retracted)}"
+        yield f"these pages, which you wrote alone, are deleted for {had}: {_titles(retracted)}"
     if past := past_in_words(db, [cid for plan in plans for cid in plan.retracted], now):
-        yield f"{past} of your items will be deleted for all readers; you keep the wording privately"
+        yield f"{past} of your pages will be deleted for all readers; you keep the wording privately"
     if noticed := [plan.item.held for plan in plans if plan.item.ending is Ending.NOTICE]:
-        yield f"old versions and comments of these items of yours stay behind, for {had}: {_titles(noticed)}"
+        yield f"old versions and comments of these pages of yours stay behind, for {had}: {_titles(noticed)}"
     yield from _suggestions(db, plans, people, now)
     filed = [one.item for one in plans if one.item.ending is not Ending.STAYS and file_of(db, one.item.id)]
     if filed:
-        yield f"your files go on updating {count(len(filed), 'item')}, in the new place"
+        yield f"your files go on updating {count(len(filed), 'page')}, in the new place"
     if edited := [one.held for one in filed if not came_of_file(db, one.id, one.held.record.id)]:
         yield f"copy their edits into the files, whose next change replaces them: {_titles(edited)}"
     moving = {plan.item.id for plan in plans}
@@ -146,7 +146,7 @@ def _erasure(
     if lost := [one for one in files if one.record.item_id not in shown]:
         yield f"attachments of old versions that are erased without a copy: {_titles(lost)}"
     if shown and len(plans) > 1:
-        yield "attachments that only the erased items show are erased with them"
+        yield "attachments that only the erased pages show are erased with them"
     if past := past_in_words(db, [plan.item.id for plan in erasing], now):
         yield f"you keep the wording of {past} privately"
     yield "writers keep a private copy of their own erased words"

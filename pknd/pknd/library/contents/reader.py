@@ -149,7 +149,7 @@ class ContentReader:
         held = await self._env.store.read(lambda db: find_item(db, ref))
         item = held.record.body
         if not isinstance(item, Item) or item.payload is None:
-            raise DomainError(ErrorCode.NO_PAYLOAD, "this item has no content beyond its summary")
+            raise DomainError(ErrorCode.NO_PAYLOAD, "it has no content beyond its summary")
         return held, item, item.payload
 
     async def _chunks(

@@ -22,7 +22,7 @@ BATCH = 200
 _RESTORE = "restore it from a backup or a peer"
 SPOILED = "a part of its content is missing or damaged"
 _FETCH = "get it again: a peer may have it; or restore it from a backup"
-_PUT_BACK = "put the file back, import it as it is now, or get the item again: a peer may have the original"
+_PUT_BACK = "put the file back, import it as it is now, or fetch it again: a peer may have the original"
 
 
 class Verifier:

@@ -86,7 +86,7 @@ class Attaching:
             prepare, self._store, publisher, request, WebPage(), default=PRIVATE, is_attached=True
         )
         if isinstance(ready, Unchanged):
-            raise TypeError("a copy is always a new item")
+            raise TypeError("a copy always begins its own history")
         draft, made = ready[0].draft, ready[1]
         if made is None:
             epochs = {draft.audience: await publisher.epoch(draft.audience)}
@@ -171,7 +171,7 @@ class Attaching:
             elif name in shown or (waits and is_fresh):
                 if waits:
                     raise DomainError(ErrorCode.UNREACHABLE, "a file of this change has not arrived")
-                notes = ("it shows an item that you do not have, so other readers may miss it too",)
+                notes = ("it shows a page or file that you do not have, so other readers may miss it too",)
         sizes = {file.id: _size(file) for file in files.values()}
         # All copies are in memory until the text is written.
         if sum(sizes.values()) > _FRIENDS_BYTES:

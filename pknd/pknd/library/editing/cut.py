@@ -23,7 +23,7 @@ from pknd.storage.store.records.lookup import Held
 
 _CUT_KINDS = (ItemKind.NOTE, ItemKind.PAGE)
 """Item kinds that an excerpt keeps from its original. An excerpt of any other kind becomes a note."""
-_WITHOUT_YES = "with a pkn before 0.3, publish the text as a new item instead"
+_WITHOUT_YES = "with a pkn before 0.3, publish the text by itself instead"
 """Hint for older clients, whose `pkn cut` has no `--yes`."""
 
 
@@ -31,15 +31,15 @@ def capture_cutting(held: Held, request: CutRequest) -> Captured:
     """Parse the passage that the user chose from an item. Blocking. Raises DomainError if it has no text."""
     item = held.record.body
     if not isinstance(item, Item):
-        raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot be cut", "name an item")
+        raise DomainError(ErrorCode.CONFLICT, f"a {held.record.kind} cannot be cut", "name a page or file")
     if request.path is not None:
         captured = capture_file(Path(request.path))
     else:
         captured = capture_markdown(request.text or "", fallback_title=item.title)
     if captured.text is None:
-        raise DomainError(ErrorCode.NOT_CAPTURED, f"{captured.name} is not a text", "a cutting is a text")
+        raise DomainError(ErrorCode.NOT_CAPTURED, f"{captured.name} is not a text", "a copy is a text")
     if not captured.text.strip():
-        raise DomainError(ErrorCode.NOT_CAPTURED, "the cutting is empty", "leave in it what you want to keep")
+        raise DomainError(ErrorCode.NOT_CAPTURED, "the copy is empty", "leave in it what you want to keep")
     kind = ItemKind(held.record.kind)
     return replace(
         captured,
@@ -87,8 +87,8 @@ def _readers(
     if not is_own and widens(most, audience):
         raise DomainError(
             ErrorCode.CONFLICT,
-            f"the item is not public, and a {audience} cutting would show its author's words to others",
-            f"a {most} cutting is possible",
+            f"the original is not public, and a {audience} copy would show its author's words to others",
+            f"a {most} copy is possible",
         )
-    note = "the item is not public, so the cutting is private: its author chose who reads these words"
+    note = "the original is not public, so the copy is private: its author chose who reads these words"
     return audience, (note,) if most == PRIVATE and record.author != me else ()

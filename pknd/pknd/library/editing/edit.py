@@ -61,7 +61,7 @@ def edited(
     if captured.audience not in (None, was):
         raise DomainError(
             ErrorCode.CONFLICT,
-            "an edit cannot change the audience of an item",
+            "an edit cannot change the audience",
             NextStep(Step.CHANGE_READERS, {"item": cid_text(held.record.item_id)}),
         )
     was_text = item.payload is None or is_text(item.payload)
@@ -70,7 +70,7 @@ def edited(
             ErrorCode.CONFLICT,
             f"{item.title!r} is a text, and {captured.name or 'the file'} is {captured.media_type}",
             Notice(
-                "publish the file as a new item",
+                "publish the file by itself",
                 NextStep(Step.EDIT_AS_FILE, {"item": cid_text(held.record.item_id)}),
             ),
         )

@@ -116,7 +116,7 @@ def plan_deletion(
     if held.record.kind in ABOUT_KINDS:
         if how.trash:
             raise DomainError(
-                ErrorCode.CONFLICT, f"a {held.record.kind} cannot go into the trash", "retract it"
+                ErrorCode.CONFLICT, f"a {held.record.kind} cannot go into the trash", "delete it"
             )
         is_others = held.record.author != view.me and held.record.audience == state.circle
         return _erase_remark(db, held.record, state, view) if erases_others and is_others else None
@@ -156,9 +156,9 @@ def erase_item(db: sqlite3.Connection, state: ItemState, view: PeopleView | None
 def erase_version(db: sqlite3.Connection, version: Record, state: ItemState, view: PeopleView) -> Erasure:
     """Plan an admin's erasure of one version that is not part of the current text."""
     if not is_admin(state, view) or version.audience != state.circle:
-        raise DomainError(ErrorCode.NOT_YOURS, "only an admin of its circle can erase one version", "ask one")
+        raise DomainError(ErrorCode.NOT_YOURS, "only an admin of its team can erase one version", "ask one")
     if state.is_current(version.id):
-        raise DomainError(ErrorCode.CONFLICT, "this version is the current text", "edit the item first")
+        raise DomainError(ErrorCode.CONFLICT, "this version is the current text", "edit it first")
     note = f"erases {described([version], view)}, for all members; the other versions stay"
     notes = (note, *_note_on_quotes(db, state, view))
     return with_survivor(db, Erasure(state, Act.ERASED, (version,), notes=notes), view)
@@ -181,7 +181,7 @@ def rewritten(
     """Prepare an edit of the item's current text. Return a function that builds the new version's draft."""
     lead = None if state.lead is None else get(db, state.lead)
     if lead is None:
-        raise DomainError(ErrorCode.CONFLICT, "the item has no current version")
+        raise DomainError(ErrorCode.CONFLICT, "it has no current version")
 
     def draft(store: Store) -> Draft:
         plan = store.read_now(lambda db: plan_edit(db, store.files, lead, state, request, view))
@@ -239,7 +239,7 @@ def _versions(db: sqlite3.Connection, state: ItemState) -> list[Record]:
 def _trash(state: ItemState, view: PeopleView) -> Erasure:
     if state.circle not in view.circles:
         raise DomainError(
-            ErrorCode.CONFLICT, "only the items of your circles have a trash", "retract it for good"
+            ErrorCode.CONFLICT, "only the pages and files of your teams have a trash", "delete it for good"
         )
     if not may_edit(state, view):
         raise DomainError(
@@ -278,7 +278,7 @@ def _take_back(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Er
     if own and len(own) == len(versions) and dropped_versions(db, state.item):
         # The other versions were erased, so the user's own hold all that is left of their writers' text.
         return _trash(state, view)
-    notes = [f"takes back only your {count(len(own), 'version')}, for all members; the item stays"]
+    notes = [f"takes back only your {count(len(own), 'version')}, for all members; the rest stays"]
     if any(one.id in state.readable for one in own):
         notes.append("its text goes back to an earlier version, with any words that you took out")
     notes += _note_on_quotes(db, state, view)

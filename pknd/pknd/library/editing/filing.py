@@ -56,9 +56,9 @@ class Filing:
 def obstacle(state: ItemState, view: PeopleView) -> str | None:
     """Say why the user cannot move an item; None if they can."""
     if state.circle is not None and state.circle not in view.circles:
-        return "you are no longer in its circle"
+        return "you are no longer in its team"
     if only_reads(view, state.circle):
-        return "you are a reader in its circle"
+        return "you are a reader in its team"
     if may_edit(state, view):
         return None
     return "only its author or an admin can move it" if state.circle else "only its author can move it"

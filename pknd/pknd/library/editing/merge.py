@@ -95,7 +95,7 @@ def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], view: Pe
         raise DomainError(
             ErrorCode.CONFLICT,
             "there is nothing to merge: "
-            + ("the current version has all of it" if others else "the item has one current version"),
+            + ("the current version has all of it" if others else "it has one current version"),
             NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)}),
         )
     own = tuple(one for one in merged if one.record.item_id == item)
@@ -192,8 +192,8 @@ def _check_related(held: Held, other: Held, ancestry: Ancestry[Cid]) -> None:
             return
     raise DomainError(
         ErrorCode.CONFLICT,
-        f"{getattr(record.body, 'title', record.kind)!r} is neither a version nor a cutting of this item",
-        "name a version of it, or a cutting",
+        f"{getattr(record.body, 'title', record.kind)!r} is neither a version nor a copy of it",
+        "name a version of it, or a copy",
     )
 
 
@@ -206,6 +206,6 @@ def _check_readers(held: Held, other: Held, me: AuthorId) -> None:
     if other.record.author != me or widens(audience, target):
         raise DomainError(
             ErrorCode.CONFLICT,
-            f"{getattr(other.record.body, 'title', '')!r} is for fewer people than the item",
+            f"{getattr(other.record.body, 'title', '')!r} is for fewer people than the original",
             "ask its author to publish it" if other.record.author != me else "publish it for them first",
         )

@@ -38,12 +38,12 @@ class Move(Filing):
 def plan_move(db: sqlite3.Connection, view: PeopleView, request: MoveRequest, now: int) -> Move:
     """Plan a move, or raise DomainError."""
     if (request.item is None) == (request.folder is None):
-        raise _wrong("give either an item or a folder")
+        raise _wrong("give either a page or a folder")
     positions = (request.before is not None) + (request.after is not None) + request.first
     if positions > 1:
         raise _wrong("give only one of before, after and first")
     if request.title is not None and request.folder is None:
-        raise _wrong("a move sets only the title of a folder", "edit the item to change its title")
+        raise _wrong("a move sets only the title of a folder", "edit it to change its title")
     if not positions and request.to is None and request.title is None:
         raise _wrong("give a folder, a position or a title")
     planner = _Planner(db, view, request, now)
@@ -57,8 +57,8 @@ def plan_move(db: sqlite3.Connection, view: PeopleView, request: MoveRequest, no
 def no_folder(path: str) -> DomainError:
     return DomainError(
         ErrorCode.NO_SUCH_FOLDER,
-        f'no items are in a folder "{path[1:]}" of this collection',
-        "check its name and circle; it may have been renamed",
+        f'nothing is in a folder "{path[1:]}" of this collection',
+        "check its name and team; it may have been renamed",
     )
 
 
@@ -104,7 +104,7 @@ class _Planner:
         if new not in (old, TOP) and reader.has(new):
             if self._to is None:
                 raise _wrong(f'a folder "{new[1:]}" exists already', "rename one of them first")
-            move.notes.append(f'the folder "{new[1:]}" existed already, and now has the items of both')
+            move.notes.append(f'the folder "{new[1:]}" existed already, and now has the contents of both')
         if new != old:
             self._rename(reader, old, new)
         if self._has_position:
@@ -167,15 +167,13 @@ class _Planner:
         if moved == front:
             raise _wrong("the front page always comes first in its folder")
         if neighbour is not None and neighbour in (moved, former):
-            raise _wrong("it cannot stand beside itself", "name another item or folder")
+            raise _wrong("it cannot stand beside itself", "name another page or folder")
         order: list[Key] = [one.key for one in children if one.key not in (front, moved, former)]
         at = 0
         if neighbour is not None and neighbour != front:
             if neighbour not in order:
                 where = f'the folder "{parent[1:]}"' if parent != TOP else "the top folder"
-                raise _wrong(
-                    f"the neighbour is not in {where} of this collection", "check its name and circle"
-                )
+                raise _wrong(f"the neighbour is not in {where} of this collection", "check its name and team")
             at = order.index(neighbour) + (self._request.after is not None)
         order.insert(at, moved)
 
@@ -210,9 +208,9 @@ class _Planner:
             self._follow_by_name(parent, children, order, moved)
             return
         if overtaken:
-            self.move.notes.append("other people's and circles' items without a position now come after it")
+            self.move.notes.append("other people's and teams' pages without a position now come after it")
         if any(map(is_shared, found)):
-            self.move.notes.append("this changed the order in a circle's tree too")
+            self.move.notes.append("this changed the order in a team's tree too")
         self.move.set_ranks(reader.tree, parent, found)
 
     def _follow_by_name(
@@ -243,7 +241,7 @@ class _Planner:
         circles = (one for one in self._view.circles if self._reader(one).has(path))
         if names := sorted(audience_label(self._view, one) for one in circles):
             self.move.notes.append(
-                f"this changed your own tree, not the folder in the circle {', '.join(names)}"
+                f"this changed your own tree, not the folder in the team {', '.join(names)}"
             )
 
     def _reader_for(self, state: ItemState) -> TreeReader:

@@ -55,7 +55,7 @@ class OldVersions:
         """
         store = self._env.store
         if split_version(ref)[1] is not None:
-            raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name the item without the @")
+            raise DomainError(ErrorCode.BAD_REQUEST, f"{ref!r} is one version", "name it without the @")
         await store.read(partial(check_certain, typed=ref))
         if await store.read(partial(is_old_id, typed=ref)):
             # There is no undo, so an old id means the old item.
@@ -91,7 +91,7 @@ class OldVersions:
                     )
                     names[what].add(self._publisher.people.name(one.record.author)[0])
         return [
-            f"{what.format(', '.join(sorted(who)))} old lines: each writer retracts their own"
+            f"{what.format(', '.join(sorted(who)))} old lines: each writer deletes their own"
             for what, who in names.items()
         ]
 
@@ -121,12 +121,12 @@ class OldVersions:
             Alert(
                 "hidden-comments",
                 f"{title!r} was shared with its hidden comments",
-                Notice("take them back", NextStep(Step.DROP_VERSIONS, {"item": cid_text(item)})),
+                Notice("delete them", NextStep(Step.DROP_VERSIONS, {"item": cid_text(item)})),
             )
             for item, title in list(found.items())[:_MOST_NAMED]
         ]
         if more := len(found) - len(alerts):
-            alerts.append(Alert("hidden-comments", f"{more} more items were shared with hidden comments"))
+            alerts.append(Alert("hidden-comments", f"{more} more texts were shared with hidden comments"))
         return alerts
 
     def _plan(self, db: sqlite3.Connection, ref: str) -> tuple[Erasure, Held, list[Held]]:
@@ -139,7 +139,7 @@ class OldVersions:
         others = [one for one in found if one.record.author != view.me]
         if len(others) == len(found):
             raise DomainError(
-                ErrorCode.NOT_YOURS, "you wrote no version of this item", "ask its author to drop them"
+                ErrorCode.NOT_YOURS, "you wrote no version of it", "ask its author to drop them"
             )
         if len(state.heads) != 1:
             step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(item)})

@@ -105,14 +105,16 @@ def _check(
     db: sqlite3.Connection, named: Held, state: ItemState, request: EditRequest, view: PeopleView
 ) -> None:
     if not isinstance(named.record.body, Item):
-        raise DomainError(ErrorCode.CONFLICT, f"a {named.record.kind} cannot be edited", "name an item")
+        raise DomainError(
+            ErrorCode.CONFLICT, f"a {named.record.kind} cannot be edited", "name a page or file"
+        )
     if not request.restore and (new := new_item_of(db, state.item)) is not None:
         raise DomainError(
             ErrorCode.CONFLICT, "it has moved", NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
         )
     check_may_edit(state, view)
     if request.kind not in (None, state.kind) and not governs(state, view):
-        raise DomainError(ErrorCode.NOT_YOURS, "only the author of a page can make it another kind of item")
+        raise DomainError(ErrorCode.NOT_YOURS, "only the author of a page can change its kind")
     if request == EditRequest(restore=True) and not state.is_trashed:
         now = [_said(one) for one in held_versions(db, state.readable)]
         if now == [_said(named)]:

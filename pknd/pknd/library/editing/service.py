@@ -226,7 +226,7 @@ def _check_new(merging: Merging, texts: VersionTexts) -> None:
         return
     whole = texts.known[merging.own[0].record.id] or ""
     if all(has_lines(whole, texts.known[one.record.id] or "") for one in merging.others):
-        raise DomainError(ErrorCode.CONFLICT, "there is nothing to merge: the item has all of it already")
+        raise DomainError(ErrorCode.CONFLICT, "there is nothing to merge: it has all of it already")
 
 
 async def _add_left_out(texts: VersionTexts, cutting: Held, origin: Cid | None) -> None:

@@ -63,7 +63,7 @@ async def suggest(
     store, view, item = env.store, publisher.people, held.record.item_id
     state = await store.read(lambda db: state_of(db, item))
     if is_own(state, view.me) and not only_reads(view, state.circle):
-        raise DomainError(ErrorCode.CONFLICT, "this item is your own", "edit it instead")
+        raise DomainError(ErrorCode.CONFLICT, "this text is your own", "edit it instead")
     _check_request(request)
     seen = [one for one in request.shown or (request.base,) if one]
     await store.read(lambda db: check_readers(db, view, item, seen))
@@ -116,7 +116,7 @@ def _deciders(state: ItemState, view: PeopleView) -> str:
         return "its author" if state.begun_by is None else view.name(state.begun_by)[0]
     is_present = state.owner in view.readers(state.circle) - circle_readers(view.circles.get(state.circle))
     return (
-        f"{view.name(state.owner)[0]} or an admin" if state.owner and is_present else "an admin of the circle"
+        f"{view.name(state.owner)[0]} or an admin" if state.owner and is_present else "an admin of the team"
     )
 
 
@@ -147,7 +147,7 @@ def _comment(
     """Build the comment that carries a suggested edit. Also return warnings for the user. Blocking."""
     held = base.versions[0]
     if not isinstance(item := held.record.body, Item):
-        raise TypeError(f"a {held.record.kind} is no item")
+        raise TypeError(f"a {held.record.kind} is not a page or file")
     if request.path is None and request.text is None:
         request = replace(request, text=base.text)
     check_secret(request.path, request.text, audience)

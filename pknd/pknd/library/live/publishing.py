@@ -48,9 +48,7 @@ def plan_version(
     clock = clock_of(batches)
     held = held_versions(db, page.bases(tree, clock))
     if not held:
-        raise DomainError(
-            ErrorCode.NO_SUCH_ITEM, "the version that was edited has gone", "edit the item again"
-        )
+        raise DomainError(ErrorCode.NO_SUCH_ITEM, "the version that was edited has gone", "edit it again")
     made = [one for one in held if one.record.id not in tree.start.versions]
     # A version with a greater clock has the text of one with a lesser, even if it does not replace it.
     newest = Ancestry({one.record.id: one.record.replaces for one in held}).newest(

@@ -116,7 +116,7 @@ class Live:
     async def _room(self, ref: str, *, resumes: bool) -> Room:
         store = self._env.store
         if (page := await store.read(lambda db: self._shared_page(db, ref))) is None:
-            raise DomainError(ErrorCode.CONFLICT, "this item cannot be written together")
+            raise DomainError(ErrorCode.CONFLICT, "it cannot be written together")
         item = page.state.item
         if (room := self._rooms.get(item)) is None or room.ended is not None:
             if room is not None:
@@ -153,7 +153,7 @@ class Live:
                 tree = draft.tree
                 if tree.key == wanted and tree.has(at) and not page.has_erased(tree.start.versions):
                     return item, plan_version(db, store.files, page, draft, at, request, me)
-            raise DomainError(ErrorCode.NO_SUCH_ITEM, "the shared draft has gone", "edit the item again")
+            raise DomainError(ErrorCode.NO_SUCH_ITEM, "the shared draft has gone", "edit it again")
 
         item, planned = await store.read(plan)
         if isinstance(planned, Record):

@@ -83,7 +83,7 @@ class Watching:
             if (shown := _shown(db, view, row, now)) is None:
                 if target.item is None:
                     raise no_folder(target.path)
-                raise DomainError(ErrorCode.CONFLICT, "this item is erased, or you have left its circle")
+                raise DomainError(ErrorCode.CONFLICT, "it is erased, or you have left its team")
             put_watched(db, row)
             return shown
 
@@ -97,7 +97,7 @@ class Watching:
             target = _target(db, view, request)
             if not (rows := _rows_for(db, target)):
                 above = target.item and _folder_above(db, view, state_of(db, target.item), now)
-                problem = f"you do not watch this {'folder' if target.item is None else 'item'}"
+                problem = f"you do not watch this {'folder' if target.item is None else 'page'}"
                 problem += f' itself, but its folder "{above.title}"' if above else ""
                 raise DomainError(ErrorCode.NO_SUCH_WATCH, problem, _LIST)
             for one in rows:
@@ -177,7 +177,7 @@ def _target(db: sqlite3.Connection, view: PeopleView, request: WatchedRequest) -
     if item is not None and folder is None and circle is None and author is None:
         return Target(find_item(db, item).record.item_id)
     if item is not None or (circle is not None and author is not None) or request == WatchedRequest():
-        raise DomainError(ErrorCode.BAD_REQUEST, "name an item, or a folder of one circle or person")
+        raise DomainError(ErrorCode.BAD_REQUEST, "name a page, or a folder of one team or person")
     path = checked_folder(folder or TOP)
     if circle is not None:
         return Target(None, find_circle(view, circle).id, path)
@@ -187,7 +187,7 @@ def _target(db: sqlite3.Connection, view: PeopleView, request: WatchedRequest) -
     found = [one for one in found if is_watched(db, one) or has_items(db, one, also_trashed=True)]
     if len(found) > 1:
         names = " or ".join(sorted(audience_label(view, one.tree) for one in found))
-        raise DomainError(ErrorCode.AMBIGUOUS, f"{len(found)} circles have this folder", f"name {names}")
+        raise DomainError(ErrorCode.AMBIGUOUS, f"{len(found)} teams have this folder", f"name {names}")
     return found[0] if found else Target(None, did_key(view.me), path)
 
 

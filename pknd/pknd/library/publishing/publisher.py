@@ -567,7 +567,7 @@ def _circle_key(
     if epoch is None:
         raise DomainError(
             ErrorCode.CONFLICT,
-            f"you are not in the circle {name_in(audience)!r}",
+            f"you are not in the team {name_in(audience)!r}",
             NextStep(Step.LIST_CIRCLES),
         )
     return epoch
@@ -614,12 +614,12 @@ def _bytes_needed(made: Made) -> int:
 
 def _expect_added(outcome: Outcome, record: Record) -> None:
     if outcome.status is Status.RETRACTED:
-        raise DomainError(ErrorCode.RETRACTED, "the item was retracted", "publish it as a new item")
+        raise DomainError(ErrorCode.RETRACTED, "it was deleted", "publish the text by itself")
     if outcome.reason == DEVICE_REMOVED:
         raise DomainError(
             ErrorCode.CONFLICT,
             "this machine was removed from your devices",
-            "stop the daemon, and start it with --new-key",
+            "stop pkn, and start it with --new-key",
         )
     if outcome.status not in (Status.ADDED, Status.KNOWN):
         raise DomainError(

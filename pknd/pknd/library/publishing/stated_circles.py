@@ -51,12 +51,12 @@ def _doubt(view: PeopleView, stated: str, audience: str) -> tuple[str, str] | No
     circle = view.circles.get(audience)
     if circle is None or circle.owner == view.me or audience in view.joined:
         return None
-    reason = f'"{circle.name}" is a circle that {view.name(circle.owner)[0]} added you to'
+    reason = f'"{circle.name}" is a team that {view.name(circle.owner)[0]} added you to'
     if _unconfirmed_petname(view, circle.owner) is not None:
-        return reason, "join that circle"
+        return reason, "join that team"
     if stated.rpartition("/")[0]:
         return None
-    return reason, f"write audience: {full_circle_name(view, circle)}, or join that circle"
+    return reason, f"write audience: {full_circle_name(view, circle)}, or join that team"
 
 
 def _unconfirmed_petname(view: PeopleView, person: AuthorId) -> str | None:

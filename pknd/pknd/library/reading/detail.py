@@ -47,7 +47,7 @@ def detail_of(
     """Describe an item from local data. `page` selects a page of comments and backlinks. `now` is Unix ms."""
     record, item = held.record, held.record.body
     if not isinstance(item, model.Item):
-        raise TypeError(f"a {record.kind} is not an item")
+        raise TypeError(f"a {record.kind} is not a page or file")
     summary = summary_of(db, held, view, holders)
     item_state = state_of(db, record.item_id)
     missing = held_versions(db, [one for one in item_state.heads if one not in item_state.readable])

@@ -46,7 +46,7 @@ def summary_of(db: sqlite3.Connection, held: Held, view: PeopleView, holders: Ho
     """Summarise one version of an item for a list or a search result."""
     record, item = held.record, held.record.body
     if not isinstance(item, Item):
-        raise TypeError(f"a {record.kind} is not an item")
+        raise TypeError(f"a {record.kind} is not a page or file")
     name, claimed = view.name(record.author)
     have = item.payload is None or is_complete(db, held.rowid)
     state = ItemState(record.id) if record.item is None else state_of(db, record.item)

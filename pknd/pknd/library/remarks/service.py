@@ -56,7 +56,7 @@ from pknd.storage.store.records.remarks import name_of, own_remarks
 from pknd.storage.store.records.states import current_version, state_of
 
 RATINGS = range(1, 6)
-PASSES_ON = "gets it, and passes it on with your name to all who can read the item"
+PASSES_ON = "gets it, and passes it on with your name to all who can read the page"
 _TITLE_CHARS = 60
 _REPEAT_MS = 60_000
 """An identical verdict within this time is taken for a double click."""
@@ -238,7 +238,7 @@ class Remarks:
             return await self._take_back(held, own, f"you have not tagged {_called(held)}")
         if len(tags) > limits.TAGS:
             raise DomainError(
-                ErrorCode.TOO_MANY, f"one person can give an item {limits.TAGS} tags", "remove some first"
+                ErrorCode.TOO_MANY, f"one person can give it {limits.TAGS} tags", "remove some first"
             )
         if current is not None and set(tags) == set(before):
             return self._told(current, held, unchanged=True)
@@ -250,8 +250,8 @@ class Remarks:
         if audience == PRIVATE:
             raise DomainError(
                 ErrorCode.BAD_REQUEST,
-                f"an item cannot be shared with {request.audience!r}",
-                "use trusted, public, a circle or a person",
+                f"it cannot be shared with {request.audience!r}",
+                "use trusted, public, a team or a person",
             )
         note = checked_text(request.note, "note") if request.note else ""
         held, own = await self._env.store.read(lambda db: self._item_and_own(db, ref, "share"))
@@ -303,7 +303,7 @@ class Remarks:
     def _item_and_own(self, db: sqlite3.Connection, ref: str, kind: str) -> tuple[Held, list[Held]]:
         held = find_item(db, ref)
         if not isinstance(held.record.body, Item):
-            raise DomainError(ErrorCode.CONFLICT, f"{ref} is a {held.record.kind}", "name an item")
+            raise DomainError(ErrorCode.CONFLICT, f"{ref} is a {held.record.kind}", "name a page or file")
         return held, own_remarks(db, held.record.item_id, kind, self._env.keys.author)
 
     async def _write(
@@ -453,7 +453,7 @@ def _check_size(text: str, kind: str) -> None:
         raise DomainError(
             ErrorCode.TOO_LARGE,
             f"the {kind} has {size} bytes, and may have {limits.TEXT_BYTES}",
-            "publish a long text as an item of its own",
+            "publish a long text as a note of its own",
         )
 
 

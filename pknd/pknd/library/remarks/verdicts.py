@@ -139,7 +139,7 @@ def base_of_mark(
     if is_question or answer is not None:
         raise DomainError(ErrorCode.CONFLICT, "this mark is not for questions or comments", "reply instead")
     if not all(_is_version(db, held.record.item_id, one) for one in named):
-        raise DomainError(ErrorCode.CONFLICT, "the item has no such version", "read it again")
+        raise DomainError(ErrorCode.CONFLICT, "it has no such version", "read it again")
     return tuple(sorted(set(map(parse_cid, named)) or [held.record.id]))
 
 

@@ -49,7 +49,7 @@ def wanted_by(
     times = [one for one in (request.since, _moment(typed.since, now)) if one is not None]
     if len(authors) > 1 or len(kinds) > 1:
         raise DomainError(
-            ErrorCode.BAD_QUERY, "an item has only one author and one kind", "leave out all but one"
+            ErrorCode.BAD_QUERY, "a result has only one author and one kind", "leave out all but one"
         )
     if kinds - set(Kind):
         raise DomainError(

@@ -66,9 +66,9 @@ async def _without_phrases(request: QueryRequest, first: QueryResult, ask: _Ask)
         return first
     if not is_question:
         return replace(
-            first, unquoted=unquoted, hint="no item has the phrase; without quotes there are results"
+            first, unquoted=unquoted, hint="no text has the phrase; without quotes there are results"
         )
     hits = tuple(replace(hit, confirmed=False) for hit in second.hits)
     return replace(
-        second, hits=hits, unquoted=unquoted, hint="no item has the phrase; these results are without it"
+        second, hits=hits, unquoted=unquoted, hint="no text has the phrase; these results are without it"
     )

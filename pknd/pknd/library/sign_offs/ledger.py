@@ -251,7 +251,7 @@ class Ledger:
 
     def check_may_see(self) -> None:
         if self.circle is None:
-            raise DomainError(ErrorCode.CONFLICT, "only the items of your circles have signatures")
+            raise DomainError(ErrorCode.CONFLICT, "only the pages and files of your teams have signatures")
         if not (self.is_admin or any(map(self.manages, self.requests))):
             raise DomainError(ErrorCode.NOT_YOURS, "only the asker and the admins see who has read it")
 

@@ -410,7 +410,7 @@ def _base(ledger: Ledger, ref: str, shown: Sequence[str]) -> tuple[Cid, ...]:
     db, held = ledger.db, find_item(ledger.db, ref)
     check_readers(db, ledger.view, ledger.state.item, shown)
     if ledger.circle is None:
-        raise DomainError(ErrorCode.CONFLICT, "only the items of your circles can be signed")
+        raise DomainError(ErrorCode.CONFLICT, "only the pages and files of your teams can be signed")
     if not ledger.is_open:
         raise DomainError(ErrorCode.CONFLICT, "it is in the trash", "restore it first")
     named = shown or [cid_text(one) for one in _named_version(ledger, ref) or ledger.present]
@@ -446,7 +446,7 @@ def _members(ledger: Ledger, typed: Sequence[str]) -> tuple[AuthorId, ...]:
         )
     people = tuple(dict.fromkeys(find_person(ledger.db, ledger.view, one.removeprefix("@")) for one in typed))
     if others := set(people) - ledger.members:
-        raise DomainError(ErrorCode.CONFLICT, f"the item's circle does not have {ledger.view.listed(others)}")
+        raise DomainError(ErrorCode.CONFLICT, f"its team does not have {ledger.view.listed(others)}")
     return people
 
 

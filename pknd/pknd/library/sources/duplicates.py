@@ -118,7 +118,7 @@ def _reasons_to_keep(db: sqlite3.Connection, pairs: list[_Pair]) -> list[str | N
         for item, why in reasons.items()
         if not why and any(reasons.get(one, True) for one in links[item])
     ]:
-        reasons |= dict.fromkeys(linked, "another item links to it")
+        reasons |= dict.fromkeys(linked, "another text links to it")
     return [reasons[pair.source.item] for pair in pairs]
 
 

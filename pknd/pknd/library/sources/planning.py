@@ -38,8 +38,8 @@ from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_
 AS_BEFORE = Notice("as before", code=NoticeCode.READERS_AS_BEFORE)
 """Reason shown to the user when a file keeps the audience of its earlier version."""
 SAVED = Notice("pkn wrote it from pages with fewer readers", code=NoticeCode.READERS_OF_SOURCES)
-_STAYS_TRASHED = "its item is in the trash and stays there, since the file has not changed"
-LEAVES_TRASH = "its item was in the trash, and the change brings it back"
+_STAYS_TRASHED = "it is in the trash and stays there, since the file has not changed"
+LEAVES_TRASH = "it was in the trash, and the change brings it back"
 
 
 @value_class
@@ -147,7 +147,7 @@ def plan_file(
     # A reader's file is refused when it is signed.
     if is_locked and not same and not only_reads(people, state.circle):
         owner = people.name(state.begun_by or people.me)[0]
-        caution = f"only {owner} and admins can edit its {state.kind}, so the file becomes a second item"
+        caution = f"only {owner} and admins can edit its {state.kind}, so the file is published beside it"
         return Plan(file, audience, why, is_erased=is_erased, caution=caution)
     return Plan(
         file,

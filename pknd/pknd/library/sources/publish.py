@@ -288,7 +288,7 @@ def _left_behind(before: Item, new: Captured) -> tuple[str, ...]:
     if not lacks:
         return ()
     return (
-        f"this new item lacks the earlier {' and '.join(lacks)}; publish it again with what you want in it",
+        f"this new copy lacks the earlier {' and '.join(lacks)}; publish it again with what you want in it",
     )
 
 
@@ -310,7 +310,7 @@ def _held_back(given: Given, request: PublishRequest) -> str | None:
 def _note_on_other(audience: str, item: Cid, attachments: int = 0) -> str:
     along = f", with its {'attachment' if attachments == 1 else 'attachments'}" if attachments else ""
     return Notice(
-        f'the earlier item with the audience "{audience}" stays{along}',
+        f'the earlier copy with the audience "{audience}" stays{along}',
         NextStep(Step.RETRACT_ITEM, {"item": cid_text(item)}),
     )
 

@@ -47,7 +47,7 @@ def check_may_edit(state: ItemState, view: PeopleView) -> None:
     """Raise DomainError unless the user may write an item's next version."""
     check_writer(view, state.circle)
     if not may_edit(state, view):
-        raise refusal(state.kind or "item", cid_text(state.item), in_circle=state.circle is not None)
+        raise refusal(state.kind or "page", cid_text(state.item), in_circle=state.circle is not None)
 
 
 def refusal(kind: str, item: str, *, in_circle: bool) -> DomainError:

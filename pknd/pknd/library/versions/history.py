@@ -43,7 +43,7 @@ def history_of(db: sqlite3.Connection, held: Held, view: PeopleView, page: int =
 def version_of(held: Held, number: int, state: ItemState, view: PeopleView) -> Version:
     record, item = held.record, held.record.body
     if not isinstance(item, Item):
-        raise TypeError(f"a {record.kind} is no item")
+        raise TypeError(f"a {record.kind} is not a page or file")
     name, claimed = view.name(record.author)
     cid = cid_text(record.id)
     return Version(

@@ -33,9 +33,7 @@ def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> lis
         try:
             cid = parse_cid(text)
         except ValueError:
-            raise DomainError(
-                ErrorCode.NO_SUCH_ITEM, f"{text!r} is no version", "edit the item again"
-            ) from None
+            raise DomainError(ErrorCode.NO_SUCH_ITEM, f"{text!r} is no version", "edit it again") from None
         held = get(db, cid)
         if held is None or not held.record.is_item or held.record.item_id != item:
             if new_item_within(db, cid, cid) == item or (
@@ -44,9 +42,7 @@ def named_versions(db: sqlite3.Connection, item: Cid, ids: Sequence[str]) -> lis
                 step = NextStep(Step.SHOW_ITEM, {"item": cid_text(item)})
                 problem = "its readers were changed while you wrote, so nothing was saved"
                 raise DomainError(ErrorCode.NO_SUCH_ITEM, problem, Notice("see who reads it now", step))
-            raise DomainError(
-                ErrorCode.NO_SUCH_ITEM, "the version that was edited has gone", "edit the item again"
-            )
+            raise DomainError(ErrorCode.NO_SUCH_ITEM, "the version that was edited has gone", "edit it again")
         found.append(held)
     return sorted(found, key=lambda one: (one.record.time, one.record.id), reverse=True)
 

@@ -200,7 +200,7 @@ class Fetcher:
             return
         fetching = self._running.get((row, cid)) or self._begin(held, dial=dial)
         if fetching is None:
-            raise LookupError("an item without content")
+            raise LookupError("it has no content")
         fetching.followers += 1
         try:
             yield fetching

@@ -134,7 +134,7 @@ class DeviceJoin:
             raise DomainError(
                 ErrorCode.UNREACHABLE,
                 f"the other machine was not reached ({problems})",
-                "check that pknd runs there, and try again",
+                "check that pkn runs there, and try again",
             ) from None
         except (ConnectionClosed, TimeoutError):
             raise DomainError(ErrorCode.UNREACHABLE, "the connection ended too early", "try again") from None

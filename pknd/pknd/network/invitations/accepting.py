@@ -176,7 +176,7 @@ class Joins:
         petname, view = checked_petname(given), self._people.view
         if petname is not None and content.kind is Kind.CIRCLE:
             raise DomainError(
-                ErrorCode.BAD_REQUEST, "this link is for a circle, not a person", "leave out the name"
+                ErrorCode.BAD_REQUEST, "this link is for a team, not a person", "leave out the name"
             )
         for author, opinion in view.opinions.items():
             taken = petname is not None and opinion.petname == petname and opinion.trust != Trust.NONE

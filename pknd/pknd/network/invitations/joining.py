@@ -61,7 +61,7 @@ MOST_PAUSE_SECONDS = 300.0
 CLOCKS_DIFFER_MS = 10 * MINUTE_MS
 """The inviter's clock decides. This long after the end by our own clock nobody needs to be asked."""
 EXPIRED = "this invitation has expired"
-FULL = "the circle of this link is full"
+FULL = "the team of this link is full"
 _TOO_OLD = "the pkn there is too old for invitations: update it"
 _REASONS: Mapping[m.JoinState, str] = {
     m.JoinState.UNKNOWN: "the inviter has removed this invitation",
@@ -254,7 +254,7 @@ class Joining:
             return
         if content.kind is Kind.CIRCLE:
             if not await self._enter(attempt, connection, reply):
-                await self._end(attempt, "the inviter did not add you to the circle that this link names")
+                await self._end(attempt, "the inviter did not add you to the team that this link names")
             return
         inviter = connection.peer.author
 
@@ -310,9 +310,7 @@ class Joining:
             raise InviterNotReached((Unreached(join_address(*connection.remote), ENDED_EARLY),)) from None
         except NeedsConsent as error:
             attempt.rival, name = error.rival, full_circle_name(self._people.view, error.rival)
-            await self._end(
-                attempt, f"this link leads to other admins; to follow them, join the circle {name}"
-            )
+            await self._end(attempt, f"this link leads to other admins; to follow them, join the team {name}")
             return True
         attempt.circle = attempt.circle or circle
         if attempt.circle is not None:
@@ -356,13 +354,13 @@ class Joining:
             if isinstance(reply, m.Joined) and reply.state is not m.JoinState.NOT_NOW:
                 return reply
             old = not isinstance(reply, m.Joined)
-            problem = _TOO_OLD if old else "pknd there has a fault or is paused, as its log shows"
+            problem = _TOO_OLD if old else "pkn there has a fault or is paused, as its log shows"
             if (
                 isinstance(reply, m.Joined)
                 and (admins := referred_to(content, connection, reply)) is not None
             ):
                 attempt.admins = tuple(dict.fromkeys((*admins, *attempt.admins)))[:MOST_ADDRESSES]
-                problem = "pknd there cannot admit you now, and no other admin was reached"
+                problem = "pkn there cannot admit you now, and no other admin was reached"
                 if await self._env.store.read(lambda db: was_member(db, view.me, content)):
                     problem = "you were a member before, so an admin must add you; your request is sent"
         raise InviterNotReached((Unreached(join_address(*connection.remote), problem),))

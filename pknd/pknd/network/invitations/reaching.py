@@ -21,13 +21,13 @@ STAGGER_SECONDS = 0.3
 ENDED_EARLY = "the connection ended too early"
 ANOTHER_PERSON = "the pkn of another person answers: you may be on another network"
 NO_ANSWER = "no answer: the machine is off, or a firewall blocks the port"
-_BUSY = "pknd there is busy with other connections"
+_BUSY = "pkn there is busy with other connections"
 CROWDED = (ENDED_EARLY, _BUSY)
 """Problems that many guests at once cause, and that pass within seconds."""
 _WORDS = {
     RESET: ENDED_EARLY,
     CLOSED: ENDED_EARLY,
-    "connection refused": "connection refused: pknd does not run there, or uses another port",
+    "connection refused": "connection refused: pkn does not run there, or uses another port",
     "no answer": NO_ANSWER,
 }
 

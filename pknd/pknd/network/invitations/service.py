@@ -95,7 +95,7 @@ class InvitationDesk:
             if petname is not None:
                 raise DomainError(ErrorCode.BAD_REQUEST, "a link is for many people", "leave out the name")
         elif request.reader:
-            raise DomainError(ErrorCode.BAD_REQUEST, "only a circle has readers", "name the circle")
+            raise DomainError(ErrorCode.BAD_REQUEST, "only a team has readers", "name the team")
         async with self._mapper.inviting():
             return await self._make(kind, minutes, petname, given, circle, reader=request.reader)
 

@@ -112,7 +112,7 @@ class LocalDiscovery:
             "on macOS allow Python in System Settings > Privacy & Security > Local Network, and restart pkn; "
             "if it is not listed, turn off the start at login; elsewhere check the firewall"
         )
-        return [Alert("local-network", "this system denies your daemon the local network", cure)]
+        return [Alert("local-network", "this system denies pkn the local network", cure)]
 
     async def start(self, host: str | None, port: int) -> None:
         """Announce and browse; a network without multicast is logged, not fatal."""

@@ -113,7 +113,7 @@ class PeerDirectory:
             raise DomainError(
                 ErrorCode.UNREACHABLE,
                 f"there is no answer from {host}:{port}",
-                "check the address, that pknd runs there, and that its firewall allows this port",
+                "check the address, that pkn runs there, and that its firewall allows this port",
             ) from error
         await self.reached(connection, (host, port))
         return await self.peer(connection.peer.device.hex())

@@ -36,7 +36,7 @@ _CLOSE_SECONDS = 1.0
 _FIRST_SECONDS = 8.0
 """An invitation waits no longer for the router. All three protocols are tried in this time."""
 
-NOT_ASKED = "the router is asked for a port once you invite or trust somebody, or are in a circle"
+NOT_ASKED = "the router is asked for a port once you invite or trust somebody, or are in a team"
 SILENT = "the router does not open ports on request (UPnP, NAT-PMP, PCP)"
 REFUSED = "the router refused to open a port"
 SECOND_ROUTER = "the router is behind another router, perhaps your provider's"
@@ -91,7 +91,7 @@ class PortMapper:
             return None
         return (
             f"your router has opened port {self.external[1]} for pkn, so anybody on the internet can connect"
-            " and read public items (setting open_port)"
+            " and read what is public (setting open_port)"
         )
 
     async def alerts(self) -> list[Alert]:

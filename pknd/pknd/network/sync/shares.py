@@ -134,7 +134,7 @@ class Shares:
             Alert(
                 "share-full",
                 f"{view.name(one)[0]} has filled their share of your disk,"
-                " so their items come late or not at all",
+                " so their pages come late or not at all",
                 Notice("block them, or allow more room", more),
             )
             for one in self._paused

@@ -31,7 +31,7 @@ def checked_name(typed: str) -> str:
     if not is_circle_name(name) or name.startswith("-"):
         raise DomainError(
             ErrorCode.BAD_REQUEST,
-            f"{typed[:80]!r} cannot be the name of a circle",
+            f"{typed[:80]!r} cannot be the name of a team",
             f"choose a short name without a slash; it has at most {CIRCLE_NAME_BYTES} bytes",
         )
     if name.casefold() in RESERVED or name.startswith(("did:", "z6Mk")):
@@ -44,7 +44,7 @@ def checked_member_name(typed: str) -> str:
     if not name or name != member_name(name) or name.casefold() in RESERVED:
         raise DomainError(
             ErrorCode.BAD_REQUEST,
-            f"{typed[:80]!r} cannot be a name in a circle",
+            f"{typed[:80]!r} cannot be a name in a team",
             f"choose a name without a slash, of at most {MEMBER_NAME_BYTES} bytes",
         )
     return name
@@ -61,7 +61,7 @@ def found_people(
     for person in found:
         if person == view.me:
             raise conflict(
-                "you cannot add or remove yourself", "name other people, or leave or delete the circle"
+                "you cannot add or remove yourself", "name other people, or leave or delete the team"
             )
         if view.trust(person) is Trust.BLOCKED and not blocked:
             raise conflict(

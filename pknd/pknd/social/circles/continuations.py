@@ -152,7 +152,7 @@ def doubts(
     if view.me in old.people and (old.admins - stored_due(db, old)) & online:
         yield f"an admin of {old.name} is online, so you would split it"
     if view.me in old.people and not old.has_past(view.me):
-        yield "you cannot read its earliest items, so newcomers would not get them"
+        yield "you cannot read its earliest pages, so newcomers would not get them"
     if env.store.pause.is_on:
         yield "this machine is back at an earlier state, and may list people who were removed since"
     if behind := outdated(db, old.people - old.admins):

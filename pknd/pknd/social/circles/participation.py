@@ -64,7 +64,7 @@ class Participation(CircleCommands):
         await self.announce(old.id, records)
         view = self._people.view
         out = left_out(view, old, brought)
-        said = ["you are its admin; each member is asked to come along, and gets your new items only then"]
+        said = ["you are its admin; each member is asked to come along, and gets your new pages only then"]
         if admins := old.admins.difference(brought):
             said.append(f"earlier admins are out until you add them: {view.listed(admins)}")
         return with_warnings(await self.present(old), *said, *_staying_out(out, "add them"))
@@ -90,7 +90,7 @@ class Participation(CircleCommands):
                 f"no other admin takes over {circle.name}: they have not joined it, or are leaving too",
                 "name another admin first",
             )
-        notes = ["what you wrote until now stays in the circle"]
+        notes = ["what you wrote until now stays in the team"]
         if sections := sorted(one.name for one in view.sections_of(circle.id)):
             notes.append(f"you also leave its sections: {', '.join(sections)}")
         if state is JoinState.NOT_NOW:
@@ -179,8 +179,8 @@ class Participation(CircleCommands):
                 return
         if not yes:
             raise question(
-                f"some of your items in {circle.name} are on this machine only",
-                "wait until the circle lists none",
+                f"some of your pages in {circle.name} are on this machine only",
+                "wait until the team lists none",
             )
 
 

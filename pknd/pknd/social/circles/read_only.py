@@ -23,7 +23,7 @@ def check_writer(view: PeopleView, audience: str | None) -> None:
         admins = view.listed(view.circles[audience].admins, " or ") or "an admin"
         raise DomainError(
             ErrorCode.NOT_YOURS,
-            f"you are a reader in {audience_label(view, audience)}, so you cannot add or change items there",
+            f"you are a reader in {audience_label(view, audience)}, so you cannot add or change pages there",
             f"comment or suggest a change, or ask {admins} to make you a writer",
         )
 

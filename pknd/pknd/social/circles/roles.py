@@ -153,7 +153,7 @@ def _consequences(
 ) -> Iterator[str]:
     name = view.listed([person])
     if role == WRITER:
-        yield f"{name} is a writer, who adds and edits items"
+        yield f"{name} is a writer, who adds and edits pages"
     else:
         yield f"{name} is a reader, who reads, comments and suggests changes"
         yield "their work on this machine stays; what arrives later counts only if an admin accepts it"
@@ -162,7 +162,7 @@ def _consequences(
     if person in before.admins:
         yield f"erasures and changes of other people's notes by {name} count only if this machine has them"
     if person in before.admins and membership(before).invitations(db, view.me, now):
-        yield "the circle's links no longer work; make a new link for newcomers"
+        yield "the team's links no longer work; make a new link for newcomers"
 
 
 def _in_sections(

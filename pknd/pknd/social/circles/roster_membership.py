@@ -47,7 +47,7 @@ class RosterMembership:
             raise DomainError(
                 ErrorCode.NOT_YOURS,
                 f"only {view.name(owner)[0]}, who made {name}, can change who is in it",
-                "make a circle of your own",
+                "make a team of your own",
             )
 
     def add(
@@ -151,7 +151,7 @@ class RosterMembership:
 
     def check_leaving(self, db: Connection, view: PeopleView, connected: set[AuthorId], *, yes: bool) -> None:
         if self.circle.owner == view.me:
-            raise conflict(f"{self.circle.name} is your own circle", "delete it, or name another admin first")
+            raise conflict(f"{self.circle.name} is your own team", "delete it, or name another admin first")
 
     def note_leaving(self, db: Connection, me: AuthorId) -> None:
         choose_circle(db, self.circle.id, is_in=False)

@@ -29,7 +29,7 @@ def check_new_section(
         raise conflict(f"{team.name} is a section itself", f"make it in {audience_label(view, outer)}")
     # A deleted circle of this name has the same audience, and its items would come along.
     if circles_called(view.circles, view, name) or known_circle(db, named_circle(view.me, name)):
-        raise conflict(f"{name!r} is or was the name of a circle of yours", "choose another name")
+        raise conflict(f"{name!r} is or was the name of a team of yours", "choose another name")
     if env.store.pause.is_on:
         raise conflict("a new section must wait while sharing is paused", "review this machine's state first")
     if outdated(db, [view.me]):
@@ -90,7 +90,7 @@ def waiting_words(view: PeopleView, section: AnyCircle, due: frozenset[AuthorId]
         return f"{fact}; remove them from {section.name}"
     if admins:
         return f"{fact}; it waits for {view.listed(admins, ' or ')} to come online and remove them"
-    return f"{fact}; no other admin is left, so a member has to continue the circle {section.name}"
+    return f"{fact}; no other admin is left, so a member has to continue the team {section.name}"
 
 
 def waiting_alerts(view: PeopleView) -> list[Alert]:

@@ -47,7 +47,7 @@ class NamedCircles(SectionCommands, Participation):
         view, name = self._people.view, checked_name(name)
         audience = named_circle(view.me, name)
         if name.casefold() in {one.name.casefold() for one in view.circles.values() if one.owner == view.me}:
-            raise conflict(f"you already have a circle {name!r}", "choose another name, or add people to it")
+            raise conflict(f"you already have a team {name!r}", "choose another name, or add people to it")
         people = await self._env.store.read(lambda db: found_people(db, view, request.people))
         check_size(len(people) + 1)
 
@@ -77,7 +77,7 @@ class NamedCircles(SectionCommands, Participation):
         )
         shown, said = await self.circle(ref), ["admins are equal: each can add and remove anybody, you too"]
         if not all(map(circle.has_past, people)):
-            said.append("an admin also reads what was in the circle before they joined")
+            said.append("an admin also reads what was in the team before they joined")
         if readers_of(circle).intersection(people):
             said.append("their withheld changes as a reader now count")
         if not told:
@@ -120,7 +120,7 @@ class NamedCircles(SectionCommands, Participation):
 
         await self.change_members(circle, work)
         if request.past:
-            said = ["they can read what is in the circle already"]
+            said = ["they can read what is in the team already"]
         elif is_rename:
             said = []
         else:
@@ -148,7 +148,7 @@ class NamedCircles(SectionCommands, Participation):
         )
         if await env.store.read(lambda db: membership(circle).invitations(db, view.me, env.now())):
             said.append(
-                "the circle's links no longer work, since they may have one; make a new link for newcomers"
+                "the team's links no longer work, since they may have one; make a new link for newcomers"
             )
         is_alone = bool(others) and others.isdisjoint(self._people.online())
         if is_alone and request.strict and not request.yes and circle.people.issuperset(people):

@@ -111,7 +111,7 @@ class TeamMembership:
 
     def clear(self, db: Connection, env: Environment, view: PeopleView) -> list[Record]:
         """Remove all other members, as part of deleting the circle."""
-        team, hint = self.team, "leave the circle, or remove them first"
+        team, hint = self.team, "leave the team, or remove them first"
         refuse(view, team.admins - {view.me}, f"in charge of {team.name} too", hint)
         acts = [*self._revocations(), *map(Remove, sorted(team.people - {view.me}))]
         return self._write(db, env, view, acts, yes=True)
@@ -194,7 +194,7 @@ class TeamMembership:
         team, me = self.team, view.me
         if team.admins == {me}:
             raise conflict(
-                f"you are the last admin of {team.name}", "name another admin first, or delete the circle"
+                f"you are the last admin of {team.name}", "name another admin first, or delete the team"
             )
         # The creator must confirm if members with an older pkn would stop getting new items.
         if me == team.owner and has_rosters(team) and not yes:
@@ -275,9 +275,7 @@ def removal_rule(strict: bool) -> str:
 
 def check_size(people: int) -> None:
     if people > MOST_PEOPLE:
-        raise DomainError(
-            ErrorCode.TOO_MANY, f"a circle has at most {MOST_PEOPLE} people", "make a second one"
-        )
+        raise DomainError(ErrorCode.TOO_MANY, f"a team has at most {MOST_PEOPLE} people", "make a second one")
 
 
 def conflict(message: str, hint: str | NextStep) -> DomainError:

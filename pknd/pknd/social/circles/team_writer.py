@@ -75,7 +75,7 @@ class TeamWriter:
                 raise DomainError(
                     ErrorCode.TOO_MANY,
                     f"{team.name} has had {MOST_CHANGES} changes, the maximum",
-                    "make a new circle",
+                    "make a new team",
                 ) from None
             raise DomainError(
                 ErrorCode.NOT_YOURS, f"you can no longer change {team.name}", "ask one of its admins"

@@ -43,7 +43,7 @@ class UserSettings:
         audience = self.file.config.default_audience
         if (name := name_in(audience)) is None or audience in self.people.view.circles:
             return []
-        text = f"your default audience is the circle {name}, and you are no longer in it"
+        text = f"your default audience is the team {name}, and you are no longer in it"
         return [Alert("default-audience", text, f"change the setting {_KEY}")]
 
     def _shown(self, setting: Setting) -> Setting:

@@ -193,6 +193,6 @@ def _warnings(plan: RemovalPlan, *, recovered: bool) -> Iterator[str]:
     elif plan.late:
         yield f"{plan.late} dated before the loss arrived after it; --by-date keeps them"
     if plan.without_content:
-        yield f"this machine lacks the content of {plan.without_content} of its items: fetch it first"
+        yield f"this machine lacks the content of {plan.without_content} of its pages: fetch it first"
     if recovered:
-        yield "friends delete what it wrote and this machine lacks: check that all your circles are back"
+        yield "friends delete what it wrote and this machine lacks: check that all your teams are back"

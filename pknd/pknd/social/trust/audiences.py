@@ -19,7 +19,7 @@ AUDIENCES = (TRUSTED, PUBLIC, PRIVATE)
 _WIDTHS = {PRIVATE: 0, TRUSTED: 2, PUBLIC: 3}
 _LEAST_CHARS = 8
 _OWNER_CHARS = 14
-_USE = "use trusted, public, private, a circle or a person"
+_USE = "use trusted, public, private, a team or a person"
 
 
 def _width(audience: str) -> int:
@@ -106,9 +106,9 @@ def find_audience(view: PeopleView, typed: str, *, members: bool = True) -> str:
         ways = [circle_label(view, circle) for circle in circles]
         raise DomainError(
             ErrorCode.AMBIGUOUS,
-            f"{text!r} is a circle and a person"
+            f"{text!r} is a team and a person"
             if person is not None
-            else f"{len(circles)} circles match {text!r}",
+            else f"{len(circles)} teams match {text!r}",
             "type " + " or ".join([*ways, *([] if person is None else ["the person's key"])]),
             () if person is None else (Candidate(did_key(person), view.name(person)[0]),),
         )
@@ -120,7 +120,7 @@ def find_audience(view: PeopleView, typed: str, *, members: bool = True) -> str:
         raise DomainError(
             ErrorCode.BAD_REQUEST,
             f"there is no audience {text!r}",
-            "join that circle first" if circles_called(view.offered, view, text) else _USE,
+            "join that team first" if circles_called(view.offered, view, text) else _USE,
         )
     return PRIVATE if person == view.me else circle_of_one(person)
 
@@ -131,7 +131,7 @@ def find_member(view: PeopleView, typed: str) -> AuthorId | None:
     if len(found) > 1:
         raise DomainError(
             ErrorCode.AMBIGUOUS,
-            f"{len(found)} people in your circles are called {typed!r}",
+            f"{len(found)} people in your teams are called {typed!r}",
             "type the person's key",
             tuple(Candidate(did_key(one), view.name(one)[0]) for one in found),
         )
@@ -170,8 +170,8 @@ def find_circle(view: PeopleView, typed: str, known: Mapping[str, AnyCircle] | N
         return found[0]
     if found:
         names = " or ".join(full_circle_name(view, one) for one in found)
-        raise DomainError(ErrorCode.AMBIGUOUS, f"{len(found)} circles match {typed!r}", f"type {names}")
-    raise DomainError(ErrorCode.NO_SUCH_CIRCLE, f"no circle matches {typed!r}", NextStep(Step.LIST_CIRCLES))
+        raise DomainError(ErrorCode.AMBIGUOUS, f"{len(found)} teams match {typed!r}", f"type {names}")
+    raise DomainError(ErrorCode.NO_SUCH_CIRCLE, f"no team matches {typed!r}", NextStep(Step.LIST_CIRCLES))
 
 
 def audience_label(view: PeopleView, audience: str) -> str:

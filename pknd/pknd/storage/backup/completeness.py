@@ -59,5 +59,5 @@ def lacking_alerts(home: Path) -> list[Alert]:
         more = note["count"] - len(note["names"])
         names = ", ".join(note["names"]) + (f" and {more} more" if more else "")
         text = f"the last backup, {note['file']}, lacks {names}"
-    advice = "connect the drive, import changed files again, or retract their items; then make a new backup"
+    advice = "connect the drive, import changed files again, or delete them in pkn; then make a new backup"
     return [Alert("backup", text, advice)]

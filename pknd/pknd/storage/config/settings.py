@@ -240,7 +240,7 @@ SETTINGS: dict[str, SettingRule] = {
         "true or false",
         "open_port = false",
         "Ask the router to open this daemon's port to the internet, by PCP, NAT-PMP or UPnP. "
-        "Left at its default, pkn asks only while you have an open invitation, a trusted person, a circle or "
+        "Left at its default, pkn asks only while you have an open invitation, a trusted person, a team or "
         "another machine. Set to true, it asks at once. It asks only while reach is direct.",
     ),
     "reach": SettingRule(
@@ -279,7 +279,7 @@ SETTINGS: dict[str, SettingRule] = {
     "default_audience": SettingRule(
         _audience,
         "trusted",
-        "one of " + ", ".join(AUDIENCES) + ", or a circle while pknd runs",
+        "one of " + ", ".join(AUDIENCES) + ", or a team while pknd runs",
         'default_audience = "public"',
         "Audience of an item for which you name none.",
     ),

@@ -45,13 +45,10 @@ def test_commands_are_named_only_where_the_page_has_no_way() -> None:
 @pytest.mark.parametrize(
     ("message", "shown"),
     [
-        ("'a cutting board' was retracted by its author", "'a cutting board' was deleted by its author."),
-        ("the author's cutting is in Ann's /notes/cutting", "The author's copy is in Ann's /notes/cutting."),
-        ("retract it: `pkn retract abcd`", "Delete it: `pkn retract abcd`."),
-        ("an item of the circle's trash (2 items).", "A page of the team's trash (2 pages)."),
-        ("the daemon left sewing circle: pkn circle join", "pkn left sewing circle: pkn circle join."),
+        ("the team circle has no folder action items", "The team circle has no folder action items."),
+        ("pkn there is busy", "pkn there is busy."),
         ("", ""),
     ],
 )
-def test_messages_of_the_daemon_are_reworded_but_not_the_titles_in_them(message: str, shown: str) -> None:
-    assert sentence(message, ["sewing circle"]) == shown
+def test_a_message_keeps_its_words(message: str, shown: str) -> None:
+    assert sentence(message) == shown

@@ -201,7 +201,7 @@ async def test_the_new_circle_learns_only_the_text_and_the_plan_names_what_stays
         assert 'lacks earlier versions of "Plans"' in str(early.plan)
         asked = replace(asked, circle="team", dry_run=False, confirmed=True)
         done = await ann.library.readers.change("secret/hr/", asked)
-        assert "lacks" not in str(done.plan) and "the trash of team keeps 1 item of this folder" in done.plan
+        assert "lacks" not in str(done.plan) and "the trash of team keeps 1 page of this folder" in done.plan
         [new] = (parse_cid(one.item) for one in done.moved)
         [version] = ann.storage.env.store.read_now(lambda db: versions(db, new))
         body = body_of(version)

@@ -81,7 +81,7 @@ async def test_what_came_from_a_folder_is_taken_back_also_when_it_is_gone(tmp_pa
         rest = await _retracted(daemon, old)
         assert len(rest.items) == 40 - first.done and all(one.versions == 1 for one in rest.items)
         assert await _titles(daemon) == ["Leeks"]
-        with pytest.raises(DomainError, match="no item was published from"):
+        with pytest.raises(DomainError, match="nothing was published from"):
             await _retracted(daemon, old)
 
 

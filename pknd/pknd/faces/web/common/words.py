@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterable
 from datetime import UTC, date, datetime, timedelta
 
 from pkn_protocol import amounts
@@ -19,39 +17,8 @@ _MONTHS = (
 _DAYS = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
 AUDIENCES = ("private", "trusted", "public")
 """Any other audience is a circle or a person."""
-KINDS = {
-    "note": "note",
-    "page": "page",
-    "question": "question",
-    "bookmark": "bookmark",
-    "file": "file",
-}
 STRANGER = 3
 """How far a person is from the user: 0 you, 1 trusted, 2 through somebody, 3 a stranger."""
-_USUAL = {
-    "retract": "delete",
-    "retracted": "deleted",
-    "retraction": "deletion",
-    "take them back": "delete them",
-    "cutting": "copy",
-    "retractions": "deletions",
-    "retracts": "deletes",
-    "circle": "team",
-    "circles": "teams",
-    "an item": "a page",
-    "item": "page",
-    "items": "pages",
-    "the daemon": "pkn",
-    "your daemon": "pkn",
-    "this daemon": "this pkn",
-    "daemon": "pkn",
-    "pknd": "pkn",
-}
-"""The web's words for those that come from the names of commands."""
-_USUAL |= {old.capitalize(): new.capitalize().replace("Pkn", "pkn") for old, new in _USUAL.items()}
-_QUOTED = r"""(?<!\w)'[^']*'|"[^"]*"|“[^”]*”|`[^`]*`"""
-"""Titles, names, commands and paths are passed over."""
-_COMMAND_WORD = rf"""(?<![^\s(])(?<!pkn )({"|".join(_USUAL)})(?=(?:['’]s?)?[.,;:?)]*(?:\s|$))"""
 
 
 @value_class
@@ -196,18 +163,8 @@ def moment(time_ms: int) -> str:
     return f"{then.day} {_MONTHS[then.month - 1][:3]} {then.year}, {then:%H:%M}"
 
 
-def worded(message: str, names: Iterable[str] = ()) -> str:
-    """Put the web's usual words into a message of the daemon. `names` stay, such as "sewing circle"."""
-    kept = (
-        rf"\b{re.escape(name)}\b" for name in names if name not in _USUAL and re.search(_COMMAND_WORD, name)
-    )
-    pattern = "|".join((_QUOTED, *kept, _COMMAND_WORD))
-    return re.sub(pattern, lambda found: _USUAL.get(found[1], found[0]), message)
-
-
-def sentence(message: str, names: Iterable[str] = ()) -> str:
-    """Turn a message of the daemon into a sentence with the web's usual words."""
-    text = worded(message, names)
+def sentence(text: str) -> str:
+    """Give a message of the daemon its capital letter and its full stop."""
     first = text[:1] if text.startswith("pkn ") else text[:1].upper()
     return first + text[1:] + ("" if text[-1:] in ".?!" else ".")
 

@@ -170,7 +170,7 @@ async def _share_file(request: web.Request) -> web.StreamResponse:
     try:
         item = await face.services.items.show(request.match_info["item"], fetch=False, timeout_s=0)
         if not await face.services.live.is_shared(item.item):
-            raise DomainError(ErrorCode.CONFLICT, "this item cannot be written together")
+            raise DomainError(ErrorCode.CONFLICT, "it cannot be written together")
         await asyncio.to_thread(sheet.receive_files)
         await sheet.attach(item)
         await sheet.publish_files()

@@ -10,7 +10,7 @@ from aiohttp.typedefs import Handler
 from pkn_protocol.control.news import MOST_LINES, NewsLine
 from pkn_protocol.control.sign_offs import ReadRequest
 from pknd.faces.web.common.events import send_changes
-from pknd.faces.web.common.words import entry, worded
+from pknd.faces.web.common.words import entry
 from pknd.faces.web.face import COOKIE, FACE, UNREAD, digest, number
 from pknd.storage.store.changes import Topic
 
@@ -119,6 +119,6 @@ def _notice(line: NewsLine) -> dict[str, str]:
         # A line that grows, as during an import, stays one notification.
         "tag": digest((by.id if line.count == 1 else (who.author, line.reason, line.mention), line.event)),
         "title": f"{name} {told.act} {line.item.title}",
-        "body": worded(line.event_words[1]) if line.event else told.quote[:_NOTICE_CHARS],
+        "body": line.event_words[1] if line.event else told.quote[:_NOTICE_CHARS],
         "address": told.address if line.count == 1 else "/inbox",
     }

@@ -22,7 +22,7 @@ from pknd.storage.store.store import Store
 _FIRST_PAUSE_SECONDS, _LAST_PAUSE_SECONDS = 10.0, 24 * 3600.0
 """Pauses after failures grow fourfold, since each try may download the whole model."""
 _ROOM_SECONDS = 60.0
-NO_ROOM = "max_disk or the disk is full, so new items are found by their words only"
+NO_ROOM = "max_disk or the disk is full, so new texts are found by their words only"
 
 
 class Session:

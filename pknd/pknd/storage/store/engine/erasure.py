@@ -190,9 +190,7 @@ class Eraser:
         try:
             made.result()
         except Exception as error:
-            self.problem = (
-                f"backups still contain retracted texts, because no new backup can be made: {error}"
-            )
+            self.problem = f"backups still contain deleted texts, because no new backup can be made: {error}"
             raise
         self.problem = None
         self._change(done=[BACKUPS])

@@ -1,4 +1,4 @@
-"""`pkn circle`: new, list, show, add, remove, admin, unlink, accept, delete, leave, join, continue."""
+"""`pkn team` and its subcommands. The control API calls a team a circle."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pkn_cli.output.foreign import harmless
 from pkn_cli.output.published import old_versions_note
 from pkn_cli.output.references import claimed_name, key_ref
 from pkn_cli.output.sections import listed_name, section_lines
-from pkn_cli.output.tables import print_table
+from pkn_cli.output.tables import print_table, team_word
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.circles import (
     ACCEPT_IN_CIRCLE,
@@ -42,53 +42,53 @@ from pkn_system import system
 _YES = click.option("--yes", "-y", is_flag=True, help="Do not ask.")
 
 
-@click.group("circle", cls=DefaultGroup, default="list")
-def circle() -> None:
+@click.group("team", cls=DefaultGroup, default="list")
+def team() -> None:
     """Share with a group of people.
 
-    Publish into a circle with --to NAME. All its members read that, and write into it too.
+    Publish into a team with --to NAME. All its members read that, and write into it too.
     """
 
 
 @command(
     "new",
-    prints="the circle's name and its people.",
+    prints="the team's name and its people.",
     examples=[
-        "pkn circle new garden anna bruno",
-        "pkn circle new aero",
-        "pkn circle new board --in aero Bruno Chiara",
+        "pkn team new garden anna bruno",
+        "pkn team new aero",
+        "pkn team new board --in aero Bruno Chiara",
     ],
 )
 @click.argument("name")
 @click.argument("people", nargs=-1)
 @click.option("--in", "team", metavar="TEAM", help="Make it a restricted section of this team.")
 def new(app: App, name: str, people: tuple[str, ...], team: str | None) -> None:
-    """Make a circle of you and these people.
+    """Make a team of you and these people.
 
-    They need not trust each other. What a member publishes to the circle goes to all of them. People who
-    trust you see the circle at once; others have to join it. For a team, name nobody, and send
-    them the link from pkn invite --circle NAME.
+    They need not trust each other. What a member publishes to the team goes to all of them. People who
+    trust you see the team at once; others have to join it. For many people, name nobody, and send
+    them the link from pkn invite --team NAME.
 
     With --in, a team's admin makes a section for some of its members. A removal from the team also takes a
     person out of the section.
     """
     _changed(app, app.answer(NEW_CIRCLE.of(name), CircleRequest(people, team=team)))
     if not people and team is None:
-        app.note(f"to let people join by a link: {app.typed(f'invite --circle {system.shell_word(name)}')}")
+        app.note(f"to let people join by a link: {app.typed(f'invite --team {system.shell_word(name)}')}")
 
 
 @command(
     "list",
-    prints="a table of circles: name, owner, people, and items that are here.",
-    examples=["pkn circle list"],
+    prints="a table of teams: name, owner, people, and items that are here.",
+    examples=["pkn team list"],
 )
 def list_circles(app: App) -> None:
-    """List the circles that you are in."""
+    """List the teams that you are in."""
     found = app.answer(CIRCLES).circles
     joined = [one for one in found if one.joined]
     if joined:
         print_table(
-            ["circle", "made by", "people", "items"],
+            [team_word(), "made by", "people", "items"],
             [
                 [listed_name(one), _owner(one), ", ".join(map(_called, one.members)), one.items]
                 for one in joined
@@ -96,22 +96,22 @@ def list_circles(app: App) -> None:
             flexible=2,
         )
     else:
-        app.note(f"no circles yet; to make one: {app.typed('circle new NAME PERSON...')}")
+        app.note(f"no teams yet; to make one: {app.typed('team new NAME PERSON...')}")
     for one in found:
         _offers(app, one)
         if not (one.joined or one.continuations):
-            joining = app.typed(f"circle join {system.shell_word(one.name)}")
-            app.note(f"{_called(one.owner)} has a circle {one.name!r} with you; to be in it: {joining}")
+            joining = app.typed(f"team join {system.shell_word(one.name)}")
+            app.note(f"{_called(one.owner)} has a team {one.name!r} with you; to be in it: {joining}")
 
 
 @command(
     "show",
-    prints="the circle's name, its owner and its people, and who reads only what is newer than they are.",
-    examples=["pkn circle show garden"],
+    prints="the team's name, its owner and its people, and who reads only what is newer than they are.",
+    examples=["pkn team show garden"],
 )
 @click.argument("name")
 def show(app: App, name: str) -> None:
-    """Show who is in a circle.
+    """Show who is in a team.
 
     It also lists what exists on one machine only, and withheld changes by former members or readers.
     """
@@ -125,24 +125,24 @@ def show(app: App, name: str) -> None:
         for line in work_lines(shown.work):
             app.say(line)
         for author in dict.fromkeys(one.author for one in shown.work.withheld if shown.admin):
-            accepting = app.typed(f"circle accept {system.shell_word(name)} {key_ref(author)}")
+            accepting = app.typed(f"team accept {system.shell_word(name)} {key_ref(author)}")
             app.note(f"to let them count: {accepting}")
 
 
 @command(
     "add",
-    prints="the circle's name and its people.",
-    examples=["pkn circle add garden chiara", "pkn circle add garden chiara --past"],
+    prints="the team's name and its people.",
+    examples=["pkn team add garden chiara", "pkn team add garden chiara --past"],
 )
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
 @click.option("--past/--no-past", default=False, help="Let them read what is there already (default: no).")
-@click.option("--name", "called", metavar="NAME", help="Their name in the circle; also renames a member.")
+@click.option("--name", "called", metavar="NAME", help="Their name in the team; also renames a member.")
 @_YES
 def add(app: App, name: str, people: tuple[str, ...], past: bool, called: str | None, yes: bool) -> None:
-    """Add people to your circle.
+    """Add people to your team.
 
-    They read what is published from now on. With --past they also read what is in the circle already.
+    They read what is published from now on. With --past they also read what is in the team already.
     """
     _changed(
         app,
@@ -157,15 +157,15 @@ def add(app: App, name: str, people: tuple[str, ...], past: bool, called: str | 
 
 @command(
     "remove",
-    prints="the circle's name and its people.",
-    examples=["pkn circle remove garden bruno", "pkn circle remove garden bruno --strict"],
+    prints="the team's name and its people.",
+    examples=["pkn team remove garden bruno", "pkn team remove garden bruno --strict"],
 )
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
 @click.option("--strict", is_flag=True, help="Keep only their work that is on this machine now.")
 @_YES
 def remove(app: App, name: str, people: tuple[str, ...], strict: bool, yes: bool) -> None:
-    """Remove people from your circle.
+    """Remove people from your team.
 
     They get nothing that is published from now on. They keep what they have. What they wrote until now
     stays, also if it arrives later.
@@ -184,15 +184,15 @@ def remove(app: App, name: str, people: tuple[str, ...], strict: bool, yes: bool
     )
 
 
-@command("admin", prints="the circle's name and its people.", examples=["pkn circle admin aero Bruno"])
+@command("admin", prints="the team's name and its people.", examples=["pkn team admin aero Bruno"])
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
 @_YES
 def admin(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
-    """Make members admins of a circle.
+    """Make members admins of a team.
 
-    Admins are equal. Each adds, invites and removes people, also the one who made the circle, and reads all
-    of it. On a terminal, the command asks first. To undo it: pkn circle role.
+    Admins are equal. Each adds, invites and removes people, also the one who made the team, and reads all
+    of it. On a terminal, the command asks first. To undo it: pkn team role.
     """
     if not yes and can_ask() and (shown := app.client.call(CIRCLE.of(name))).admin:
         has_readers = any(one.reader for one in (shown.owner, *shown.members))
@@ -207,8 +207,8 @@ def admin(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
 
 @command(
     "role",
-    prints="the circle's name and its people.",
-    examples=["pkn circle role aero Dario reader", "pkn circle role aero Bruno writer"],
+    prints="the team's name and its people.",
+    examples=["pkn team role aero Dario reader", "pkn team role aero Bruno writer"],
 )
 @click.argument("name")
 @click.argument("person")
@@ -218,9 +218,9 @@ def role(app: App, name: str, person: str, new_role: str, yes: bool) -> None:
     """Make a member an admin, a writer or a reader.
 
     A reader reads, searches, comments, rates and suggests changes. A writer also adds, edits, moves and
-    deletes pages. An admin also decides who is in the circle.
+    deletes pages. An admin also decides who is in the team.
 
-    It asks before it makes or demotes an admin. A demotion ends the circle's links, and is repeated in the
+    It asks before it makes or demotes an admin. A demotion ends the team's links, and is repeated in the
     sections of which you are both admins. Only another admin can change your own role.
     """
     _changed(
@@ -229,33 +229,33 @@ def role(app: App, name: str, person: str, new_role: str, yes: bool) -> None:
     )
 
 
-@command("unlink", prints="the circle's name and its people.", examples=["pkn circle unlink aero"])
+@command("unlink", prints="the team's name and its people.", examples=["pkn team unlink aero"])
 @click.argument("name")
 def unlink(app: App, name: str) -> None:
-    """End all links into a circle.
+    """End all links into a team.
 
     It also ends those that other admins made. The people who have joined stay.
     """
     _changed(app, app.answer(END_LINKS.of(name)))
 
 
-@command("accept", prints="the circle's name and its people.", examples=["pkn circle accept garden bruno"])
+@command("accept", prints="the team's name and its people.", examples=["pkn team accept garden bruno"])
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
 def accept(app: App, name: str, people: tuple[str, ...]) -> None:
     """Accept changes by former members or readers.
 
     Notes, edits and retractions that came after a removal have no effect until then. See them first with pkn
-    circle show: an accepted retraction deletes for good.
+    team show: an accepted retraction deletes for good.
     """
     _changed(app, app.answer(ACCEPT_IN_CIRCLE.of(name), CircleRequest(people)))
 
 
-@command("delete", prints="the name of the circle.", examples=["pkn circle delete garden"])
+@command("delete", prints="the name of the team.", examples=["pkn team delete garden"])
 @click.argument("name")
 @_YES
 def delete(app: App, name: str, yes: bool) -> None:
-    """Delete your circle.
+    """Delete your team.
 
     Its members get nothing new, and keep what they have. Your items stay on this machine. On a terminal, the
     command asks first.
@@ -269,14 +269,14 @@ def delete(app: App, name: str, yes: bool) -> None:
     _changed(app, app.answer(DELETE_CIRCLE.of(name)), "deleted")
 
 
-@command("leave", prints="the name of the circle.", examples=["pkn circle leave garden"])
+@command("leave", prints="the name of the team.", examples=["pkn team leave garden"])
 @click.argument("name")
 @_YES
 def leave(app: App, name: str, yes: bool) -> None:
-    """Leave a circle.
+    """Leave a team.
 
     Nothing of it reaches you any more, and what you wrote stays. You leave its list when your daemon next
-    reaches an admin. Then the circle's links no longer work, and only an admin can add you again. An admin
+    reaches an admin. Then the team's links no longer work, and only an admin can add you again. An admin
     can leave while another one is online.
     """
     if not yes and can_ask():
@@ -285,7 +285,7 @@ def leave(app: App, name: str, yes: bool) -> None:
         is_last_admin = shown.admin and sum(one.admin for one in (shown.owner, *shown.members)) == 1
         if shown.joined and not is_last_admin and not is_declining:
             confirm(
-                "Only an admin can bring you back, and the circle's links stop working. Leave?",
+                "Only an admin can bring you back, and the team's links stop working. Leave?",
                 otherwise="you are still in it",
             )
     _changed(
@@ -297,19 +297,19 @@ def leave(app: App, name: str, yes: bool) -> None:
 
 @command(
     "join",
-    prints="the circle's name and its people.",
-    examples=["pkn circle join garden", "pkn circle join Bruno/aero"],
+    prints="the team's name and its people.",
+    examples=["pkn team join garden", "pkn team join Bruno/aero"],
 )
 @click.argument("name")
 @_YES
 def join(app: App, name: str, yes: bool) -> None:
-    """Join a circle that you were added to.
+    """Join a team that you were added to.
 
-    A circle of somebody whom you do not trust waits until you join it. Notes that say "audience: NAME" go to
-    another person's circle only after you have joined it. If you were a member before, the command asks the
+    A team of somebody whom you do not trust waits until you join it. Notes that say "audience: NAME" go to
+    another person's team only after you have joined it. If you were a member before, the command asks the
     connected admins to add you again.
 
-    It also follows a person who has continued a circle, after a question that names the admins. In a script,
+    It also follows a person who has continued a team, after a question that names the admins. In a script,
     the full name or --yes is the answer.
     """
     ask = "/" in name and not yes and can_ask()
@@ -323,17 +323,17 @@ def join(app: App, name: str, yes: bool) -> None:
 
 @command(
     "continue",
-    prints="the circle's name and its people.",
-    examples=["pkn circle continue aero", "pkn circle continue aero Chiara Dario"],
+    prints="the team's name and its people.",
+    examples=["pkn team continue aero", "pkn team continue aero Chiara Dario"],
 )
 @click.argument("name")
 @click.argument("people", nargs=-1)
 @_YES
 def continue_(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
-    """Continue a circle whose admins have gone.
+    """Continue a team whose admins have gone.
 
     You become its only admin. It keeps its name, its items and its other members. Each of them comes along
-    with pkn circle join. This also works after an admin has removed everybody.
+    with pkn team join. This also works after an admin has removed everybody.
 
     Earlier admins and former members stay out, unless you name them as PEOPLE or add them later.
     """
@@ -358,10 +358,10 @@ def _offers(app: App, shown: Circle) -> None:
         app.note(
             f"{_called(one.founder)} continues {shown.name!r} as its admin, and then decides who reads it"
         )
-        app.note(f"to come along: {app.typed(f'circle join {name}')}")
-        app.note(f"to decline: {app.typed(f'circle leave {name}')}")
+        app.note(f"to come along: {app.typed(f'team join {name}')}")
+        app.note(f"to decline: {app.typed(f'team leave {name}')}")
     if shown.owner_left and not (shown.continuations or any(one.admin for one in shown.members)):
-        continuing = app.typed(f"circle continue {system.shell_word(shown.name)}")
+        continuing = app.typed(f"team continue {system.shell_word(shown.name)}")
         app.note(f"no admin is left; to become one: {continuing}")
 
 
@@ -386,16 +386,14 @@ def _print(app: App, shown: Circle) -> None:
     for one in shown.returning:
         who = f"{system.shell_word(shown.name)} {key_ref(one.id)}"
         app.note(f"{_called(one)}, a former member, asks to come back; their late changes would then count")
-        app.note(f"to agree: {app.typed(f'circle add {who} --past')}")
-        app.note(f"to decline, and end the circle's links: {app.typed(f'circle remove {who}')}")
+        app.note(f"to agree: {app.typed(f'team add {who} --past')}")
+        app.note(f"to decline, and end the team's links: {app.typed(f'team remove {who}')}")
     if shown.outdated:
         app.note(
             f"with an older pkn, which needs the founder for keys: {', '.join(map(_called, shown.outdated))}"
         )
     if shown.admin and shown.voided:
-        again = (
-            f"circle add {system.shell_word(shown.name)} --past {' '.join(one.id for one in shown.voided)}"
-        )
+        again = f"team add {system.shell_word(shown.name)} --past {' '.join(one.id for one in shown.voided)}"
         app.note(f"out, since a removed admin or machine added them: {', '.join(map(_called, shown.voided))}")
         app.note(f"to add them again: {app.typed(again)}")
 
@@ -436,4 +434,4 @@ for _subcommand in (
     join,
     continue_,
 ):
-    circle.add_command(_subcommand)
+    team.add_command(_subcommand)

@@ -1,0 +1,79 @@
+"""Users read "team". The released word "circle" still works, and stays in what scripts parse."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+import pytest
+
+from pkn_cli.root import pkn
+from pkn_protocol.control.circles import Circles
+from pkn_protocol.control.codec import from_json
+from tests.cli.conftest import Run
+from tests.cli.daemon import FakeDaemon
+
+ROOT = Path(__file__).resolve().parents[2]
+CIRCLE = re.compile(r"(?<![\w{/.?&])circles?(?![\w=.]\w|=)", re.IGNORECASE)
+SQL = re.compile(
+    r"\b(SELECT|INSERT|UPDATE|DELETE|CREATE|ALTER|FROM|WHERE|JOIN|AND|OR|IN|IS)\b|= [?:]|^([\w.]+, ){3}"
+)
+SENT_TO_PEERS = {"not of this circle", "it is for a circle and was not sealed"}
+
+
+def _sentences(node: ast.AST) -> Iterator[str]:
+    """Yield the strings with a space, except docstrings and SQL."""
+    if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
+        return
+    children = list(ast.iter_child_nodes(node))
+    if isinstance(node, ast.Constant | ast.JoinedStr):
+        text = "".join(str(one.value) if isinstance(one, ast.Constant) else "X" for one in children or [node])
+        if " " in text and not SQL.search(text):
+            yield text
+        children = [one for one in children if not isinstance(one, ast.Constant)]
+    for child in children:
+        yield from _sentences(child)
+
+
+def _helps(command: click.Command) -> Iterator[str]:
+    context = click.Context(command, terminal_width=200)
+    yield context.get_help()
+    if isinstance(command, click.Group):
+        for name in command.list_commands(context):
+            below = command.get_command(context, name)
+            assert below is not None
+            yield from _helps(below)
+
+
+def test_no_message_says_circle() -> None:
+    quoted = re.compile(r'^ *+(?!"""|#)[^"\'\n]*+["\'].*\bcircles?\b', re.IGNORECASE | re.MULTILINE)
+    sources = (path.read_text("utf-8") for top in ("cli", "pknd/pknd") for path in (ROOT / top).rglob("*.py"))
+    trees = (ast.parse(one) for one in sources if "circle" in one.lower() and quoted.search(one))
+    assert {text for tree in trees for text in _sentences(tree) if CIRCLE.search(text)} == SENT_TO_PEERS
+
+
+def test_help_says_circle_only_as_another_name() -> None:
+    text = "\n".join(_helps(pkn)).replace("--team, --circle", "").replace("(alias: circle)", "")
+    assert [line for line in text.splitlines() if CIRCLE.search(line)] == []
+
+
+@pytest.mark.parametrize("word", ["team", "circle"])
+def test_a_script_gets_the_released_table(word: str, run: Run, daemon: FakeDaemon) -> None:
+    owner = {"id": "did:key:z", "name": "Me"}
+    team = {"name": "aero", "owner": owner, "mine": True, "joined": True, "members": [], "items": 0}
+    daemon.on("GET", "/v1/circles", from_json(Circles, {"circles": [team]}))
+    result = run(word)
+    assert (result.stdout.split()[0], result.stderr) == ("circle", "")
+
+
+@pytest.mark.parametrize(
+    ("typed", "command", "option"),
+    [("trash", "retract", "--trash"), ("sign", "comment", "--read"), ("move", "edit", "--folder")],
+)
+def test_an_act_names_its_command(typed: str, command: str, option: str, run: Run) -> None:
+    result = run(typed, "abcd")
+    assert result.exit_code == 2 and f"pkn {command} " in result.stderr and option in result.stderr
+    assert option in run(command, "--help").stdout
