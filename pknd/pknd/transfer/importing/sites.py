@@ -21,7 +21,9 @@ from pknd.formats.capture.sites.scaffolding import is_scaffolding
 from pknd.formats.capture.sites.site import MARKDOWN, Site
 from pknd.formats.capture.sites.sources import joined_path, names_in, text_at
 from pknd.formats.capture.sites.translation import translated
+from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.sources.places import ZIPPED_FOLDERS
+from pknd.transfer.importing.book_outline import read_chapters
 from pknd.transfer.importing.former_addresses import FormerAddresses
 from pknd.transfer.importing.unfolded import Unfolded
 
@@ -42,6 +44,7 @@ _UPLOADS = re.compile(r"/\.(?:gitbook/assets|attachments|assets)/")
 """Hidden folders in which a wiki keeps all that people attach."""
 _LEVELS_ABOVE = 3
 """The user may name `docs`, or a folder in it, while the configuration lies above."""
+_WIKIS = (Generator.WIKI, Generator.WIKI_JS)
 _HEAD_BYTES = 4096
 
 
@@ -82,7 +85,7 @@ class Sites:
         self._read: set[Path] = set()
         self._of_single = cache(self._outermost)
         self._navigation = cache(navigation_of)
-        self._labels = cache(lambda site: {one.page: one.label for one in self._navigation(site)})
+        self._labels = cache(self._labels_of)
 
     def holds_back(self, path: Path) -> bool:
         """Tell whether a file is scaffolding that stays out, unless a page links to it."""
@@ -112,8 +115,7 @@ class Sites:
             head = text_at(path, _HEAD_BYTES)
             if "{toctree}" in (captured.text or "") or any(f"\n{name}:" in head for name in POSITIONS):
                 self._ordered[site] = None
-        label = self._labels(site).get(path, "") if site.generator is Generator.MKDOCS else ""
-        found = translated(captured, path, site, label)
+        found = translated(captured, path, site, self._labels(site).get(path, ""))
         if self.as_pages and path in site.unpublished and path not in self._files:
             omissions, reason = (*found.omissions, (_UNPUBLISHED, "")), "the site's settings exclude it"
             found = replace(found, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions)
@@ -164,6 +166,14 @@ class Sites:
                     place = self._unfolded.place(next((one.page for one in entries if one.page), place))
                 yield place, entries
 
+    def _labels_of(self, site: Site) -> dict[Path | None, str]:
+        """Map pages to their names in the site's menu."""
+        if site.generator is Generator.GITBOOK and site.may_quote(contents := site.docs / "SUMMARY.md"):
+            chapters = read_chapters(without_comments(text_at(contents)))
+            return {joined_path(site.docs, unquote(one.href)): one.label for one in chapters}
+        entries = self._navigation(site) if site.generator is Generator.MKDOCS else ()
+        return {one.page: one.label for one in entries}
+
     def _site_of(self, path: Path) -> Site | None:
         site = self._site_at(path.parent)
         return self._of_single(path.parent) if site is None and path in self._files else site
@@ -200,7 +210,7 @@ class Sites:
         )
         if layout is None or layout.docs == outer.docs:
             return outer
-        is_part = outer.generator is not Generator.NONE and layout.generator is Generator.WIKI
+        is_part = outer.generator is not Generator.NONE and layout.generator in _WIKIS
         return outer if is_part else Site(layout, outer.root, outer.addresses, self._unfolded.is_export)
 
 

@@ -28,6 +28,8 @@ _DOCUSAURUS = tuple(f"docusaurus.config{suffix}" for suffix in SCRIPT_SUFFIXES)
 _SIDEBARS = tuple(f"sidebars{suffix}" for suffix in SCRIPT_SUFFIXES)
 _SPHINX_SETTING = re.compile(r"^(?:extensions|project|html_theme|master_doc|root_doc)\s*=", re.MULTILINE)
 _WIKI_REMOTE = re.compile(r"github\.com[:/]([\w.-]+/[\w.-]+)\.wiki(?:\.git)?\s")
+_WIKI_JS_FIELDS = re.compile(r"---\ntitle:.*\ndescription:.*\npublished: \w+\ndate: \S+Z\ntags:")
+_SAMPLE_PAGES, _SAMPLE_BYTES = 3, 2048
 _DOCS_PATH = re.compile(r"""\bdocs["']?\s*:\s*\{[^{}]{0,2000}?\bpath["']?\s*:\s*["']([^"'\n]+)""")
 
 
@@ -35,6 +37,7 @@ class Generator(Enum):
     NONE = auto()
     GITBOOK = auto()
     WIKI = auto()  # GitHub's, GitLab's, Gollum's or that of Azure DevOps.
+    WIKI_JS = auto()
     MKDOCS = auto()
     DOCUSAURUS = auto()
     SPHINX = auto()  # Also Jupyter Book and mystmd.
@@ -54,6 +57,8 @@ class Layout:
     address: str = ""  # The site's web address, if its files state it.
     redirects: Mapping[str, Value] = field(default_factory=dict)
     excluded: tuple[str, ...] = ()  # Patterns as in `.gitignore`, of pages that the site does not show.
+    titles_by_name: bool = False  # The wiki shows a file's name as the title of its page.
+    is_azure: bool = False
 
 
 def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -> Layout | None:
@@ -65,7 +70,11 @@ def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -
     if ".pkn-export.json" in names:
         return None
     if config := _named(folder, names, "mkdocs.yml", "mkdocs.yaml"):
-        return _mkdocs(config)
+        return _mkdocs(config, folder)
+    if hosting := _named(folder, names, ".readthedocs.yaml", ".readthedocs.yml"):
+        config = _inner(folder, as_text(as_mapping(settings_at(hosting).get("mkdocs")).get("configuration")))
+        if text_at(config):
+            return _mkdocs(config, folder)
     if config := _named(folder, names, *_DOCUSAURUS, *(_SIDEBARS if "docs" in names else ())):
         return _docusaurus(config)
     if "website" in names and (config := first_of(folder / "website", _DOCUSAURUS)):
@@ -78,6 +87,8 @@ def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -
         return Layout(Generator.GITBOOK, folder, docs, redirects=as_mapping(settings.get("redirects")))
     if "SUMMARY.md" in names and (".gitbook" in names or text_at(folder / "SUMMARY.md").count("](") > 1):
         return Layout(Generator.GITBOOK, folder, folder)
+    if _is_wiki_js(folder, names):
+        return Layout(Generator.WIKI_JS, folder, folder)
     inner = (
         folder / name for name in ("docs", "docs/source", "doc", "source") if name.split("/")[0] in names
     )
@@ -97,19 +108,28 @@ def _sphinx(top: Path, docs: Path, names: AbstractSet[str]) -> Layout | None:
     return Layout(Generator.SPHINX, top, docs, root, _setting(source, "html_baseurl"), excluded=excluded)
 
 
-def _mkdocs(config: Path) -> Layout:
+def _is_wiki_js(folder: Path, names: AbstractSet[str]) -> bool:
+    """Recognise the storage of Wiki.js, which has no settings, by the fields that begin each page."""
+    pages = sorted(name for name in names if name.endswith(".md") and not name[:-3].isupper())
+    heads = (text_at(folder / name, _SAMPLE_BYTES) for name in pages[:_SAMPLE_PAGES])
+    return bool(pages) and all(map(_WIKI_JS_FIELDS.match, heads))
+
+
+def _mkdocs(config: Path, top: Path) -> Layout:
     settings = settings_at(config)
     plugins = settings.get("plugins")
     redirects: dict[str, Value] = {}
     for plugin in as_list(plugins) or [plugins]:
         redirects |= as_mapping(as_mapping(as_mapping(plugin).get("redirects")).get("redirect_maps"))
-    docs = _inner(config.parent, as_text(settings.get("docs_dir")) or "docs")
+    docs = _inner(top, f"{config.parent.relative_to(top)}/{as_text(settings.get('docs_dir')) or 'docs'}")
+    if config.parent != top and not names_in(docs):
+        docs = top  # The build makes that folder, as a link to the repository.
     lines = (
         line for key in ("exclude_docs", "draft_docs") for line in as_text(settings.get(key)).split("\n")
     )
     excluded = tuple(filter(None, (line.partition(" #")[0].strip() for line in lines)))
     address = as_text(settings.get("site_url"))
-    return Layout(Generator.MKDOCS, config.parent, docs, config, address, redirects, excluded)
+    return Layout(Generator.MKDOCS, top, docs, config, address, redirects, excluded)
 
 
 def _docusaurus(config: Path) -> Layout:
@@ -135,18 +155,19 @@ def _wiki(folder: Path, names: AbstractSet[str], *, guesses: bool) -> Layout | N
     # A wiki without a sidebar has only its front page, and hyphens for the spaces in its names.
     pages = [name for name in names if name.endswith(".md")] if guesses and "Home.md" in names else []
     is_alike = any(re.match(r"[A-Z]\w*-[^\W\d]", name) for name in pages) and " " not in "".join(pages)
-    if not (
-        parts
-        or remote
-        or is_alike
-        or folder.suffix == ".wiki"
-        or (".attachments" in names and ".order" in names)
-    ):
+    is_azure = ".order" in names and (".attachments" in names or _begins_order(folder, names))
+    if not (parts or remote or is_alike or is_azure or folder.suffix == ".wiki"):
         return None
     sidebar = folder / parts["_sidebar.md"] if "_sidebar.md" in parts else None
-    return Layout(
-        Generator.WIKI, folder, folder, sidebar, f"https://github.com/{remote[1]}/wiki" if remote else ""
-    )
+    address = f"https://github.com/{remote[1]}/wiki" if remote else ""
+    by_name = is_azure or "index.html" not in names  # Docsify has such a sidebar too, and shows no names.
+    return Layout(Generator.WIKI, folder, folder, sidebar, address, titles_by_name=by_name, is_azure=is_azure)
+
+
+def _begins_order(folder: Path, names: AbstractSet[str]) -> bool:
+    """Tell whether a folder is the outermost one whose `.order` lists pages."""
+    is_listed = any(f"{name}.md" in names for name in text_at(folder / ".order").split())
+    return is_listed and first_of(folder.parent, [".order"]) is None
 
 
 def _named(folder: Path, names: AbstractSet[str], *wanted: str) -> Path | None:

@@ -2,28 +2,21 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 from pknd.formats.capture.sites.generators import WIKI_PARTS, Generator, Layout
 from pknd.formats.capture.sites.navigation import FOLDER_ORDERS
 from pknd.formats.capture.sites.site import MARKDOWN
 
-_NAMES = frozenset(
-    {
-        *FOLDER_ORDERS,
-        *("CODEOWNERS", "CNAME", "Makefile", "make.bat", "Dockerfile", "Gemfile", "Pipfile", "robots.txt"),
-        *("book.json", "book.toml", "package.json", "package-lock.json", "yarn.lock", "Gemfile.lock"),
-        *(
-            "_redirects",
-            "_headers",
-            "_config.yml",
-            "netlify.toml",
-            "vercel.json",
-            "favicon.ico",
-            "_navbar.md",
-        ),
-    }
+_BUILD_FILE = re.compile(
+    r"package(?:-lock)?\.json|npm-shrinkwrap\.json|pnpm-(?:lock|workspace)\.yaml|bun\.lockb?|[tj]sconfig\.json"
+    r"|(?:yarn|poetry|uv|Gemfile|Pipfile)\.lock|Gemfile|Pipfile|pyproject\.toml|go\.(?:mod|sum)"
+    r"|[\w-]+\.config\.[cm]?[jt]s|(?:book|hugo|netlify|vercel|renovate|docfx)\.(?:json|toml|yaml)"
+    r"|(?:_config|mkdocs)\.ya?ml|_redirects|_headers|CODEOWNERS|CNAME|robots\.txt|favicon\.ico"
 )
+"""Names that only tools use, whichever generator builds the site."""
+_NAMES = frozenset({*FOLDER_ORDERS, "Makefile", "make.bat", "Dockerfile", "_navbar.md"})
 _BUILT = (Generator.MKDOCS, Generator.DOCUSAURUS, Generator.SPHINX)
 _CODE = frozenset(
     {
@@ -39,10 +32,12 @@ def is_scaffolding(path: Path, layout: Layout, *, as_pages: bool) -> bool:
     """Tell whether a file only serves to build a site, like a `Makefile` or a theme.
 
     An import skips such a file unless a page links to it. `as_pages` means that the import creates wiki
-    pages. Otherwise only a wiki's sidebar, header and footer count.
+    pages. Otherwise only a known site's build files, and a wiki's sidebar, header and footer count.
     """
     name, suffix = path.name, path.suffix.lower()
     if layout.generator is Generator.WIKI and name.lower() in WIKI_PARTS:
+        return True
+    if (as_pages or layout.generator is not Generator.NONE) and _BUILD_FILE.fullmatch(name):
         return True
     if not as_pages or layout.generator is Generator.NONE:
         return as_pages and name in FOLDER_ORDERS

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import posixpath
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
 from pathlib import Path
@@ -13,11 +13,12 @@ from typing import NamedTuple
 from urllib.parse import quote, unquote
 
 from pkn_protocol.file_formats import note_suffixes
+from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.folder import HiddenFiles, walk
 from pknd.formats.capture.sites.generators import Generator, Layout
 from pknd.formats.capture.sites.sources import Page, as_text, joined_path, text_at
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.formats.capture.syntax.headings import plain_title
+from pknd.formats.capture.syntax.headings import leading_heading, plain_title
 
 MARKDOWN = note_suffixes("markdown")
 PAGES = (*MARKDOWN, ".rst")
@@ -78,6 +79,11 @@ class Site:
             for one in _LABEL.finditer(without_comments(text_at(path))):
                 found.setdefault((one[1] or one[2] or one[3]).lower(), Label(path, plain_title(one[4] or "")))
         return found
+
+    @cached_property
+    def title_counts(self) -> Counter[str]:
+        """The number of pages that begin with each heading."""
+        return Counter(leading_heading(read_front_matter(text_at(path)).body)[1] for path in self.pages)
 
     @cached_property
     def unpublished(self) -> frozenset[Path]:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.sites import links, mdx, myst, tags
+from pknd.formats.capture.sites import dialects, links, mdx, myst, tags
 from pknd.formats.capture.sites.generators import Generator
 from pknd.formats.capture.sites.site import Site, href_to, spaced_name
 from pknd.formats.capture.sites.source_page import SourcePage, literal
@@ -42,16 +42,19 @@ def translated(captured: Captured, path: Path, site: Site, label: str = "") -> C
         return captured
     translation = _Translation(site, path)
     text = translation.text(old, path)
-    if site.generator is Generator.GITBOOK and (said := Page(path).fields.get("description", "").split()):
-        # GitBook shows it below the title.
-        at = heading.end() if (heading := _TITLE.match(text)) else 0
+    has_subtitle = site.generator in (Generator.GITBOOK, Generator.WIKI_JS)
+    if has_subtitle and (said := Page(path).fields.get("description", "").split()):
+        # In Wiki.js the first heading begins a section.
+        heading = _TITLE.match(text) if site.generator is Generator.GITBOOK else None
+        at = heading.end() if heading else 0
         text = f"{text[:at]}\n\n{literal(' '.join(said))}\n\n{text[at:].lstrip(_LINE_ENDS)}".lstrip(
             _LINE_ENDS
         )
     captured = replace(captured, omissions=(*captured.omissions, *translation.page.omissions))
     if text != old:
         captured = _with_text(captured, old, text, translation.page.comments)
-    return captured if is_plain or captured.stated_title else _titled(captured, text, path, site, label)
+    is_titled = is_plain or (captured.stated_title and not site.layout.is_azure)
+    return captured if is_titled else _titled(captured, text, path, site, label)
 
 
 class _Translation:
@@ -83,7 +86,7 @@ class _Translation:
             tags.count_placeholders(text, page)
         text = tags.with_snippets(tags.without_tags(text, page), page)
         if generator is not Generator.NONE:
-            text = tags.without_outline(text)
+            text = dialects.without_dialect(tags.without_outline(text), page)
         if generator is Generator.WIKI:
             text = links.without_wiki_links(text, page)
         text = links.with_plain_links(text, page, is_myst=is_myst)
@@ -156,10 +159,19 @@ def _with_text(captured: Captured, old: str, text: str, comments: list[str]) -> 
 
 def _titled(captured: Captured, text: str, path: Path, site: Site, label: str) -> Captured:
     level, heading = leading_heading(seen := without_comments(text))
-    if site.generator is Generator.WIKI:
-        # The name is the title there, and most pages begin with a section.
+    if site.layout.titles_by_name:
+        # A heading with the same words has the signs that a file name cannot have.
+        title = heading if _letters(heading) == _letters(spaced_name(path)) else ""
+    elif site.generator is Generator.WIKI:
         is_sole = level == 1 and len(re.findall(r"^# |^=+\r?$", without_code(seen), re.MULTILINE)) <= 1
         title = heading if is_sole else ""
+    elif level == 1 or (level and site.generator is Generator.GITBOOK):
+        # Readers saw both, and told pages that all begin with "Overview" apart by the menu.
+        title = label if label and label != heading and site.title_counts[heading] > 1 else heading
     else:
-        title = heading if level == 1 else label or heading
+        title = label or heading
     return replace(captured, title=title or spaced_name(path))
+
+
+def _letters(title: str) -> str:
+    return "".join(filter(str.isalnum, title.casefold()))
