@@ -34,7 +34,7 @@ _ARRIVALS = """(place, sign) => {
 
 
 def run() -> list[Figure]:
-    manual = _ROOT.joinpath("docs", "wiki.md").read_text("utf-8")
+    manual = _ROOT.joinpath("docs", "pages.md").read_text("utf-8")
     text = f"# Minutes\n\n{_PLACE}\n\n{manual[:PAGE_BYTES]}"
     with tempfile.TemporaryDirectory(prefix="pkn-bench-") as temporary:
         nodes = [Node(name, Path(temporary)) for name in ("Anna", "Bruno")]

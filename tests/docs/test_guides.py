@@ -14,6 +14,8 @@ GUIDES = [
     "SECURITY.md",
     *sorted(f"docs/{path.name}" for path in ROOT.glob("docs/*.md") if path.name not in NOT_GUIDES),
 ]
+MAY_SAY_CIRCLE = {"docs/glossary.md", "docs/python.md", "docs/performance.md"}
+"""These explain or quote names from the code."""
 OLD_VERSION = re.compile(
     r"""
     \b (?: old | older | earlier | previous | current ) \s+ `? (?: pkn | releases? | programs? ) \b
@@ -51,6 +53,11 @@ def test_the_usual_mentions_of_old_versions_are_noticed(words):
 @pytest.mark.parametrize("guide", GUIDES)
 def test_a_guide_says_web_interface_and_invitation_link(guide):
     assert SECOND_MEANING.findall(prose_of(guide)) == []
+
+
+@pytest.mark.parametrize("guide", sorted(set(GUIDES) - MAY_SAY_CIRCLE))
+def test_a_guide_says_team(guide):
+    assert re.findall(r".*\bcircles?\b.*", prose_of(guide), re.IGNORECASE) == []
 
 
 @pytest.mark.parametrize("guide", ["README.md", "docs/team.md"])

@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-TOUR = (ROOT / "docs" / "tour.md").read_text(encoding="utf-8")
+TOUR = (ROOT / "docs" / "terminal.md").read_text(encoding="utf-8")
 
 # What is another at every run: keys, ids, fingerprints, ports, times, sizes of a database.
 _VARYING = (

@@ -11,7 +11,15 @@ from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 
 TYPED = re.compile(r"^ {4}(\w+)\$ pkn (.*?)(?: +#.*)?$", re.MULTILINE)
-STEPS = TYPED.findall((REPOSITORY / "docs/team.md").read_text("utf-8"))
+
+
+def steps_of(guide: str, heading: str) -> list[tuple[str, str]]:
+    """List who types which command in one section of a guide."""
+    text = (REPOSITORY / "docs" / guide).read_text("utf-8")
+    return TYPED.findall(text.split(f"\n## {heading}\n")[1].partition("\n## ")[0])
+
+
+STEPS = steps_of("team.md", "In a terminal") + steps_of("network.md", "An always-on helper")
 
 
 def test_the_guide_sets_up_a_team_that_outlives_its_founder(tmp_path: Path) -> None:

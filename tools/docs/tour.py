@@ -1,4 +1,4 @@
-"""The tour in docs/tour.md: real commands on real daemons, and their output.
+"""The tour in docs/terminal.md: real commands on real daemons, and their output.
 
 `python tools/docs/tour.py` runs it, and writes the page. A test runs it too and
 compares what stays the same from run to run. Both daemons listen on 127.0.0.1.
@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "tour.md"
+PAGE = ROOT / "docs" / "terminal.md"
 PKN = Path(sys.executable).with_name("pkn")
 BEGIN = "<!-- tour: written by tools/docs/tour.py -->\n"
 END = "<!-- end of the tour -->\n"
