@@ -346,7 +346,7 @@ SETTINGS: dict[str, SettingRule] = {
         "a number of days, at least 1",
         "feed_days = 30",
         "Days after which an entry of a feed is deleted, unless the feed still lists it, or you have tagged, "
-        "rated, shared or commented on it.",
+        "rated, edited or commented on it.",
     ),
     "meaning": SettingRule(
         _model,
