@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import csv
+import io
 import json
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -76,7 +78,49 @@ def xml_export(*objects: str) -> Files:
     }
 
 
-def macro(name: str, body: str = "", **parameters: str) -> str:
+def table(header: str, *rows: Sequence[object]) -> str:
+    text, names = io.StringIO(), header.split(",")
+    csv.writer(text).writerows([names, *([*row, *[""] * (len(names) - len(row))] for row in rows)])
+    return text.getvalue()
+
+
+def csv_export() -> Files:
+    """Write Cloud's tables. Yard and Crane are open, and each hidden text has "qqsecret"."""
+    crane = '<p>It lifts "2,5 t".</p>\n<ac:image><ri:attachment ri:filename="hook.png"/></ac:image>'
+    return {
+        "exportDescriptor.properties.gz": "exportFormat=csv\nexportType=space\nspaceKey=YD\n",
+        "spaces.csv.gz": table("spaceid,spacename,spacekey,homepage", (7, "Yard", "YD", 1)),
+        "content.csv.gz": table(
+            "contentid,contenttype,title,content_status,spaceid,parentid,prevver,pageid,creator",
+            (1, "PAGE", "Yard", "current", 7),
+            (2, "PAGE", "Crane", "current", 7, 1),
+            (3, "PAGE", "Crane", "current", "", "", 2),
+            (4, "PAGE", "Wages", "current", 7, 1),
+            (5, "WHITEBOARD", "Sketch", "current", 7, 4),
+            (6, "PAGE", "Raises", "current", 7, 5),
+            (8, "PAGE", "Crane", "draft", 7, 1, 2),
+            (9, "PAGE", "Gone", "deleted", 7),
+            (10, "ATTACHMENT", "hook.png", "current", 7, "", "", 2),
+            (11, "COMMENT", "", "current", "", "", "", 2, "k1"),
+        ),
+        "bodycontent.csv": table(
+            "bodycontentid,body,contentid,bodytypeid",
+            (101, "<p>Welcome</p>", 1, 2),
+            (102, crane, 2, 2),
+            (111, "<p>Checked</p>", 11, 2),
+            (112, '{"app": "qqsecret"}', 2, 1),
+            *((100 + number, "<p>qqsecret</p>", number, 2) for number in (3, 4, 6, 8, 9)),
+        ),
+        "content_perm_set.csv.gz": table("id,cont_perm_type,content_id", (20, "View", 4), (21, "Edit", 2)),
+        "label.csv.gz": table("labelid,name,namespace", (1, "safety", "global"), (2, "qqsecret", "my")),
+        "content_label.csv.gz": table("id,labelid,contentid", (1, 1, 2), (2, 2, 2)),
+        "user_mapping.csv.gz": table("user_key,username,aaid", ("k1", "ida", "a1")),
+        "AO_BAF3AA_AOINLINE_TASK.csv": table("BODY,CONTENT_ID", ("qqsecret", 4)),
+        "attachments/2/10/1": PICTURE,
+    }
+
+
+def macro(name: str, /, body: str = "", **parameters: str) -> str:
     said = "".join(
         f'<ac:parameter ac:name="{key}">{value}</ac:parameter>' for key, value in parameters.items()
     )

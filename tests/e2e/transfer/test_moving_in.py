@@ -56,11 +56,11 @@ def _zip(path: Path, files: Mapping[str, str | bytes]) -> Path:
 
 def test_an_xml_export_shares_what_its_readers_saw(team: Team, circle: str, tmp_path: Path) -> None:
     ann, ben = team
-    folder = made.write_folder(tmp_path / "unpacked", {**made.WORKSHOP, "Mine.md": "Beside the export"})
+    folder = made.write_folder(tmp_path / "unpacked", {**made.WORKSHOP, "tasks.md": "qqsecret"})
     done = _bring(ann, folder, circle)
 
     got = _items(ben, circle)
-    assert set(got) == {"Shop", "Saw", "Lathe", "oil.png", "Mine"}
+    assert set(got) == {"Shop", "Saw", "Lathe", "oil.png"}
     assert "qqsecret" not in str(got)
     assert got["Shop"]["text"].strip() == "[Lathe](Lathe.md#oil-care)\n\n- [Saw](Saw.md)\n- [Lathe](Lathe.md)"
     assert got["Lathe"]["kind"] == "page"
@@ -78,13 +78,14 @@ def test_an_xml_export_shares_what_its_readers_saw(team: Team, circle: str, tmp_
     assert _omitted(done) == {
         "restricted pages": ["Bonus", "Pay qqsecret"],
         "draft": ["Idea"],
+        "file of no page": ["tasks.md"],
         "page or file in the trash": ["Complaint"],
         "passage for some readers only": ["Lathe"],
         "restricted attachments and comments": ["Saw", "keys.txt"],
         "macro without a counterpart": ["gantt"],
         "link to a private page or its file": ["Lathe"],
     }
-    assert done["by_audience"] == {circle: 5, "private": 4}
+    assert done["by_audience"] == {circle: 4, "private": 4}
     assert (done["account"]["pictures"], done["account"]["dead_links"]) == (1, 0)
 
     said = ann.run(
@@ -132,8 +133,8 @@ def test_exports_within_a_folder_stay_private(team: Team, circle: str, tmp_path:
     ann, ben = team
     made.write_folder(tmp_path / "old" / "wiki", made.WORKSHOP)
     made.write_folder(tmp_path / "old" / "html", made.html_export([(1, 0, "Shop", "qqsecret")]))
+    made.write_folder(tmp_path / "chat", {**made.SLACK, "unknown/notes.md": "qqsecret"})
     files = {
-        **made.SLACK,
         "dump.md": made.WORKSHOP["entities.xml"],
         "links.html": others.LINKDING.partition("\n")[2],
         "blog.bak": '<!-- a --><!-- b --><rss xmlns:wp="http://wordpress.org/export/1.2/"></rss>',
@@ -149,13 +150,47 @@ def test_exports_within_a_folder_stay_private(team: Team, circle: str, tmp_path:
     }
     done = _bring(ann, made.write_folder(tmp_path, files), circle)
     assert set(_items(ben, circle)) == {"Plan", "prices.json", "users.json", "2026-05-04.json"}
-    assert set(_omitted(done)) == {
-        f"files of an export of {name}" for name in ("Slack", "Confluence XML", "Confluence HTML")
-    }
-    assert _bring(ann, tmp_path / "board", circle)["imported"] == 0
+    assert set(_omitted(done)) == {f"files of an export of {name}" for name in ("Slack", "Confluence")}
+    assert _bring(ann, tmp_path / "chat" / "board", circle)["imported"] == 0
     notes = _bring(ann, _zip(tmp_path / "s.zip", {**made.SLACK, "board/minutes.md": ""}), circle)
     assert circle not in notes["by_audience"]
     assert "unpack" not in str(notes["notes"])
+
+
+@pytest.mark.slow
+def test_csv_tables_reach_no_colleague_in_any_form(team: Team, circle: str, tmp_path: Path) -> None:
+    ann, ben = team
+    files = {**made.csv_export(), "Unknown.md": "qqsecret", "new/Notes.txt": "qqsecret"}
+    made.write_folder(tmp_path / "followed" / "wiki", files)
+    (tmp_path / "followed" / "Agenda.md").write_text("Of my own")
+    ann.pkn("follow", str(tmp_path / "followed"), "--to", circle, "--yes")
+    settle()
+    assert set(_items(ben, circle)) == {"Agenda"}
+
+    # A shell's `*` and a drop in the browser name each entry.
+    first, *rest = made.write_folder(tmp_path / "loose", files).iterdir()
+    done = _bring(ann, first, circle, *map(str, rest))
+    assert _omitted(done)["files of no page"] == ["Unknown.md", "new/Notes.txt"]
+    got = _items(ben, circle)
+    assert set(got) == {"Agenda", "Yard", "Crane", "hook.png"}
+    assert "qqsecret" not in str(got)
+    assert _bring(ann, _zip(tmp_path / "packed.zip", files), circle)["imported"] == 0
+
+
+@pytest.mark.parametrize("form", ["zip", "folder", "within"])
+def test_files_that_no_page_links_stay_private(team: Team, tmp_path: Path, form: str) -> None:
+    files: made.Files = {
+        f"Boats {'a' * 32}.md": "# Boats\n\n![](Boats/hull.png)",
+        "Boats/hull.png": others.PICTURE + b"hull",
+        "Boats/crew.txt": "Ida and Ben",
+        "members.tsv": "Ida\tadmin",
+    }
+    path = _zip(tmp_path / "a.zip", files) if form == "zip" else made.write_folder(tmp_path / "a", files)
+    (tmp_path / "own.txt").write_text("Of my own")
+    planned = team[0].pkn("import", str(tmp_path if form == "within" else path), "--dry-run")
+    private = {Path(one["path"]).name for one in planned["files"] if one["audience"] == "private"}
+    assert private == {"crew.txt", "members.tsv"}
+    assert set(_omitted(planned)["files of an export that no page links"]) == private
 
 
 def test_two_archives_of_one_name_stay_apart(team: Team, circle: str, tmp_path: Path) -> None:

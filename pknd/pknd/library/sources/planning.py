@@ -81,7 +81,7 @@ class Readers:
             why = self.reason or f"its text says {self.stated}"
         if self.most is not None and (most := at_most(found, self.most)) != found:
             label = most if self.people is None else audience_label(self.people, most)
-            found, why = most, f"only notes for {label} show it"
+            found, why = most, f"only notes for {label} show it" if self.most else "no page shows or links it"
         if self.saved is not None and widens(self.saved, found, self.people):
             return PRIVATE if widens(found, self.saved, self.people) else self.saved, SAVED
         return found, why

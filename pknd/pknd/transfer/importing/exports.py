@@ -3,17 +3,25 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 from collections.abc import AsyncGenerator, Callable, Generator, Sequence
+from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.work import ImportRequest, Progress
 from pknd.base.threads import over
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.formats import recognise
+from pknd.formats.capture.exports.layouts import ExportFolders, unpacked_at
 from pknd.formats.capture.exports.unfolding import Unfolding
-from pknd.formats.capture.exports.unpacked import Unpacked, has_others, unpacked_at
+from pknd.formats.capture.exports.unpacked import entries_in
+from pknd.formats.capture.exports.zips import is_visible
 from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.omissions import OmissionKind
+from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
+from pknd.storage.store.sources.source_files import audience_of_source, sources_below
+from pknd.storage.store.sources.standalone import is_standalone
 from pknd.transfer.importing.former_addresses import FormerAddresses
 from pknd.transfer.importing.known_entries import settle_keys
 from pknd.transfer.importing.same_archives import settle_archives
@@ -22,6 +30,12 @@ from pknd.transfer.importing.unfolded import Export, Unfolded
 _STEP_SECONDS = 0.2
 KEPT_SECONDS = 600.0
 """After a dry run its user reads the list, and mostly imports the same files."""
+_STILL_SHARED = OmissionKind(
+    "file in the export's folder",
+    "files in the export's folder",
+    "still shared from an earlier import",
+    "delete those that are no files of your own, since they may hold private text",
+)
 
 
 class Exports:
@@ -61,11 +75,19 @@ class Exports:
             found = await asyncio.to_thread(recognise, path)
             if found is None:
                 continue
+            unpacked = await asyncio.to_thread(unpacked_at, path)
+            earlier = await self._env.store.read(partial(_imported_from, folder=path)) if unpacked else {}
+            if earlier and unpacked and unpacked.layout.pages:
+                # Its pages are known by their paths. Unfolding would import each a second time.
+                continue
             name = f"import-{self._env.random_bytes(8).hex()}"
             folder = await asyncio.to_thread(self._env.store.files.new_folder, name)
             former = await asyncio.to_thread(addresses.of_export, found.place)
             out = Unfolding(folder, shown(path), self._check_room, former_addresses=former)
-            unfolded.exports.append(Export(path, found, out, *await asyncio.to_thread(_lying_in, path)))
+            unfolded.exports.append(Export(path, found, out, unpacked is not None))
+            for file, audience in earlier.items():
+                if audience not in (None, PRIVATE):
+                    out.omissions.add(_STILL_SHARED, shown(file.relative_to(path)))
             entries = found.unfold(path, out)
             work: asyncio.Future[bool] | None = None
             try:
@@ -82,6 +104,7 @@ class Exports:
                     # The thread writes into the folder until then.
                     await over(work)
                 await over(asyncio.ensure_future(asyncio.to_thread(entries.close)))
+        unfolded.export_folders = ExportFolders((*map(Path, request.paths), *unfolded.folders))
         if unfolded.exports:
             await self._env.store.read(lambda db: settle_keys(db, unfolded.exports))
             if not is_settled:
@@ -93,7 +116,7 @@ class Exports:
             return
         old = unfolded
         # A change within a folder would not be seen.
-        if is_kept and not any(one.unpacked for one in unfolded.exports):
+        if is_kept and not any(one.is_unpacked for one in unfolded.exports):
             old, self._kept = self._kept or Unfolded(), unfolded
             asyncio.get_running_loop().call_later(KEPT_SECONDS, self._forget, unfolded)
         # Whoever asked for the import may be gone by now.
@@ -105,10 +128,23 @@ class Exports:
             asyncio.get_running_loop().run_in_executor(None, unfolded.remove)
 
 
-def _lying_in(path: Path) -> tuple[Unpacked | None, bool]:
-    """Find the export in a folder, and tell whether the folder has other files too."""
-    found = unpacked_at(path) if path.is_dir() else None
-    return found, found is not None and has_others(found)
+def join_exports(paths: Sequence[Path]) -> list[Path]:
+    """Replace the entries of an export by their folder, if all are named, as by `*` or a drop. Blocking."""
+    named = set(paths)
+
+    def is_whole(folder: Path) -> bool:
+        entries = [folder / name for name in entries_in(str(folder)) if is_visible(name)]
+        found = unpacked_at(folder) if len(entries) > 1 and named.issuperset(entries) else None
+        return found is not None and found.layout.format is not None and not found.layout.pages
+
+    folders = set(filter(is_whole, {path.parent for path in paths})) if len(named) > 1 else ()
+    return [path.parent if path.parent in folders else path for path in paths]
+
+
+def _imported_from(db: sqlite3.Connection, folder: Path) -> dict[Path, str | None]:
+    """Find the files that an import took from a folder one by one, with their audiences."""
+    sources = sources_below(db, folder)
+    return {one.path: audience_of_source(db, one) for one in sources if not is_standalone(db, one.item)}
 
 
 def _state_of(paths: Sequence[Path]) -> tuple[tuple[str, int, int], ...]:

@@ -52,7 +52,7 @@ from pknd.transfer.importing.analysis_pool import AnalysisPool
 from pknd.transfer.importing.batches import BatchWriter
 from pknd.transfer.importing.continuing import continue_items, leave_in_place
 from pknd.transfer.importing.doubted_files import DOUBTED, find_doubted
-from pknd.transfer.importing.exports import Exports
+from pknd.transfer.importing.exports import Exports, join_exports
 from pknd.transfer.importing.file_selection import Chosen, ignored_files, walk_of
 from pknd.transfer.importing.left_behind import leave_notices, left_for, replaced_versions
 from pknd.transfer.importing.missing_files import gone_from
@@ -180,9 +180,7 @@ class Importer:
         named = [Path(path) for path in request.paths]
         request = unfolded.request(request)
         walked = walk_of(request) if chosen is None else chosen.found
-        found = await asyncio.to_thread(
-            lambda: [one for one in walked if not unfolded.is_written_out(one.path)]
-        )
+        found = await asyncio.to_thread(list, walked)
         if len(found) > MOST_FILES:
             raise DomainError(ErrorCode.TOO_LARGE, f"{len(found)} files; at most {MOST_FILES} at once")
         files = [one.path for one in found if one.problem is None and one.ignored is None]
@@ -428,7 +426,7 @@ def _leave_changed(survey: Survey, chosen: Chosen) -> None:
 
 def _respelled(request: ImportRequest) -> ImportRequest:
     """Write each path of a request in its one spelling."""
-    paths = dict.fromkeys(str(canonical(Path(path))) for path in request.paths)
+    paths = dict.fromkeys(map(str, join_exports([canonical(Path(path)) for path in request.paths])))
     also = tuple(str(canonical(Path(path))) for path in request.also)
     return replace(request, paths=tuple(paths), also=also)
 

@@ -22,6 +22,7 @@ from pknd.formats.capture.exports.unread import is_kept_private
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.media_types import PLAIN_BYTES
 from pknd.formats.capture.files.reading import shown
+from pknd.formats.capture.omissions import OmissionKind
 from pknd.library.contents.fingerprints import Fingerprints
 from pknd.library.contents.payloads import keeps_place
 from pknd.library.contents.saved_files import SavedFiles
@@ -63,6 +64,12 @@ from pknd.transfer.importing.unfolded import Unfolded
 from pknd.transfer.importing.vault_folders import VaultFolders
 
 _PLAIN_TEXT = ".txt"
+_UNLINKED = OmissionKind(
+    "file of an export that no page links",
+    "files of an export that no page links",
+    "kept private",
+    "you can share each by itself",
+)
 
 
 @dataclass(slots=True)
@@ -83,6 +90,8 @@ class Surveyed:
     notes: tuple[str, ...] = ()
     is_shown: bool = False
     has_place: bool = False
+    needs_link: bool = False
+    """It is a file of an export, and stays private unless a page shows or links it."""
     is_shared_archive: bool = False
     """An earlier release imported it for others, without looking into it."""
     is_doubted: bool = False
@@ -192,6 +201,8 @@ class Survey:
             one.has_place = keeps_place(captured)
             is_note = _is_note(captured) and not self.unfolded.conversions.is_document(path)
             one.is_shown = (captured.audience is None or is_kept_private(captured)) and not is_note
+            if captured.audience is None and path not in self.typed and self.unfolded.needs_link(path):
+                one.is_shown = one.needs_link = True
             self.files[number] = one
             if hrefs := hrefs_of(captured):
                 self._hrefs[number] = hrefs
@@ -328,6 +339,10 @@ class Survey:
             del showing[number]
         for number in self._documents_of_no_note(showing):
             del showing[number]
+        for one in self.files.values():
+            if one.needs_link and one.is_shown and one.number not in showing:
+                one.readers = replace(one.readers, most=frozenset())
+                self.unfolded.omissions.add(_UNLINKED, self.path(one.number).name)
         for number in showing:
             one = self.files[number]
             one.readers = replace(one.readers, most=frozenset(self._shown_elsewhere.get(number, ())))

@@ -7,6 +7,7 @@ items.
 from __future__ import annotations
 
 import os
+import re
 import shutil
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
@@ -27,9 +28,9 @@ from pkn_protocol.control.work import (
 )
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import Captured, ItemKind
-from pknd.formats.capture.exports.formats import Format
+from pknd.formats.capture.exports.layouts import ExportFolders, Found
+from pknd.formats.capture.exports.signs import Format
 from pknd.formats.capture.exports.unfolding import Unfolding
-from pknd.formats.capture.exports.unpacked import ExportFolders, Unpacked
 from pknd.formats.capture.exports.unread import (
     is_archive_or_export,
     kept_private,
@@ -58,8 +59,7 @@ class Export:
     file: Path
     format: Format
     out: Unfolding
-    unpacked: Unpacked | None = None  # Set if `file` is a folder.
-    has_others: bool = False  # That folder has ordinary files too.
+    is_unpacked: bool = False
 
     @property
     def place(self) -> Path:
@@ -76,8 +76,8 @@ class Unfolded:
     omissions: Omissions = field(default_factory=Omissions)
     """For the account of the whole import, also of one without exports."""
     conversions: Conversions = field(default_factory=Conversions)
-    _export_folders: ExportFolders = field(default_factory=ExportFolders)
-    _parts: dict[Unpacked, dict[Path, None]] = field(default_factory=dict)
+    export_folders: ExportFolders = field(default_factory=ExportFolders)
+    _parts: dict[Found, dict[Path, None]] = field(default_factory=dict)
     """The files of unpacked exports that stay private."""
     _paths: dict[Path, str] = field(default_factory=dict)
 
@@ -92,17 +92,7 @@ class Unfolded:
     def request(self, request: ImportRequest) -> ImportRequest:
         """Ask for the folders in place of the exports."""
         folders = {shown(one.file): str(one.out.folder) for one in self.exports}
-        shared = (str(one.file) for one in self.exports if one.has_others)
-        return replace(request, paths=(*(folders.get(path, path) for path in request.paths), *shared))
-
-    def is_written_out(self, path: Path) -> bool:
-        """Tell whether a file belongs to an unpacked export that is imported from its copy."""
-        return any(
-            path.is_relative_to(found.folder)
-            and not found.members.isdisjoint(path.relative_to(found.folder).parts[:1])
-            for one in self.exports
-            if one.has_others and (found := one.unpacked)
-        )
+        return replace(request, paths=tuple(folders.get(path, path) for path in request.paths))
 
     def all_omissions(self) -> Omissions:
         found = Omissions()
@@ -110,8 +100,8 @@ class Unfolded:
             found.update(one.out.omissions)
         for export, files in self._parts.items():
             found.add(
-                unpacked_omission(export.layout),
-                PurePath(self._named(f"{shown(export.folder)}/-")).parent.name,
+                unpacked_omission(export),
+                PurePath(self._named(f"{shown(Path(export.folder))}/-")).parent.name,
                 len(files),
             )
         found.update(self.omissions)
@@ -126,16 +116,22 @@ class Unfolded:
         return [
             one
             for one in filter(may_convert, files)
-            if (
-                one.suffix == ".mediawiki" if self._within(one) else not self._export_folders.around(str(one))
-            )
+            if (one.suffix == ".mediawiki" if self._within(one) else not self._unread_around(one))
             # As a page, a file of bookmarks would no longer say which of them are private.
             and not is_archive_or_export(one)
         ]
 
     def is_export(self, path: Path) -> bool:
         """Tell whether a file stays private as an archive, an export or a part of one. Blocking."""
-        return self._export_folders.around(str(path)) is not None or is_archive_or_export(path)
+        return self._unread_around(path) is not None or is_archive_or_export(path)
+
+    def needs_link(self, path: Path) -> bool:
+        """Tell whether a file is an export's, and so only for the readers of pages that link it. Blocking."""
+        if (found := self._within(path)) is not None and not found[0].format.is_folder:
+            # A wiki's reader writes only the files that its pages list.
+            return not found[0].format.is_wiki and found[1] not in found[0].out.pages
+        export = self.export_folders.around(str(path))
+        return bool(export and export.layout.pages and not re.fullmatch(export.layout.pages, path.name))
 
     def place(self, path: Path) -> Path:
         """Return the place by which a file is known from one import to the next."""
@@ -154,10 +150,10 @@ class Unfolded:
         """Read a file. Notes of an export get their folders as a nested tag. Archives stay private."""
         captured, found = self.conversions.capture(path), self._within(path)
         is_converted = found is not None and found[0].format.is_wiki
-        if not is_converted and (export := self._export_folders.around(str(path))) is not None:
+        if not is_converted and (export := self._unread_around(path)) is not None:
             parts = self._parts.setdefault(export, {})
             parts[path] = None
-            captured = part_of_export(captured, export.layout, is_told=next(iter(parts)) != path)
+            captured = part_of_export(captured, export, is_told=next(iter(parts)) != path)
         captured = with_archive_private(captured, self.conversions.on_disk(path))
         if found is None:
             return captured
@@ -209,6 +205,10 @@ class Unfolded:
         """Delete what was written out; blocking."""
         for folder in self.folders:
             shutil.rmtree(folder, ignore_errors=True)
+
+    def _unread_around(self, path: Path) -> Found | None:
+        export = self.export_folders.around(str(path))
+        return None if export is None or export.layout.pages else export
 
     def _within(self, path: Path) -> tuple[Export, str] | None:
         text = str(path)

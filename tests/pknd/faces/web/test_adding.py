@@ -8,6 +8,7 @@ from io import BytesIO
 from pathlib import Path
 
 import aiohttp
+import pytest
 from lxml import html
 
 from pkn_protocol.control.circles import CircleRequest
@@ -16,6 +17,7 @@ from pkn_protocol.control.summaries import ListFilter
 from pknd.storage.store.sources.imports import import_roots
 from pknd.storage.store.sources.source_files import all_sources
 from tests.support.authoring import seen
+from tests.support.confluence_exports import csv_export
 from tests.support.documents import docx, zipped
 from tests.support.folders import imported, write
 from tests.support.inside import Inside
@@ -86,6 +88,19 @@ async def assert_nothing_is_left(person: Inside, homes: Path) -> None:
 async def content(browser: Browser, item: str) -> bytes:
     async with browser.session.get(f"{browser.address}/items/{item}/content") as answer:
         return await answer.read()
+
+
+@pytest.mark.slow
+async def test_the_dropped_files_of_an_export_are_one_thing(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ann.daemon) as anns:
+        files = {name: data for name, data in csv_export().items() if "/" not in name} | {"New.md": "Wages"}
+        for top in ("", "export/"):
+            address, plan = await drop(
+                anns, "circle=aero", {top + name: data for name, data in files.items()}
+            )
+            assert "Confluence CSV export" in plan and "pkn-upload" not in plan
+            assert "pkn-upload" not in await confirm(anns, address)
+            assert set(await places(ben)) == {"/Yard", "/Crane"}
 
 
 async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_copy(tmp_path: Path) -> None:

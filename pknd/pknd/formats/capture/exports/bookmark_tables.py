@@ -16,29 +16,8 @@ from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.exports.zips import open_zip, read_entry, visible_files
 from pknd.formats.capture.fields.dates import moment_of
 
-_COLUMNS = {
-    "Pocket": {"title", "url", "time_added", "status"},
-    "Instapaper": {"title", "url", "selection", "folder"},
-    "Raindrop": {"title", "url", "excerpt", "cover", "created"},
-    "Readwise": {"title", "url", "document tags", "saved date"},
-}
-"""Column names that identify each program's CSV export."""
 _UNREAD = frozenset({"unread", "new", "later"})
 _BUILT_IN_FOLDERS = frozenset({"", "archive", "unsorted", "feed"})
-
-
-def table_layout(text: str) -> tuple[str, str] | None:
-    """Detect from its header row which program exported a CSV text.
-
-    Return the program's name and the column separator, or None if no known program has these columns.
-    """
-    head = re.split(r"[\r\n]", text, maxsplit=1)[0].lower()
-    for separator in ",;\t":
-        names = {name.strip(' "') for name in head.split(separator)}
-        for program, columns in _COLUMNS.items():
-            if names >= columns:
-                return program, separator
-    return None
 
 
 def unfold_table(path: Path, out: Unfolding) -> Generator[int, None, None]:
@@ -61,7 +40,7 @@ def _bookmarks(path: Path, out: Unfolding) -> Iterator[Bookmark]:
 
 
 def _in_table(text: str) -> Iterator[Bookmark]:
-    program, separator = table_layout(text) or ("", ",")
+    separator = max(",;\t", key=re.split(r"[\r\n]", text, maxsplit=1)[0].count)
     rows = csv.reader(io.StringIO(text, newline=""), delimiter=separator, skipinitialspace=True)
     names = [name.strip().lower() for name in next(rows, ())]
     for cells in rows:
@@ -74,7 +53,7 @@ def _in_table(text: str) -> Iterator[Bookmark]:
             _cell(row, "title"),
             "\n\n".join(filter(None, map(row.get, ("note", "selection", "excerpt", "highlights")))),
             int(added) if re.fullmatch(r"[0-9]{1,20}", added) else moment_of(added),
-            _tags(row, "|" if program == "Pocket" else ","),
+            _tags(row, "|" if "time_added" in row else ","),  # Only Pocket has that column.
         )
 
 

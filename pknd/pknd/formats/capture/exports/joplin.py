@@ -46,6 +46,19 @@ class _Contents:
         return names
 
 
+def is_joplin(path: Path) -> bool:
+    """Tell whether a tar archive begins with a note or attachment of Joplin."""
+    try:
+        with tarfile.open(path, "r:") as archive:
+            member = archive.next()
+            if member is None or not member.isfile():
+                return False
+            file = archive.extractfile(member)
+            return file is not None and ("/" in member.name or b"\ntype_: " in file.read(_TEXT_BYTES))
+    except (tarfile.TarError, EOFError):
+        return False
+
+
 def unfold_joplin(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write the notes and attachments of a Joplin export as files. Yield the count of notes so far."""
     contents = _Contents()

@@ -17,12 +17,11 @@ from typing import IO
 
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.json_fields import Fields, fields_in, list_in, read_fields, text_in
-from pknd.formats.capture.exports.layouts import KEEP_NOTE
-from pknd.formats.capture.exports.unfolding import TRASH, Note, Unfolding, href, key_of, title_in
+from pknd.formats.capture.exports.unfolding import STRAYS, TRASH, Note, Unfolding, href, key_of, title_in
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import HEAD_BYTES, copy_entry, head_of, visible_files
 
-GZIP_MARK = b"\x1f\x8b"
+KEEP_NOTE = re.compile(r'\s*\{(?=.*?"isTrashed"\s*:).*?"(?:isPinned|userEditedTimestampUsec)"\s*:', re.DOTALL)
 _READ_BYTES = 1024 * 1024
 _MOST_ENTRIES = 200_000
 _SEARCHED_BYTES = 256 * 1024 * 1024
@@ -89,7 +88,7 @@ def _files(path: Path, most_bytes: int) -> Iterator[tuple[str, IO[bytes]]]:
                 yield member.name.removeprefix("./"), file
 
 
-def keep_folder(archive: zipfile.ZipFile) -> str | None:
+def _keep_folder(archive: zipfile.ZipFile) -> str | None:
     """Find the folder of Google Keep's notes in a zip archive, if it has one."""
     tried: dict[str, int] = {}
     for entry in visible_files(archive):
@@ -104,11 +103,14 @@ def keep_folder(archive: zipfile.ZipFile) -> str | None:
 def unfold_keep(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write the notes and attachments of a Google Keep zip as files. Yield the count of notes so far."""
     with open_export(path, out.name) as archive:
-        folder, files = keep_folder(archive), visible_files(archive)
+        folder, files = _keep_folder(archive), visible_files(archive)
         entries = [one for one in files if dirname(one.filename) == folder]
         attachments = _Attachments(archive, entries, out)
         for entry in entries:
             if not entry.filename.endswith(".json") or not (fields := read_fields(archive, entry, out)):
+                continue
+            if "isTrashed" not in fields:
+                out.omissions.add(STRAYS, basename(entry.filename))
                 continue
             note = _note(fields)
             if fields.get("isTrashed"):
@@ -119,6 +121,8 @@ def unfold_keep(path: Path, out: Unfolding) -> Generator[int, None, None]:
             key = key_of(str(note.created), basename(entry.filename))
             out.write_note(out.place((), note.title, ".md"), key, note)
             yield out.notes
+        for name in attachments.unused():
+            out.omissions.add(STRAYS, name)
         others = [one for one in files if dirname(one.filename) not in (folder, dirname(folder or ""))]
         out.left_out(len(others), "not from Google Keep")
 
@@ -149,6 +153,10 @@ class _Attachments:
         # A note may say .jpeg where the file is called .jpg.
         self._entries = {splitext(name)[0]: one for name, one in files.items()} | files
         self._paths: dict[str, str] = {}
+
+    def unused(self) -> list[str]:
+        names = {basename(one.filename) for one in self._entries.values()}
+        return sorted(names - {*self._paths, "Labels.txt"})
 
     def link(self, fields: object) -> str:
         """Return a Markdown link to an attachment, and extract its file from the zip on first use.

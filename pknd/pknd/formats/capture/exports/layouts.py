@@ -1,181 +1,200 @@
-"""Detection of exports that consist of several files, in a folder or in a zip.
-
-Only files that match a program's layout belong to its export. Other files in that folder are ordinary files.
-"""
+"""Detection of exports that consist of several files. Folders and zips are judged by the same rules."""
 
 from __future__ import annotations
 
+import os
 import re
-from collections.abc import Callable, Collection, Iterator
+import zlib
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Iterator
+from contextlib import suppress
+from functools import cache
+from pathlib import Path
+from zipfile import ZipFile
 
 from pkn_protocol.values import value_class
+from pkn_system import system
+from pknd.formats.capture.exports.programs import signs_of
+from pknd.formats.capture.exports.signs import Layout, Program
+from pknd.formats.capture.exports.unpacked import entries_in, read_head
+from pknd.formats.capture.exports.zips import GZIP_MARK, HEAD_BYTES, head_text, is_visible, visible_files
+from pknd.formats.capture.notes.export_notes import NOTE_NAME
 
-CONFLUENCE_HTML, CONFLUENCE_XML = "Confluence HTML", "Confluence XML"
-KEEP, SIMPLENOTE = "Google Keep", "Simplenote"
-KEEP_NOTE = re.compile(r'\s*\{(?=.*?"isTrashed"\s*:).*?"(?:isPinned|userEditedTimestampUsec)"\s*:', re.DOTALL)
-MATTERMOST_LINE = (
-    r'\s*\{\s*"type"\s*:\s*"(version|team|channel|user|post|emoji|role|scheme|direct_\w+)"\s*,\s*"\1"\s*:'
-)
-WHATSAPP_LINE = r"\W{0,3}\d{1,4}[./-]\d\d?[./-]\d{1,4},? \d\d?[:.]\d\d"
-TELEGRAM_CHAT = r'"type"\s*:\s*"(?:personal_chat|saved_messages|private_(?:group|supergroup|channel))"'
 _TRIED = 3
 """Number of files sampled at each end of a folder listing. Google Photos has a JSON file per picture."""
-_MEDIA = r".*\.(?:png|jpe?g|gif|webp|heic|3gp|m4a|aac|amr|opus|mp[34])"
-_DAY = r"\d{4}-\d\d-\d\d\.json"
-_CHATS = "direct messages and private channels"
+_TRIED_LATER = 50
+"""The same for a layout's further marks, which few folders reach."""
+_MOST_WRAPPERS = 3
+_OWN_NOTES = (".obsidian", NOTE_NAME)
+"""Marks of a folder whose pages are the user's own notes by now, whichever program named them."""
+_LAYOUTS = signs_of(Layout)
+_ANY_MARK = re.compile("|".join(sorted({layout.marks[0][0].partition("/")[0] for _, layout in _LAYOUTS})))
 
 
 @value_class
-class Layout:
-    """Regular expressions for the file names and file contents that identify one program's export."""
+class Found:
+    """Export in `folder`. Its layout names the `members`, and it takes the `others` for lying beside them."""
 
-    program: str
-    marker: str  # The name of a file that identifies the program.
-    content: str  # Found in the beginning of that file.
-    members: str  # The names of the files and folders beside it that belong to the export.
-    inner: str = ""  # A folder also belongs to it if "folder/entry" matches for one of its entries.
-    holds: str = "private notes"
-    inner_content: str = ""  # If set, one such entry must have it.
-
-
-def _all(*marks: str) -> str:
-    return r"\A" + "".join(f"(?=.*?{mark})" for mark in marks)
+    program: Program
+    layout: Layout
+    folder: str
+    members: frozenset[str]
+    others: frozenset[str]
+    is_alone: bool  # The folder has nothing else.
 
 
-_LAYOUTS = (
-    Layout(
-        CONFLUENCE_XML,
-        r".*\.xml|exportDescriptor\.properties",
-        r"\A\s*(?:<[?!][^>]*>\s*)*<hibernate-generic|\A(?!\s*<)"
-        + _all("exportType=", "(?:spaceKey|buildNumber)="),
-        r"entities\.xml|exportDescriptor\.properties|plugin-data",
-        r"attachments/(?:\d+|v4)|config/ehcache\.xml",
-        "restricted pages, drafts and trash",
-    ),
-    Layout(
-        CONFLUENCE_HTML,
-        r"index\.html|(?:.*_)?\d+\.html",
-        _all("id=.main-header", "id=.title-text", r"(?:styles/site\.css|aui-theme-default|by Confluence)"),
-        r".*\.html",
-        r"attachments/(?:\d+|thumbnails)|images/icons|styles/site\.css|download/(?:temp|resources|attachments)",
-        "restricted pages",
-    ),
-    Layout(
-        KEEP,
-        r".*\.json",
-        rf"\A{KEEP_NOTE.pattern}",
-        rf".*\.(?:json|html)|Labels\.txt|{_MEDIA}",
-        holds="trash",
-    ),
-    Layout(
-        "Slack",
-        r"(?:channels|dms|groups|mpims|users|org_users)\.json",
-        r"\A\s*\[",
-        r".*\.(?:json|csv|html)|__\w+|attachments|files|lists|canvases|FC[:_].*|[CDG][A-Z0-9]{8,}|mpdm-.*",
-        rf"[^/]+/{_DAY}",
-        _CHATS,
-        inner_content=r'"ts"\s*:',
-    ),
-    Layout(
-        "Slack",
-        _DAY,
-        _all(r'"ts"\s*:', r'"type"\s*:\s*"message"'),
-        rf"{_DAY}|attachments|files",
-        holds=_CHATS,
-    ),
-    Layout("Mattermost", r".*\.jsonl", rf"\A{MATTERMOST_LINE}", "data", holds=_CHATS),
-    Layout("Zulip", r"realm\.json", '"zerver_', r".*\.json|uploads|avatars|emoji|realm_icons", holds=_CHATS),
-    Layout(
-        "Discord", r"channel\.json", _all('"id"', '"(?:recipients|guild)"'), r"messages\.\w+", holds=_CHATS
-    ),
-    Layout(
-        "Telegram",
-        r"result\.json|messages\d*\.html|export_results\.html",
-        rf'{TELEGRAM_CHAT}|"date_unixtime"|"personal_information"|<title>Exported Data</title>',
-        r"messages\d*\.html|chats|lists|photos|files|stickers|contacts|profile_pictures|\w*(?:video|voice)_\w+",
-        holds=_CHATS,
-    ),
-    Layout(
-        "WhatsApp",
-        r"_chat\.txt|.*WhatsApp.*\.txt",
-        rf"\A{WHATSAPP_LINE}",
-        r"\d{8}-.*|\w{3}-\d{8}-WA.*",
-        holds=_CHATS,
-    ),
-    Layout(
-        "ChatGPT",
-        r"conversations(?:-\d+)?\.json",
-        _all('"mapping"', '"create_time"'),
-        r".*\.json|chat\.html|(?:file|user)[-_].*|dalle-generations|[0-9a-f-]{36}",
-        holds="private conversations",
-    ),
-    Layout(
-        "Outline JSON", r"metadata\.json", '"exportVersion"', r".*\.json|uploads", holds="private collections"
-    ),
-    Layout(
-        "BookStack", r"data\.json", _all('"exported_at"', '"instance"'), "files", holds="restricted pages"
-    ),
-    Layout(
-        "Day One", r".*\.json", _all('"metadata"', '"entries"', '"creationDate"'), "photos|videos|audios|pdfs"
-    ),
-    Layout("Standard Notes", r"Standard Notes Backup.*\.txt", '"items"', "Items"),
-    Layout(
-        "Joplin",
-        r"[0-9a-f]{32}\.md",
-        r"^id: [0-9a-f]{32}\s.*^type_: \d",
-        r"[0-9a-f]{32}\.md|resources",
-        holds="trash",
-    ),
-    Layout(
-        "Bear",
-        r"info\.json",
-        _all("shinyfrog", r'"(?:trashed|locked|encrypted)"\s*:\s*(?:1|true)'),
-        r"text\.\w+|assets",
-        holds="trash and locked notes",
-    ),
-    # Drive's files and photos are the user's ordinary ones.
-    Layout(
-        "Google Takeout",
-        r"archive_browser\.html",
-        "Google",
-        r"(?!Drive$|Google [PF]h?otos$).*",
-        holds="mail and chats",
-    ),
-)
-_SIMPLENOTE = Layout(SIMPLENOTE, "", "", r"source|trash|.*\.txt", holds="trash")
-_ANY_MARKER = re.compile("|".join(one.marker for one in _LAYOUTS))
+@value_class
+class Tree:
+    """Files on a disk or in a zip. A folder's path ends in a separator, or is "" for the top of a zip."""
+
+    names_in: Callable[[str], Collection[str]]
+    read_head: Callable[[str], bytes]
+
+    def exports_in(self, folder: str) -> list[Found]:
+        """Find the exports whose files are at the top level of a folder. Blocking."""
+        names = self.names_in(folder)
+        if not (candidates := list(filter(_ANY_MARK.fullmatch, names))):
+            return []
+        found, visible = [], set(filter(is_visible, names))
+        for program, layout in _LAYOUTS:
+            if layout.pages and any(name in names for name in _OWN_NOTES):
+                continue
+            if not (paths := self._marked(folder, candidates, layout)):
+                continue
+            paths += [path for pattern in layout.members for path in self._glob(folder, names, pattern)]
+            if layout.pages:
+                # Notion names a page's folder as the page, without the id.
+                paths += visible & {path.rpartition(" ")[0] for path in paths}
+            members = frozenset(path.partition("/")[0] for path in paths)
+            is_own = 2 * len(members) > len(visible) or any(
+                re.fullmatch(layout.descriptor, one) for one in members
+            )
+            others = frozenset(name for name in names if is_own and not re.fullmatch(layout.foreign, name))
+            found.append(Found(program, layout, folder, members, others, visible <= members | others))
+        return found
+
+    def export_at(self, folder: str) -> Found | None:
+        """Find the export that fills a folder, or a subfolder that is its only entry. Blocking."""
+        for _ in range(_MOST_WRAPPERS + 1):
+            if found := self.exports_in(folder):
+                return next((one for one in found if one.is_alone), None)
+            if len(names := list(filter(is_visible, self.names_in(folder)))) != 1:
+                break
+            folder += f"{names[0]}/"
+        return None
+
+    def exports_below(self, folder: str = "", levels: int = _MOST_WRAPPERS) -> Iterator[Found]:
+        """Find the exports in a folder and its subfolders, each before those within it. Blocking."""
+        yield from self.exports_in(folder)
+        for name in sorted(self.names_in(folder)) if levels else ():
+            yield from self.exports_below(f"{folder}{name}/", levels - 1)
+
+    def _marked(self, folder: str, names: Iterable[str], layout: Layout) -> list[str]:
+        """List the paths that have a layout's marks, or none if a mark is missing."""
+        found: list[str] = []
+        for pattern, content in layout.marks:
+            paths = self._glob(folder, self.names_in(folder) if found else names, pattern)
+            if paths and content:
+                most = _TRIED_LATER if found else _TRIED
+                tried = {*paths[:most], *paths[-most:]}
+                paths = [
+                    one
+                    for one in tried
+                    if re.search(content, self._text(folder + one), re.DOTALL | re.MULTILINE)
+                ]
+                if layout.is_uniform and 2 * len(paths) <= len(tried):
+                    return []
+            if not paths:
+                return []
+            found += paths
+        return found
+
+    def _glob(self, folder: str, names: Iterable[str], pattern: str) -> list[str]:
+        first, *levels = map(re.compile, pattern.split("/"))
+        paths = list(filter(first.fullmatch, names))
+        for level in levels:
+            paths = [
+                f"{path}/{name}"
+                for path in paths
+                for name in self.names_in(f"{folder}{path}/")
+                if level.fullmatch(name)
+            ]
+        return sorted(paths)
+
+    def _text(self, path: str) -> str:
+        head = self.read_head(path)
+        if head.startswith(GZIP_MARK) and path.endswith(".gz"):
+            with suppress(zlib.error):
+                head = zlib.decompressobj(zlib.MAX_WBITS | 16).decompress(head, HEAD_BYTES)
+        return head_text(head)
 
 
-def exports_among(
-    entries_of: Callable[[str], Collection[str]], head_of: Callable[[str], str]
-) -> Iterator[tuple[Layout, frozenset[str]]]:
-    """Detect other programs' exports in a folder, which is read through the two given functions.
+def disk_tree(top: str) -> Tree:
+    """View the files below the folder `top`, without following links."""
 
-    `entries_of(name)` lists a subfolder ("" is the folder itself). `head_of(name)` reads a file's start.
-    Yield each export's `Layout`, and the names of the files and subfolders that belong to the export.
-    """
-    names = entries_of("")
-    if "source" in names and '"activeNotes"' in head_of("source/notes.json"):
-        yield _SIMPLENOTE, frozenset(filter(re.compile(_SIMPLENOTE.members).fullmatch, names))
-    candidates = sorted(filter(_ANY_MARKER.fullmatch, names))
-    # Beside Confluence's attachments, its dump may have any name.
-    is_attached = "attachments" in names and any(map(str.isdigit, entries_of("attachments")))
-    if not (candidates or is_attached):
-        return
-    for one in _LAYOUTS:
-        named = list(filter(re.compile(one.marker).fullmatch, candidates))
-        if is_attached and one.program == CONFLUENCE_XML:
-            named = sorted(names)
-        usual = [name for name in named if re.fullmatch(one.members, name)]
-        tried = {*named[:_TRIED], *named[-_TRIED:], *usual[:_TRIED]}
-        markers = {name for name in tried if re.search(one.content, head_of(name), re.DOTALL | re.MULTILINE)}
-        if not markers or (one.program == KEEP and 2 * len(markers) <= len(tried)):
-            continue
-        paths = (f"{name}/{entry}" for name in (names if one.inner else ()) for entry in entries_of(name))
-        entries = list(filter(re.compile(one.inner).fullmatch, paths))
-        if one.inner_content and not any(re.search(one.inner_content, head_of(path)) for path in entries):
-            continue
-        inner = {path.partition("/")[0] for path in entries}
-        # A single page that somebody saved from Confluence is an ordinary file.
-        if one.program != CONFLUENCE_HTML or inner or "index.html" in markers:
-            yield one, frozenset((*markers, *inner, *filter(re.compile(one.members).fullmatch, names)))
+    def is_readable(path: str, *refused: str) -> bool:
+        name = os.path.split(path)[1]
+        entry = listed(path.removesuffix(name)).get(name)
+        return entry is not None and system.mark_of(entry) not in refused
+
+    @cache
+    def listed(folder: str) -> dict[str, os.DirEntry[str]]:
+        return entries_in(folder) if folder == top or is_readable(folder[:-1], "link") else {}
+
+    # Reading a cloud placeholder would download the file.
+    return Tree(
+        listed, cache(lambda path: read_head(Path(path)) if is_readable(path, "link", "cloud") else b"")
+    )
+
+
+def zip_tree(archive: ZipFile) -> Tree:
+    files = {one.filename: one for one in visible_files(archive)}
+    folders = defaultdict[str, set[str]](set)
+    for name in files:
+        folder = ""
+        for part in name.split("/")[: 2 * (_MOST_WRAPPERS + 1)]:
+            folders[folder].add(part)
+            folder += f"{part}/"
+
+    def read(name: str) -> bytes:
+        if name not in files:
+            return b""
+        with archive.open(files[name]) as file:
+            return file.read(HEAD_BYTES)
+
+    return Tree(lambda folder: folders.get(folder, ()), read)
+
+
+def unpacked_at(folder: Path) -> Found | None:
+    """Find the export that fills a folder on the disk. Blocking."""
+    return disk_tree(top := f"{folder}/").export_at(top)
+
+
+class ExportFolders:
+    """Cached lookup of the unpacked export that a path belongs to, for an import of the paths `named`."""
+
+    def __init__(self, named: Iterable[Path] = ()) -> None:
+        self._named = set(named)
+        self._folders: dict[str, tuple[Found | None, dict[str, Found]]] = {}
+
+    def around(self, path: str) -> Found | None:
+        """Find the unpacked export that a file or folder belongs to. Blocking."""
+        folder, name = os.path.split(path)
+        if not name:
+            return None
+        if folder not in self._folders:
+            self._folders[folder] = self.around(folder), self._owners(Path(folder))
+        outer, owners = self._folders[folder]
+        if (inner := owners.get(name)) is None or outer is None:
+            return inner or outer
+        is_part = inner.layout.pages or (outer.program is inner.program and not outer.layout.pages)
+        return outer if is_part else inner
+
+    def _owners(self, folder: Path) -> dict[str, Found]:
+        owners: dict[str, Found] = {}
+        for found in reversed(disk_tree(top := f"{folder}/").exports_in(top)):
+            # An export that was unpacked in Downloads does not take a folder there that is imported by name.
+            paths = (folder, *folder.parents, *(folder / name for name in found.members))
+            others = () if self._named.isdisjoint(paths) else found.others
+            owners |= dict.fromkeys((*found.members, *others), found)
+        return owners

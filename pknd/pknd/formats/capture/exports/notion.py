@@ -15,7 +15,8 @@ from urllib.parse import unquote
 from zipfile import ZipInfo
 
 from pknd.formats.capture.exports.unfolding import Unfolding, href, key_of
-from pknd.formats.capture.exports.zips import copy_entry, is_visible, open_zip, read_entry, visible_files
+from pknd.formats.capture.exports.unpacked import open_export
+from pknd.formats.capture.exports.zips import copy_entry, open_zip, read_entry, visible_files
 from pknd.formats.capture.syntax.html_markdown import (
     Element,
     markdown_of_element,
@@ -29,23 +30,14 @@ _EXPORT = re.compile(
 )
 _LINK = re.compile(r"\]\(<?([^()\s<>]*(?:\([^()\s]*\)[^()\s<>]*)*)>?\)")
 _PAGE = re.compile(r"https?://(?:[\w-]+\.)?notion\.(?:so|site|com)/\S*?([0-9a-f]{32})(?:[?#]\S*)?$")
-_PAGE_FILE = re.compile(r"(?: |Export-.*/)[0-9a-f]{32}(?:_all)?\.(?:md|html|csv)$")
 _PAGES = (".md", ".html")
 _PART = re.compile(r"(?:ExportBlock-[^/]+|Export-[^/]+-Part-\d+|Export-[0-9a-f-]{36})\.zip$")
-
-
-def is_notion(names: list[str]) -> bool:
-    """Tell whether a zip with these entry names is a Notion export."""
-    files = [name for name in names if is_visible(name) and not name.endswith("/")]
-    if files and all(_PART.search(name) for name in files):
-        return True
-    return any(_PAGE_FILE.search(name) for name in files)
 
 
 def unfold_notion(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write a Notion export's pages, tables and attachments as files. Yield the count of pages so far."""
     with ExitStack() as opened:
-        archives = [opened.enter_context(open_zip(path, out.name))]
+        archives = [opened.enter_context(open_export(path, out.name))]
         for number, entry in enumerate(visible_files(archives[0])):
             if _PART.search(entry.filename):
                 inner = out.folder / f".part-{number}"

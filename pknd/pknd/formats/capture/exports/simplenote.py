@@ -3,30 +3,27 @@
 from __future__ import annotations
 
 import re
-import zipfile
 from collections.abc import Generator
 from pathlib import Path
 
 from pknd.formats.capture.exports.json_fields import list_in, read_fields, text_in
-from pknd.formats.capture.exports.unfolding import TRASH, Note, Unfolding, href, key_of, title_in
+from pknd.formats.capture.exports.unfolding import STRAYS, TRASH, Note, Unfolding, href, key_of, title_in
 from pknd.formats.capture.exports.unpacked import open_export
-from pknd.formats.capture.exports.zips import head_of, visible_files
+from pknd.formats.capture.exports.zips import visible_files
 from pknd.formats.capture.fields.dates import moment_of
 
 _LINK = re.compile(r"simplenote://note/([\w-]+)")
 
 
-def simplenote_entry(archive: zipfile.ZipFile) -> zipfile.ZipInfo | None:
-    """Find the JSON file of notes in a Simplenote zip, if there is one."""
-    named = (one for one in visible_files(archive) if one.filename.endswith("source/notes.json"))
-    return next((one for one in named if '"activeNotes"' in head_of(archive, one)), None)
-
-
 def unfold_simplenote(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write the notes of a Simplenote export as Markdown files. Yield the count so far."""
-    with open_export(path, out.name) as archive:
-        entry = simplenote_entry(archive)
-        fields = None if entry is None else read_fields(archive, entry, out)
+    with open_export(path, out.name, needed=(".json",)) as archive:
+        fields = None
+        for entry in visible_files(archive):
+            if fields is None and entry.filename.endswith("source/notes.json"):
+                fields = read_fields(archive, entry, out)
+            elif not entry.filename.endswith(".txt"):  # Each note is there as plain text too.
+                out.omissions.add(STRAYS, entry.filename)
     notes = {text_in(one, "id") or text_in(one, "content"): one for one in list_in(fields, "activeNotes")}
     paths = {name: out.place((), title_in(text_in(one, "content")), ".md") for name, one in notes.items()}
     for name, one in notes.items():

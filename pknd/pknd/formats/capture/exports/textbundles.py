@@ -1,16 +1,17 @@
-"""Import of zipped TextBundles from Bear and Ulysses: a folder for each note, with its assets."""
+"""Import of TextBundles from Bear and Ulysses: a folder for each note, with its assets."""
 
 from __future__ import annotations
 
 import re
 import zipfile
 from collections import defaultdict
-from collections.abc import Generator, Mapping, Sequence
+from collections.abc import Generator, Mapping
 from pathlib import Path, PurePosixPath
 
 from pknd.formats.capture.exports.json_fields import Fields, fields_in, read_fields, text_in
 from pknd.formats.capture.exports.unfolding import TRASH, Note, Unfolding, key_of
-from pknd.formats.capture.exports.zips import copy_entry, open_zip, read_entry, visible_files
+from pknd.formats.capture.exports.unpacked import open_export
+from pknd.formats.capture.exports.zips import copy_entry, read_entry, visible_files
 from pknd.formats.capture.fields.dates import moment_of
 
 _BUNDLE = ".textbundle/"
@@ -18,14 +19,9 @@ _ASSETS = "assets/"
 _TO_ASSET = re.compile(r"(\]\(<?|\]: +|src=\")(?:\./)?assets/")
 
 
-def is_textbundles(names: Sequence[str]) -> bool:
-    """Tell whether a zip with these entry names contains TextBundles."""
-    return any(f"{_BUNDLE}text." in name for name in names)
-
-
 def unfold_textbundles(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Write the notes and assets of zipped TextBundles as files. Yield the count of notes so far."""
-    with open_zip(path, out.name) as archive:
+    """Write the notes and assets of TextBundles as files. Yield the count of notes so far."""
+    with open_export(path, out.name, needed=("info.json",)) as archive:
         bundles = defaultdict[str, dict[str, zipfile.ZipInfo]](dict)
         others = 0
         for entry in visible_files(archive):

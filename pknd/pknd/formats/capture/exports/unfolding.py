@@ -35,6 +35,7 @@ _NOT_IN_HREFS = re.compile(r"[\s%()<>#?\"'\[\]]")
 _TITLE_CHARS, _BEGINNING_CHARS = 80, 500
 _HELD_BACK = OmissionKind("private entry", "private entries", "kept private, as in the old program")
 TRASH = OmissionKind("entry in the trash", "entries in the trash", "left out")
+STRAYS = OmissionKind("file of no page", "files of no page", "left out", "import them by themselves")
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
@@ -77,6 +78,7 @@ class Unfolding:
     remarks: list[str] = field(default_factory=list)  # Notices for the user.
     notes: int = 0
     written: list[NoteFacts] = field(default_factory=list)
+    pages: set[str] = field(default_factory=set)  # Other files are shared only with a page that links them.
     unread: set[str] = field(default_factory=set)  # Data files that may contain private notes.
     omissions: Omissions = field(default_factory=Omissions)
     outline: list[tuple[int, str, str]] = field(default_factory=list)
@@ -123,7 +125,8 @@ class Unfolding:
         self.notes += 1
 
     def write(self, path: str, key: str, data: bytes) -> None:
-        """Write a new file at `path`. `key` is its id, by which a repeated import updates the same item."""
+        """Write a new page at `path`. `key` is its id, by which a repeated import updates the same item."""
+        self.pages.add(path)
         with self.create(path, key) as file:
             self.spend(len(data))
             file.write(data)

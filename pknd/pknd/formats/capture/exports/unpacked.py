@@ -1,32 +1,21 @@
-"""Detection of exports that are already unpacked in a folder, and a `ZipFile` interface to read them."""
+"""Reading of an export through one interface, whether it is a zip or lies unpacked on the disk."""
 
 from __future__ import annotations
 
 import os
-from collections.abc import Iterable, Iterator
+import zlib
+from collections.abc import Container, Iterator
 from contextlib import contextmanager
-from functools import cache
 from pathlib import Path
 from typing import IO, Any
+from unicodedata import normalize
 from zipfile import ZipFile, ZipInfo
 
-from pkn_protocol.values import value_class
 from pkn_system import system
-from pknd.formats.capture.exports.layouts import Layout, exports_among
 from pknd.formats.capture.exports.unfolding import MOST_ENTRIES
-from pknd.formats.capture.exports.zips import HEAD_BYTES, ZIP_MARK, head_text, is_visible, open_zip, too_many
+from pknd.formats.capture.exports.zips import HEAD_BYTES, ZIP_MARK, is_visible, open_zip, too_many
+from pknd.formats.capture.files.folder import IgnoreRules, rules_above
 from pknd.formats.capture.files.regular_files import open_regular
-
-_MOST_WRAPPERS = 3
-
-
-@value_class
-class Unpacked:
-    """Export found unpacked in `folder`. `members` names the files and subfolders that belong to it."""
-
-    layout: Layout
-    folder: Path
-    members: frozenset[str]
 
 
 def read_head(path: Path) -> bytes:
@@ -38,62 +27,21 @@ def read_head(path: Path) -> bytes:
         return b""
 
 
-def unpacked_in(folder: Path) -> list[Unpacked]:
-    """Find the unpacked exports whose files are at the top level of a folder. Blocking."""
-    listed = cache(lambda name: _listed(folder / name))
-
-    @cache
-    def head_of(name: str) -> str:
-        parent, _, last = name.rpartition("/")
-        entry = listed(parent).get(last)
-        # Reading a cloud placeholder would download the file.
-        is_here = entry is not None and system.mark_of(entry) not in ("cloud", "link")
-        return head_text(read_head(folder / name)) if is_here else ""
-
-    return [Unpacked(layout, folder, members) for layout, members in exports_among(listed, head_of)]
-
-
-def unpacked_at(folder: Path) -> Unpacked | None:
-    """Find an unpacked export in a folder, descending into a subfolder that is its only entry. Blocking."""
-    for _ in range(_MOST_WRAPPERS + 1):
-        if found := unpacked_in(folder):
-            return found[0]
-        entries = [one for name, one in _listed(folder).items() if is_visible(name)]
-        if len(entries) != 1 or not entries[0].is_dir(follow_symlinks=False):
-            break
-        folder = Path(entries[0].path)
-    return None
-
-
-def has_others(found: Unpacked) -> bool:
-    """Tell whether an export shares its folder with other files. Blocking."""
-    return any(is_visible(name) and name not in found.members for name in _listed(found.folder))
-
-
-class ExportFolders:
-    """Cached lookup of the unpacked export that a path belongs to. Each folder is examined only once."""
-
-    def __init__(self) -> None:
-        self._folders: dict[str, tuple[Unpacked | None, list[Unpacked]]] = {}
-
-    def around(self, path: str) -> Unpacked | None:
-        """Find the unpacked export that a file or folder belongs to. Blocking."""
-        folder, name = os.path.split(path)
-        if not name:
-            return None
-        if folder not in self._folders:
-            self._folders[folder] = self.around(folder), unpacked_in(Path(folder))
-        outer, own = self._folders[folder]
-        inner = next((one for one in own if name in one.members), None)
-        is_part = inner is None or (outer is not None and outer.layout.program == inner.layout.program)
-        return outer if is_part else inner
+def entries_in(folder: str) -> dict[str, os.DirEntry[str]]:
+    """List a folder by name, or nothing if it is unreadable."""
+    try:
+        with os.scandir(folder) as entries:
+            return {one.name: one for one in entries}
+    except OSError:
+        return {}
 
 
 @contextmanager
-def open_export(path: Path, name: str) -> Iterator[ZipFile]:
+def open_export(path: Path, name: str, *, needed: tuple[str, ...] = ()) -> Iterator[ZipFile]:
     """Open another program's export as a `ZipFile`. `name` is the export's name in error messages.
 
     `path` may be a zip, a folder, or a single file, which may have an `attachments` folder beside it.
+    Ignore files apply to a folder, except to names that end as `needed`. Those may say what is private.
 
     Raises:
         CaptureError: the export is damaged, too large or unsafe to extract.
@@ -101,41 +49,53 @@ def open_export(path: Path, name: str) -> Iterator[ZipFile]:
     if read_head(path).startswith(ZIP_MARK):
         with open_zip(path, name) as archive:
             yield archive
-    elif not path.is_dir():
-        beside = (one.members for one in unpacked_in(path.parent) if path.name in one.members)
-        yield _Folder(path.parent, {path.name, *next(beside, frozenset()) & {"attachments"}}, name)
+    elif path.is_dir():
+        yield _Folder(str(path), entries_in(str(path)), name, needed)
     else:
-        found = unpacked_at(path)
-        yield _Folder(path, (), name) if found is None else _Folder(found.folder, found.members, name)
+        yield _Folder(str(path.parent), (path.name, "attachments"), name, (path.name.lower(),))
+
+
+class _File(ZipInfo):
+    def __init__(self, name: str, entry: os.DirEntry[str]) -> None:
+        super().__init__(normalize("NFC", name))
+        self.path = Path(entry.path)
+        self.file_size = self.compress_size = entry.stat().st_size
+
+    @property
+    def CRC(self) -> int:  # type: ignore[override]  # noqa: N802
+        found = 0
+        with open_regular(self.path) as file:
+            while data := file.read(HEAD_BYTES):
+                found = zlib.crc32(data, found)
+        return found
 
 
 class _Folder(ZipFile):
-    """Adapter that reads a folder on disk as if it were a `ZipFile`. Symbolic links are not followed.
+    """Adapter that reads the `members` of a folder as if they were a `ZipFile`. Links are not followed."""
 
-    Only the files and subfolders named in `members` are included.
-    """
-
-    def __init__(self, folder: Path, members: Iterable[str], name: str) -> None:
-        self._folder, self.filelist, self.fp = folder, [], None
-        waiting = [("", {key: one for key, one in _listed(folder).items() if key in members})]
+    def __init__(self, top: str, members: Container[str], name: str, needed: tuple[str, ...]) -> None:
+        self.fp, self._files, rules = None, dict[str, _File](), rules_above(top)
+        waiting = [("", top, IgnoreRules() if rules.ignoring(top, is_folder=True) else rules)]
         while waiting:
-            above, entries = waiting.pop()
+            above, folder, rules = waiting.pop()
+            with os.scandir(folder) as listed:
+                entries = {one.name: one for one in listed}
+            rules = rules.inside(folder, entries)
             for key, entry in sorted(entries.items()):
+                is_folder = entry.is_dir(follow_symlinks=False)
+                is_ignored = not key.lower().endswith(needed) and rules.ignoring(
+                    entry.path, is_folder=is_folder
+                )
+                if is_ignored or not is_visible(key) or not (above or key in members):
+                    continue
                 if entry.is_file(follow_symlinks=False):
-                    self.filelist.append(ZipInfo(above + key))
-                    self.filelist[-1].file_size = entry.stat().st_size
-                elif entry.is_dir(follow_symlinks=False) and system.mark_of(entry) != "link":
-                    waiting.append((f"{above}{key}/", _listed(Path(entry.path))))
-            if len(self.filelist) > MOST_ENTRIES:
+                    file = _File(above + key, entry)
+                    self._files[file.filename] = file
+                elif is_folder and system.mark_of(entry) != "link":
+                    waiting.append((f"{above}{key}/", entry.path, rules))
+            if len(self._files) > MOST_ENTRIES:
                 raise too_many(name)
+        self.filelist = list(self._files.values())
 
     def open(self, name: str | ZipInfo, *args: Any, **options: Any) -> IO[bytes]:
-        return open_regular(self._folder / (name if isinstance(name, str) else name.filename))
-
-
-def _listed(folder: Path) -> dict[str, os.DirEntry[str]]:
-    try:
-        with os.scandir(folder) as entries:
-            return {one.name: one for one in entries}
-    except OSError:
-        return {}
+        return open_regular(self._files[name if isinstance(name, str) else name.filename].path)

@@ -11,14 +11,10 @@ from pathlib import Path
 
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pknd.formats.capture.captured import Captured, CaptureError
-from pknd.formats.capture.exports.formats import READABLE, XML_PROLOG, format_of_text, layouts_in, recognise
-from pknd.formats.capture.exports.layouts import (
-    KEEP_NOTE,
-    MATTERMOST_LINE,
-    TELEGRAM_CHAT,
-    WHATSAPP_LINE,
-    Layout,
-)
+from pknd.formats.capture.exports.formats import recognise, recognise_text
+from pknd.formats.capture.exports.keep import KEEP_NOTE
+from pknd.formats.capture.exports.layouts import Found, zip_tree
+from pknd.formats.capture.exports.signs import Program
 from pknd.formats.capture.exports.unpacked import read_head
 from pknd.formats.capture.exports.zips import (
     HEAD_BYTES,
@@ -26,6 +22,7 @@ from pknd.formats.capture.exports.zips import (
     head_text,
     is_document,
     is_encrypted,
+    is_visible,
     open_zip,
 )
 from pknd.formats.capture.fields.audience import PRIVATE
@@ -42,46 +39,6 @@ _ARCHIVE_SUFFIXES = (".zip", ".tar", ".tgz", ".7z", ".rar", ".iso", ".dmg", ".lz
 """Suffixes for recognising archives that are damaged or have no magic number."""
 _EXPORT_SUFFIXES = (".enex", ".jex", ".one", ".mbox", ".pst", ".ctb", ".ctd", ".jsonlz4")
 _COMPRESSED_PICTURES = (".svgz", ".emz", ".wmz", ".dia", ".xopp", ".blend")
-_OTHER_EXPORTS = {
-    "Slack": ('"type"', '"message"', '"ts"', '"text"'),
-    "Zulip": ('"zerver_',),
-    "Discord": ('"guild"', '"channel"', '"messages"', '"author"'),
-    "Google Chat": ('"messages"', '"creator"', '"created_date"', '"topic_id"'),
-    "Messenger": ('"participants"', '"sender_name"', '"timestamp_ms"'),
-    "Ghost": ('"db"', '"exported_on"'),
-    "Trello": ('"idOrganization"', '"shortLink"'),
-    "Claude": ('"chat_messages"', '"uuid"'),
-    "Simplenote": ('"activeNotes"',),
-    "Standard Notes": ('"items"', '"content_type"', '"uuid"'),
-    "Roam": ('"children"', '"string"', '"edit-time"'),
-    "Logseq": ('"blocks"', '"page-name"'),
-    "Day One": ('"metadata"', '"entries"', '"creationDate"'),
-    "TiddlyWiki": ('"title"', '"text"', '"created"', '"modified"'),
-    "Reflect": ('"export_version"', '"notes"'),
-    "Turtl": ('"boards"', '"space_id"'),
-    "Firefox": ('"text/x-moz-place',),
-    "Chrome": ('"roots"', '"bookmark_bar"'),
-    "wallabag": ('"is_archived"', '"is_starred"'),
-    "ChatGPT": ('"mapping"', '"create_time"'),
-    "Telegram": ('"messages"', '"date_unixtime"'),
-}
-"""Programs whose JSON exports pkn cannot read, each with strings that all occur near the file's start."""
-_JSON = re.compile(r'\s*(?:\[\s*)?\{\s*"(?!cells"|nbformat|nodes")')
-_OTHER_TEXTS = {
-    program: re.compile(start, re.DOTALL)
-    for program, start in {
-        "WordPress": XML_PROLOG + r"<rss\b.*?(?:wordpress\.org/export/|<wp:)",
-        "Blogger": XML_PROLOG
-        + r"<feed\b.*?(?:blogger\.com,1999:blog-\d+\.archive|schemas\.google\.com/blogger/2018)",
-        "XWiki": XML_PROLOG + r"<xwikidoc\b",
-        "Jira": XML_PROLOG + r"<entity-engine-xml\b",
-        "Mattermost": MATTERMOST_LINE,
-        "Telegram": rf'\s*\{{\s*(?:"name"\s*:[^\n]{{0,300}}?,\s*)?{TELEGRAM_CHAT}',
-        "WhatsApp": WHATSAPP_LINE
-        + r"[^\n]*(?:end-to-end encrypted|Ende-zu-Ende|bout en bout|extremo a extremo)",
-        "a mailbox": r"From \S+ +\w{3} \w{3} [^\n]*\n[\w-]+: ",
-    }.items()
-}
 _ORDINARY_NOTE = re.compile(rb"(?:\xef\xbb\xbf)?\s*+(?!From )(?:[^<\[{\s][^,;\t\n]*+(?:\n|\Z)|\Z)")
 """Regex for a first line that rules out an export, so that most notes skip the format detection."""
 
@@ -113,31 +70,38 @@ def kept_private(captured: Captured, what: str, advice: str = "") -> Captured:
     return replace(captured, audience=PRIVATE, audience_reason=reason, warnings=(*captured.warnings, warning))
 
 
-def part_of_export(captured: Captured, layout: Layout, *, is_told: bool) -> Captured:
+def part_of_export(captured: Captured, export: Found, *, is_told: bool) -> Captured:
     """Mark an imported file as private, because it is one of the files of another program's export.
 
-    `layout` names the program. A warning is added, unless `is_told` says that the user already got one.
+    A warning is added, unless `is_told` says that the user already got one.
     """
     if captured.audience == PRIVATE and captured.circle is None:
         return captured
-    found = kept_private(captured, f"a part of an export of {layout.program}", _cure(layout))
+    found = kept_private(captured, f"a part of an export of {export.program.name}", _cure(export))
     return replace(found, circle=None, warnings=captured.warnings if is_told else found.warnings)
 
 
-def unpacked_omission(layout: Layout) -> OmissionKind:
+def unpacked_omission(export: Found) -> OmissionKind:
     """Build the message for an import's report that files from another program's export were kept private.
 
-    It reads like "files of an export of Slack: kept private, because…". `layout` names the program.
+    It reads like "files of an export of Slack: kept private, because…".
     """
-    what = f"of an export of {layout.program}"
-    outcome = f"kept private, because it may hold {layout.holds}"
-    return OmissionKind(f"file {what}", f"files {what}", outcome, _cure(layout) or "pkn cannot read it")
+    what = f"of an export of {export.program.name}"
+    outcome = f"kept private, because it may hold {export.program.holds}"
+    cure = _cure(export) or "pkn cannot read it"
+    if any(map(is_visible, export.others - export.members)):
+        cure += "; move any files of your own out of its folder"
+    return OmissionKind(f"file {what}", f"files {what}", outcome, cure)
 
 
-def _cure(layout: Layout) -> str:
-    if (known := READABLE.get(layout.program)) is not None:
+def _cure(export: Found) -> str:
+    if (known := export.layout.format) is not None:
         return f"import the export's own folder to get its {known.entry}s"
-    return "import the program's own archive" if layout.program in ("Joplin", "Bear") else ""
+    return _archive_advice(export.program)
+
+
+def _archive_advice(program: Program) -> str:
+    return "import the program's own archive" if any(sign.format for sign in program.signs) else ""
 
 
 def is_kept_private(captured: Captured) -> bool:
@@ -157,30 +121,29 @@ def _described(path: Path, head: bytes) -> tuple[str, str] | None:
     elif name.endswith(_COMPRESSED_PICTURES):
         return None
     is_archive = _ARCHIVE.match(head) is not None or name.endswith(_ARCHIVE_SUFFIXES)
-    if (known := recognise(path) if is_archive else format_of_text(text)) is not None:
+    # Keep writes each note twice, and only the JSON says that it is in the trash.
+    if name.endswith(".html") and KEEP_NOTE.match(twin := head_text(read_head(path.with_suffix(".json")))):
+        text = twin
+    program, known = (None, recognise(path)) if is_archive else recognise_text(text)
+    if known is not None:
         return (
             f"an export that was not unpacked ({known.name})",
             f"import it by name to get its {known.entry}s",
         )
     if is_archive:
         program = _program_in(path) if head.startswith(ZIP_MARK) else None
-        return f"an {f'export of {program}' if program else 'archive'} that pkn does not understand", ""
-    # Keep writes each note twice, and only the JSON says that it is in the trash.
-    if KEEP_NOTE.match(head_text(read_head(path.with_suffix(".json"))) if name.endswith(".html") else text):
-        return "a part of a Google Keep export", "import a zip of its folder"
-    programs = [program for program, start in _OTHER_TEXTS.items() if start.match(text)]
-    if _JSON.match(text) and not name.endswith((".ipynb", ".canvas", ".excalidraw")):
-        programs += [
-            program for program, marks in _OTHER_EXPORTS.items() if all(one in text for one in marks)
-        ]
-    if programs:
-        return f"an export of {programs[0]} that pkn does not understand", ""
+        return f"an {f'export of {program.name}' if program else 'archive'} that pkn does not understand", ""
+    if program and not name.endswith((".ipynb", ".canvas", ".excalidraw")):
+        if advice := _archive_advice(program):
+            return f"a part of an export of {program.name}", advice
+        return f"an export of {program.name} that pkn does not understand", ""
     return ("an export that pkn does not understand", "") if name.endswith(_EXPORT_SUFFIXES) else None
 
 
-def _program_in(path: Path) -> str | None:
+def _program_in(path: Path) -> Program | None:
     try:
         with open_zip(path, path.name, checked=False) as archive:
-            return None if is_encrypted(archive) else next((one.program for one in layouts_in(archive)), None)
+            found = () if is_encrypted(archive) else zip_tree(archive).exports_below()
+            return next((one.program for one in found), None)
     except (CaptureError, OSError):
         return None

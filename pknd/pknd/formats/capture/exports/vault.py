@@ -43,11 +43,6 @@ _WANTED_HIDDEN = (
 _COPIES = re.compile(r"[\s_-]*(?:\(\d{1,3}\)|\d{4}-?\d\d-?\d\d.*)$")
 
 
-def is_vault(names: Sequence[str]) -> bool:
-    """Tell whether a zip with these entry names is an Obsidian vault."""
-    return any("/.obsidian/" in f"/{name}" for name in names)
-
-
 def is_notes(names: Sequence[str]) -> bool:
     """Tell whether a zip with these entry names holds notes, rather than code or data with a README."""
     files = [PurePosixPath(name.lower()) for name in names if is_visible(name) and not name.endswith("/")]
@@ -56,10 +51,13 @@ def is_notes(names: Sequence[str]) -> bool:
     return bool(notes) and sum(one.stem != "readme" for one in notes) >= others
 
 
-def unfold_vault(path: Path, out: Unfolding) -> Generator[int, None, None]:
-    """Extract the files of a zip of notes unchanged. Yield the count of notes so far."""
+def unfold_vault(path: Path, out: Unfolding, *, is_known: bool = False) -> Generator[int, None, None]:
+    """Extract the files of a zip of notes unchanged. Yield the count of notes so far.
+
+    Data files stay private, unless the program that wrote them `is_known`.
+    """
     with open_zip(path, out.name) as archive:
-        entries, is_known = visible_files(archive), is_vault(archive.namelist())
+        entries = visible_files(archive)
         tops = {one.filename.partition("/")[0] for one in entries}
         is_wrapped = len(tops) == 1 and all("/" in one.filename for one in entries)
         out.family = min(tops) if is_wrapped else _COPIES.sub("", path.stem)

@@ -16,6 +16,7 @@ from typing import IO
 
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.unfolding import MOST_ENTRIES, Unfolding
+from pknd.formats.capture.files.clutter import NEVER_TAKEN
 
 _LIST_BYTES = 256 * 1024 * 1024
 """Maximum size of a zip's central directory, which is read whole. A million entries fit within it."""
@@ -53,6 +54,7 @@ _UNMARKED_SUFFIXES = (
     *(".mscz", ".mxl", ".ggb", ".usdz", ".fcstd"),
 )
 ZIP_MARK = b"PK\x03\x04"
+GZIP_MARK = b"\x1f\x8b"
 HEAD_BYTES = 16 * 1024
 """Bytes read from the start of a file to detect its format."""
 
@@ -137,10 +139,15 @@ def _check(entries: list[zipfile.ZipInfo], name: str) -> None:
                 "hostile", f"{name} has an entry outside its folder: {entry.filename[:80]!r}", "do not use it"
             )
     whole, packed = sum(one.file_size for one in entries), sum(one.compress_size for one in entries)
-    if whole > _SUSPICIOUS_BYTES and whole > _SUSPICIOUS_RATIO * max(packed, 1):
+    if is_bomb(whole, packed):
         raise CaptureError(
             "hostile", f"{name} unfolds to {whole // max(packed, 1):,} times its size", "do not use it"
         )
+
+
+def is_bomb(whole: int, packed: int) -> bool:
+    """Tell whether `packed` bytes unfold to more than any real export does."""
+    return whole > _SUSPICIOUS_BYTES and whole > _SUSPICIOUS_RATIO * max(packed, 1)
 
 
 def is_file(entry: zipfile.ZipInfo) -> bool:
@@ -155,8 +162,8 @@ def is_encrypted(archive: zipfile.ZipFile) -> bool:
 
 
 def is_visible(name: str) -> bool:
-    """Tell whether a path in a zip has no hidden part, such as `.git` or `__MACOSX`."""
-    return not any(part.startswith((".", "__MACOSX")) for part in name.split("/"))
+    """Tell whether a path in a zip has no hidden part, such as `.git`, `__MACOSX` or `Thumbs.db`."""
+    return not any(part.startswith((".", "__MACOSX")) or part in NEVER_TAKEN for part in name.split("/"))
 
 
 def visible_files(archive: zipfile.ZipFile) -> list[zipfile.ZipInfo]:

@@ -1,4 +1,4 @@
-"""Helpers that edit parsed HTML elements, used for both Confluence's HTML and XML exports."""
+"""Helpers that edit parsed HTML elements, used for all of Confluence's exports."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.syntax.html_markdown import CONTROLS, Element
 
 MACROS = OmissionKind("macro without a counterpart", "macros without a counterpart", "only the text is kept")
+PICTURES = (".png", ".jpg", ".jpeg", ".jfif", ".gif", ".webp", ".svg", ".bmp", ".avif")
 CALLOUTS = {"info": "info", "information": "info", "tip": "tip", "note": "caution", "warning": "warning"}
 """pkn's callout type for each Confluence macro. Confluence's "note" is yellow, so it maps to "caution"."""
 _EMOTICONS = {

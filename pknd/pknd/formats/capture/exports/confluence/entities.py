@@ -1,4 +1,4 @@
-"""The objects in `entities.xml`, which is a dump of Confluence's database."""
+"""The objects in a dump of Confluence's database, and their reading from `entities.xml`."""
 
 from __future__ import annotations
 
@@ -15,12 +15,15 @@ from pknd.formats.capture.syntax.html_markdown import Element
 Fields = dict[str, str]
 """Properties of a Confluence object, by name. References to other objects are space-separated ids."""
 
+OTHER = "Other"
+"""Class for entries of the page tree that have no text, such as whiteboards and databases."""
 _CONTENT = ("title", "contentStatus", "creationDate", "bodyContents", "contentPermissionSets")
 _PAGE = (*_CONTENT, "space", "parent", "position", "children", "childrens", "attachments", "labellings")
 _WANTED = {
     "Page": _PAGE,
     "BlogPost": _PAGE,
     "Folder": _PAGE,
+    OTHER: _PAGE,
     "Draft": ("title",),
     "PageTemplate": ("name",),
     "Comment": (*_CONTENT, "containerContent", "owner", "page", "creator", "creatorName"),
@@ -41,13 +44,15 @@ _MOST_CHARS = 128 * 1024 * 1024
 
 
 class Entities:
-    """Index of the objects (pages, comments, users…) in `entities.xml`, Confluence's database dump.
+    """Index of the objects (pages, comments, users…) in a dump of Confluence's database.
 
     Old versions are skipped. The texts of pages and comments are stored in `spool`, an empty temporary file.
     """
 
     def __init__(self, spool: IO[bytes], out: Unfolding) -> None:
         self.of = defaultdict[str, dict[str, Fields]](dict)
+        self.has_restrictions = True
+        """False if the dump does not tell which pages are restricted."""
         self._spool, self._out = spool, out
         self._spans: dict[str, tuple[int, int]] = {}
         self._bodies: dict[str, str] = {}
@@ -55,8 +60,9 @@ class Entities:
 
     def read(self, file: IO[bytes]) -> Generator[int, None, None]:
         for element in xml_entries(file, self._out.name, "object"):
-            if (kind := element.get("class")) in _WANTED:
-                self._keep(kind, element)
+            kind = element.get("class") if element.get("class") in _WANTED else OTHER
+            if kind != OTHER or element.find("property[@name='parent']/id") is not None:
+                self.add(kind, (element.findtext("id") or "").strip(), dict(_properties(element)))
             yield 0
 
     def body(self, number: str, fields: Fields) -> tuple[str, bool]:
@@ -71,8 +77,8 @@ class Entities:
         self._spool.seek(begin)
         return self._spool.read(size).decode(), self.of["BodyContent"][body].get("bodyType") == "0"
 
-    def _keep(self, kind: str, element: Element) -> None:
-        number, said = (element.findtext("id") or "").strip(), dict(_properties(element))
+    def add(self, kind: str, number: str, said: Fields) -> None:
+        """Keep the object of the class `kind` with the id `number` and the properties `said`."""
         if said.get("originalVersion") or said.get("originalVersionId"):
             # An earlier version, or the unpublished changes of a page.
             if said.get("contentStatus") == "draft":

@@ -30,8 +30,8 @@ from pknd.formats.capture.exports.confluence.space import (
     Page,
     arrange,
 )
-from pknd.formats.capture.exports.confluence.writing import STRAYS, PageWriter
-from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.exports.confluence.writing import PageWriter
+from pknd.formats.capture.exports.unfolding import STRAYS, Unfolding
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import read_entry, visible_files
 from pknd.formats.capture.omissions import OmissionKind, Omissions
@@ -75,7 +75,7 @@ def unfold_html(path: Path, out: Unfolding) -> Generator[int, None, None]:
         pages = arrange(reader.pages(), out)
         out.remarks.append(
             "an HTML export does not mark restricted pages, so all its pages get the same readers; "
-            "the XML export marks them"
+            "the CSV and XML exports mark them"
         )
         writer = PageWriter(pages, [*out.former_addresses, *reader.addresses()], out)
         yield from writer.write(archive, reader.body_of)
@@ -99,9 +99,10 @@ class _Reader:
         names = [name for name in self._entries if name.endswith(".html") and "attachments/" not in name]
         for name in sorted(names, key=lambda name: not _is_index(name)):
             root = self._parsed(self._entries[name])
-            if _is_index(name):
+            is_own = name in self._listed or root.find(".//*[@id='title-text']") is not None
+            if is_own and _is_index(name):
                 self._read_index(name, root)
-            else:
+            elif is_own:
                 self._read_page(name, root)
             yield 0
         for name in (name for name in self._listed if name not in self._pages):

@@ -76,6 +76,9 @@ class Targets:
     def titled(self, space: str, title: str) -> Page | None:
         return self._by_title.get((space.casefold(), title.casefold()))
 
+    def attached(self, page: str, name: str) -> Attachment | None:
+        return self._named.get((page, name))
+
     def find(self, href: str) -> Page | Attachment | None:
         """Return the exported page or attachment that a link points at, or None."""
         host = _host(href)

@@ -10,13 +10,14 @@ from urllib.parse import quote, quote_plus, unquote
 from pknd.formats.capture.exports.confluence.elements import (
     CALLOUTS,
     MACROS,
+    PICTURES,
     add,
     add_box,
     become,
     emoji,
     words,
 )
-from pknd.formats.capture.exports.confluence.links import Targets
+from pknd.formats.capture.exports.confluence.links import Targets, squeezed
 from pknd.formats.capture.exports.confluence.space import Page
 from pknd.formats.capture.omissions import OmissionKind, Omissions
 from pknd.formats.capture.syntax.html import visible_text
@@ -38,6 +39,8 @@ _MOST_LISTED = 500
 """Maximum number of child pages that macros list on one page. A record holds about that many links."""
 _SAID = ("", "title", "text", "label", "name", "key", "body", "jqlQuery", "url")
 """Names of the macro parameters with visible text, which is kept when a macro is unsupported."""
+_DIAGRAM_NAMES = ("diagramname", "name", "filename")
+"""Parameters that name a diagram's file in draw.io, Gliffy and Mermaid. Its picture's name adds a suffix."""
 
 
 def parsed_storage(source: str) -> Element:
@@ -69,6 +72,8 @@ class StorageConverter:
                 self._link(one)
             elif one.tag == "ac-image":
                 self._picture(one)
+            elif one.tag == "ac-adf-extension":
+                self._extension(one)
             else:
                 _simple(one)
 
@@ -140,7 +145,12 @@ class StorageConverter:
             formula = unquote(formula[14:]) if formula.startswith("--uriencoded--") else formula
             sign, tag = ("$", "span") if name == "mathinline" else ("$$", "p")
             add(become(element, tag), "span", data_formula=sign + " ".join(formula.split()) + sign)
-        elif not self._inline_macro(element, name, parts) and name not in _LAYOUT:
+        elif self._inline_macro(element, name, parts) or name in _LAYOUT:
+            pass
+        elif self._diagram(element, parts):
+            if text:
+                add(element, "pre", text)
+        else:
             self._omissions.add(MACROS, name)
             for link in (link for one in parts.values() for link in one.iter("a")):
                 add(element, "a", words(link), href=link.get("href", "")).tail = " "
@@ -156,6 +166,48 @@ class StorageConverter:
         if rich is not None:
             rich.tail = None
             element.append(become(rich, "span"))
+
+    def _diagram(self, element: Element, parts: Mapping[str, Element]) -> bool:
+        """Replace a macro by the attached picture that its parameters name. Return False for none."""
+        said = {squeezed(key): self._address(part)[1] or words(part) for key, part in parts.items()}
+        names = [said[key] + suffix for key in _DIAGRAM_NAMES if key in said for suffix in PICTURES]
+        names += [name for name in said.values() if name.lower().endswith(PICTURES)]
+        titled = self._targets.titled(said.get("space") or self._page.space, said.get("page", ""))
+        # An embedded diagram belongs to another page. A copied page may still name its original.
+        owners = [titled.id if titled else self._page.id, said.get("pageid", "")]
+        if "includeddiagram" in said:
+            owners.reverse()
+        found = (self._targets.attached(owner, name) for owner in owners for name in names)
+        if (picture := next(filter(None, found), None)) is None:
+            return False
+        alt = said.get("diagramdisplayname") or said.get("displayname") or picture.name.rpartition(".")[0]
+        address = f"/download/attachments/{picture.page.id}/{quote(picture.name, safe='')}"
+        add(add(become(element, "div", ""), "p"), "img", src=address, alt=alt)
+        return True
+
+    def _extension(self, element: Element) -> None:
+        """Convert an `ac-adf-extension`, such as a panel or diagram made in Confluence Cloud, to plain HTML.
+
+        Such an element has its content twice, in the editor's format and as fallback HTML. One copy is kept.
+        """
+        node, fallback = element.find("ac-adf-node"), element.find("ac-adf-fallback")
+        if node is None:
+            return
+        parts = {part.get("key") or "": part for part in node.iter("ac-adf-parameter")}
+        if node.find("ac-adf-content") is None and self._diagram(element, parts):
+            return
+        kind = words(node.find("ac-adf-attribute[@key='panel-type']"))
+        app = words(node.find("ac-adf-attribute[@key='extension-key']")).rpartition("/")[2]
+        for one in list(element.iter("ac-adf-attribute")):
+            become(one, "span", "")
+        if kind:
+            become(node, "blockquote", data_callout=_PANELS.get(kind, "note"))
+        if fallback is not None:
+            become(fallback if kind else node, "span", "")
+        if app:
+            self._omissions.add(MACROS, app)
+            if not words(element):
+                add(element, "em", f"({app})")
 
     def _inline_macro(self, element: Element, name: str, parts: Mapping[str, Element]) -> bool:
         """Convert a Confluence macro without a body, such as `status`, to HTML. Return False if unsupported.
@@ -229,24 +281,5 @@ def _simple(element: Element) -> None:
             become(element, "span", "")
         case "time" if not words(element):
             become(element, "span", element.get("datetime") or "")
-        case "ac-adf-extension":
-            _extension(element)
         case "table":
             element.set("class", "confluenceTable")
-
-
-def _extension(element: Element) -> None:
-    """Convert an `ac-adf-extension`, such as a panel made in Confluence Cloud, to plain HTML.
-
-    Such an element has its content twice, in the editor's format and as fallback HTML. One copy is kept.
-    """
-    node, fallback = element.find("ac-adf-node"), element.find("ac-adf-fallback")
-    if node is None:
-        return
-    kind = words(node.find("ac-adf-attribute[@key='panel-type']"))
-    for one in list(node.iter("ac-adf-attribute")):
-        become(one, "span", "")
-    if kind:
-        become(node, "blockquote", data_callout=_PANELS.get(kind, "note"))
-    if fallback is not None:
-        become(fallback if kind else node, "span", "")

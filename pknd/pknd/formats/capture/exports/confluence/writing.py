@@ -7,7 +7,7 @@ from collections.abc import Callable, Generator, Sequence
 from urllib.parse import quote, unquote
 from zipfile import ZipFile
 
-from pknd.formats.capture.exports.confluence.elements import add, become, words
+from pknd.formats.capture.exports.confluence.elements import PICTURES, add, become, words
 from pknd.formats.capture.exports.confluence.links import Targets, squeezed
 from pknd.formats.capture.exports.confluence.space import Attachment, Page
 from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of
@@ -16,7 +16,6 @@ from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.syntax.html_documents import markdown_of_document
 from pknd.formats.capture.syntax.html_markdown import Element
 
-STRAYS = OmissionKind("file of no page", "files of no page", "left out", "import them by themselves")
 _MISSING_FILES = OmissionKind(
     "picture or attachment",
     "pictures and attachments",
@@ -38,7 +37,6 @@ _ABSOLUTE = OmissionKind(
     "unchanged, although the page is imported",
     "import again with --former-address URL",
 )
-_PICTURES = (".png", ".jpg", ".jpeg", ".jfif", ".gif", ".webp", ".svg", ".bmp", ".avif", "")
 
 
 class PageWriter:
@@ -104,7 +102,7 @@ class PageWriter:
             fragment = name and "#" + quote(target.anchors.get(squeezed(name), name), safe="-_.~")
             address = "" if target is page and fragment else address
         name = target.title if isinstance(target, Page) else target.name
-        if element.tag == "img" and posixpath.splitext(name)[1].lower() in _PICTURES:
+        if element.tag == "img" and posixpath.splitext(name)[1].lower() in (*PICTURES, ""):
             element.set("src", address)
         elif element.tag == "img" or words(element) == link or not (words(element) or len(element)):
             # Confluence shows a pasted address as the title of its page.

@@ -1,4 +1,4 @@
-"""Import of Confluence's XML export of a space or site, which also has restricted pages, drafts and trash."""
+"""Import of Confluence's XML and CSV exports, which also have restricted pages, drafts and trash."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from zipfile import ZipFile, ZipInfo
 
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.confluence.elements import add, become
-from pknd.formats.capture.exports.confluence.entities import Entities, Fields
+from pknd.formats.capture.exports.confluence.entities import OTHER, Entities, Fields
 from pknd.formats.capture.exports.confluence.links import Targets, note_anchors
 from pknd.formats.capture.exports.confluence.space import (
     MOST_PAGE_BYTES,
@@ -23,8 +23,9 @@ from pknd.formats.capture.exports.confluence.space import (
     arrange,
 )
 from pknd.formats.capture.exports.confluence.storage import StorageConverter, fill_contents, parsed_storage
-from pknd.formats.capture.exports.confluence.writing import STRAYS, PageWriter
-from pknd.formats.capture.exports.unfolding import Unfolding
+from pknd.formats.capture.exports.confluence.tables import Tables
+from pknd.formats.capture.exports.confluence.writing import PageWriter
+from pknd.formats.capture.exports.unfolding import STRAYS, Unfolding
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import head_of, visible_files
 from pknd.formats.capture.fields.dates import moment_of
@@ -43,6 +44,18 @@ _CLOSED = OmissionKind(
     "pages of personal or closed spaces",
     "kept private",
     "export such a space by itself",
+)
+_UNCERTAIN = OmissionKind(
+    "page that may be restricted",
+    "pages that may be restricted",
+    "kept private, because the export's table of restrictions is missing or not understood",
+    "export the space again, or share each page by itself",
+)
+_NO_TEXT = OmissionKind(
+    "page without a text in the export", "pages without a text in the export", "imported empty"
+)
+_OTHERS = OmissionKind(
+    "whiteboard, database or embed", "whiteboards, databases and embeds", "left out", "export each by itself"
 )
 _DRAFTS = OmissionKind("draft", "drafts", "kept private", _SHARE)
 _CHANGES = OmissionKind("unpublished change", "unpublished changes", "left out", "publish and export again")
@@ -63,27 +76,54 @@ _OLD_MARKUP = OmissionKind("page of Confluence 3", "pages of Confluence 3", "sho
 _REASONS = {
     _RESTRICTED: "it was restricted in Confluence",
     _CLOSED: "its space in Confluence was not open to all",
+    _UNCERTAIN: "it may have been restricted in Confluence",
     _DRAFTS: "it was a draft in Confluence",
 }
-_MACHINERY = re.compile(r"^[^/.]*$|\.(?:xml|properties)$|(?:^|/)(?:plugin-data|config|attachments)/")
+_MACHINERY = re.compile(
+    r"(?:exportDescriptor\.properties|AO_\w+\.csv)(?:\.gz)?|(?:plugin-data|config|attachments|whiteboards)/.*"
+)
+_TABLE = re.compile(r"[a-z_-]+\.csv(?:\.gz)?")
+"""Files that Confluence writes for itself. The account names all other files that no page has."""
+_DUMPS = (".xml", ".csv", ".csv.gz")
 _FILE = re.compile(r"(?:^|/)attachments/(?:[^/]+/)*?(\d+)/(\d+)(?:/(\d+))?$")
 
 
 def unfold_xml(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write a Confluence XML export's pages and attachments as files. Yield the count of pages so far."""
-    with open_export(path, out.name) as archive, TemporaryFile(dir=out.folder) as spool:
-        entities = Entities(spool, out)
-        with archive.open(_dump_in(archive, out.name)) as file:
+    with open_export(path, out.name, needed=_DUMPS) as archive, TemporaryFile(dir=out.folder) as spool:
+        entities, dump = Entities(spool, out), _dump_in(archive, out.name)
+        with archive.open(dump) as file:
             yield from entities.read(file)
-        site = _Site(entities, out)
-        site.attach(visible_files(archive))
-        pages = arrange(site.pages.values(), out)
-        writer = PageWriter(pages, out.former_addresses, out)
-        for page in pages:
-            # A link may name an anchor of a later page.
-            site.body_of(page, writer.targets, Omissions())
-            yield 0
-        yield from writer.write(archive, lambda page: site.body_of(page, writer.targets, out.omissions))
+        files = [one for one in visible_files(archive) if one is not dump]
+        yield from _write(archive, files, dump.filename[: dump.filename.rfind("/") + 1], entities, out)
+
+
+def unfold_csv(path: Path, out: Unfolding) -> Generator[int, None, None]:
+    """Write a Confluence CSV export's pages and attachments as files. Yield the count of pages so far."""
+    with open_export(path, out.name, needed=_DUMPS) as archive, TemporaryFile(dir=out.folder) as spool:
+        entities, files = Entities(spool, out), visible_files(archive)
+        tables = Tables(archive, files, entities, out.name)
+        yield from tables.read()
+        for number, page in entities.of["Page"].items():
+            # A table that is cut between two rows looks complete.
+            if _status(page) == "current" and number not in entities.of["BodyContent"]:
+                out.omissions.add(_NO_TEXT, page.get("title", ""))
+        files = [one for one in files if not _TABLE.fullmatch(one.filename.removeprefix(tables.top))]
+        yield from _write(archive, files, tables.top, entities, out)
+
+
+def _write(
+    archive: ZipFile, files: list[ZipInfo], top: str, entities: Entities, out: Unfolding
+) -> Iterator[int]:
+    site = _Site(entities, out)
+    site.attach(files, top)
+    pages = arrange(site.pages.values(), out)
+    writer = PageWriter(pages, out.former_addresses, out)
+    for page in pages:
+        # A link may name an anchor of a later page.
+        site.body_of(page, writer.targets, Omissions())
+        yield 0
+    yield from writer.write(archive, lambda page: site.body_of(page, writer.targets, out.omissions))
 
 
 def _dump_in(archive: ZipFile, name: str) -> ZipInfo:
@@ -95,11 +135,11 @@ def _dump_in(archive: ZipFile, name: str) -> ZipInfo:
 
 
 class _Site:
-    """Confluence pages built from the objects in `entities.xml`, sorted by their position among siblings."""
+    """Confluence pages built from the objects of a dump, sorted by their position among siblings."""
 
     def __init__(self, entities: Entities, out: Unfolding) -> None:
         self._entities, self._out, of = entities, out, entities.of
-        self._fields = of["Page"] | of["Folder"] | of["BlogPost"]
+        self._fields = of[OTHER] | of["Page"] | of["Folder"] | of["BlogPost"]
         self._parents = {
             child: number
             for number, one in self._fields.items()
@@ -138,11 +178,16 @@ class _Site:
     def _pages(self) -> Iterator[Page]:
         spaces, omissions = self._entities.of["Space"], self._out.omissions
         has_several = len({one["space"] for one in self._fields.values() if "space" in one}) > 1
+        parents = set(self._parents.values())
         for number, one in sorted(self._fields.items(), key=lambda pair: _rank(pair[1])):
             space, title, status = spaces.get(one.get("space", ""), {}), one.get("title", ""), _status(one)
             if status in ("deleted", "trashed"):
                 omissions.add(_TRASH, title)
                 continue
+            if number in self._entities.of[OTHER]:
+                omissions.add(_OTHERS, title)
+                if number not in parents:
+                    continue
             if status == "draft" and not title and not self._entities.body(number, one)[0]:
                 continue
             page = Page(number, space.get("key", ""), title[:TITLE_CHARS] or "Untitled")
@@ -197,6 +242,8 @@ class _Site:
 
         A page below a hidden page is hidden too.
         """
+        if not self._entities.has_restrictions:
+            return _UNCERTAIN
         line: dict[str, None] = {}
         while number and number not in self._hidden and number not in line:
             line[number] = None
@@ -222,16 +269,16 @@ class _Site:
             if "name" in one
         }
 
-    def attach(self, entries: list[ZipInfo]) -> None:
+    def attach(self, entries: list[ZipInfo], top: str) -> None:
         """Add each attachment to its Confluence page. `entries` are the files in the export's zip.
 
-        If the zip has several versions of an attachment, the current one is used.
+        `top` is the dump's folder in it. Of several versions of an attachment, the current one is used.
         """
         files = defaultdict[str, dict[int, ZipInfo]](dict)
         for entry in entries:
-            if found := _FILE.search(entry.filename):
+            if entry.filename.startswith(top) and (found := _FILE.search(entry.filename)):
                 files[found[2]][int((found[3] or "0")[:9])] = entry
-            elif not _MACHINERY.search(entry.filename):
+            elif not _MACHINERY.fullmatch(entry.filename.removeprefix(top)):
                 self._out.omissions.add(STRAYS, entry.filename)
         owners = {file: at for at, one in self._fields.items() for file in one.get("attachments", "").split()}
         for number, one in self._entities.of["Attachment"].items():
@@ -245,6 +292,8 @@ class _Site:
                 page.private and _status(one) == "draft"
             ):
                 self._out.omissions.add(_CHANGES if _status(one) == "draft" else _TRASH, name)
+            elif name.startswith("~") and name.endswith(".tmp"):  # The autosave of draw.io.
+                self._out.omissions.add(_CHANGES, name)
             elif versions := files.get(number):
                 stated = _number(one.get("version") or one.get("attachmentVersion"))
                 page.attachments.append(

@@ -1,0 +1,76 @@
+"""The kinds of signs by which a program's export is recognised. `programs.py` lists them for each program.
+
+A sign's `format` is None if pkn cannot read such an export. It then stays private.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Generator
+from pathlib import Path
+
+from pkn_protocol.values import value_class
+from pknd.formats.capture.exports.unfolding import Unfolding
+
+
+@value_class
+class Format:
+    """Export format of one program, with the function that unpacks it into files."""
+
+    name: str
+    place: str  # The program's name in the paths under which imported entries are remembered.
+    entry: str  # The word for one entry, such as "note".
+    unfold: Callable[[Path, Unfolding], Generator[int, None, None]]
+    has_ids: bool = True  # If not, different notes of two exports may get the same key.
+    is_wiki: bool = False  # Its folders are parent pages, and make no tags.
+    is_folder: bool = False  # It is the user's own folder in a zip, so its files need no link.
+
+
+@value_class
+class Text:
+    """Regex for the beginning of an export that is one text file."""
+
+    start: str
+    format: Format | None = None
+
+
+@value_class
+class Entry:
+    """Regex that is found in the name of one entry of a zip."""
+
+    name: str
+    format: Format
+
+
+@value_class
+class Archive:
+    """Regex for the first bytes of an archive that is no zip, and a test of its content."""
+
+    start: bytes
+    test: Callable[[Path], object]
+    format: Format
+
+
+@value_class
+class Layout:
+    """Files that identify an export in a folder or a zip. A path is one regex per level, joined by "/".
+
+    The export takes all other files of its folder if it has a `descriptor`, or is most of that folder.
+    Otherwise it has strayed among the user's files, and only the files of `marks` and `members` belong to it.
+    """
+
+    marks: tuple[tuple[str, str], ...]  # Paths that all exist, each with a regex found in the file's start.
+    members: tuple[str, ...] = ()  # Further paths. A folder belongs to the export if it has one.
+    format: Format | None = None
+    descriptor: str = ""  # The name of a member that lies only in an export's own folder.
+    foreign: str = ""  # The names that it never takes.
+    is_uniform: bool = False  # Most files that have a mark's path must have its content.
+    pages: str = ""  # The names of its pages, if these are ordinary notes that need no unfolding.
+
+
+class Program:
+    """Program with the signs of its exports, which may have the private things that `holds` names."""
+
+    def __init__(
+        self, name: str, *signs: Text | Entry | Archive | Layout, holds: str = "private notes"
+    ) -> None:
+        self.name, self.signs, self.holds = name, signs, holds
