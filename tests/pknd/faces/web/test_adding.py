@@ -103,6 +103,17 @@ async def test_the_dropped_files_of_an_export_are_one_thing(tmp_path: Path) -> N
             assert set(await places(ben)) == {"/Yard", "/Crane"}
 
 
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::aiohttp.BadContentDispositionHeader")
+async def test_the_plan_has_files_with_any_name_and_says_what_safari_leaves_out(tmp_path: Path) -> None:
+    names = ("a;b/Smith; Jones; Lee 2020.md", "a;b/100%3B Käse.md")
+    async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as browser:
+        for agent, warns in (("Chrome/140.0", False), ("Version/26.0", True)):
+            browser.session.headers["User-Agent"] = f"Mozilla/5.0 AppleWebKit/605.1 {agent} Safari/605.1"
+            _, plan = await drop(browser, "circle=aero", {name: f"On {name}" for name in names})
+            assert all(Path(name).name in plan for name in names) and (".pknignore" in plan) == warns
+
+
 async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_copy(tmp_path: Path) -> None:
     async with (
         wiki(tmp_path, "Ann", "Ben") as (ann, ben),

@@ -79,6 +79,7 @@ async def _receive(request: web.Request) -> web.StreamResponse:
         folder_names=True,
     )
     key = await uploads.add(upload := Upload(folder, wanted, tree.circle))
+    upload.lacks_hidden_files = bool(inner) and _is_webkit(request.headers.get("User-Agent", ""))
     if item is not None and not inner and len(top) == 1:
         upload.item = item.item
         return go_to(f"/import/{key}")
@@ -88,6 +89,11 @@ async def _receive(request: web.Request) -> web.StreamResponse:
         wanted = replace(wanted, folder=into[1:] or None)
     uploads.run(key, wanted, request)
     return go_to(f"/import/{key}")
+
+
+def _is_webkit(agent: str) -> bool:
+    """Recognise Safari and the other browsers on its engine. Chrome only claims to be one."""
+    return "AppleWebKit/" in agent and "Chrome/" not in agent
 
 
 async def _show(request: web.Request, status: int = 200, refusal: DomainError | None = None) -> web.Response:

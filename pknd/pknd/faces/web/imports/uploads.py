@@ -4,13 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import hmac
+import re
+import warnings
 from collections.abc import AsyncIterator, Coroutine
 from contextlib import aclosing
 from dataclasses import dataclass
 from pathlib import Path
 from typing import IO, Any
 
-from aiohttp import BodyPartReader, web
+from aiohttp import BadContentDispositionHeader, BodyPartReader, web
 from aiohttp.http_exceptions import HttpProcessingError
 
 from pkn_protocol import amounts
@@ -31,6 +33,10 @@ _KEPT_SECONDS = 3600.0
 _CHUNK_BYTES, _CHECKED_BYTES = 256 * 1024, 16 * 1024 * 1024
 """The free room is checked again after the second."""
 _TOKEN_BYTES = 1024
+_FILE_NAME = re.compile(r'form-data; name="[^"]*"; filename="([^"]*)"')
+"""As browsers write it (HTML, 4.10.21.8). aiohttp finds no name there if it has two semicolons."""
+# Its warning would put the name of a private file into the log.
+warnings.simplefilter("ignore", BadContentDispositionHeader)
 
 
 @dataclass(slots=True)
@@ -41,6 +47,8 @@ class Upload:
     request: ImportRequest
     circle: str | None
     item: str | None = None
+    lacks_hidden_files: bool = False
+    """The browser has left out the files of a folder whose names begin with a dot."""
     work: asyncio.Task[None] | None = None
     progress: Progress | None = None
     summary: ImportSummary | None = None
@@ -172,9 +180,15 @@ async def _receive(request: web.Request, folder: Path) -> None:
     while (part := await parts.next()) is not None:
         if (count := count + 1) > MOST_FILES:
             raise _too_much(f"{MOST_FILES:,} files")
-        if not isinstance(part, BodyPartReader) or not part.filename:
+        if not isinstance(part, BodyPartReader):
+            raise ValueError("the form is nested")
+        stated = _FILE_NAME.fullmatch(part.headers.get("Content-Disposition", ""))
+        if not (name := stated[1] if stated and ";" in stated[1] else part.filename):
+            # A field in which no file was chosen is empty.
+            if await part.read_chunk():
+                raise ValueError("a file has no name")
             continue
-        file = await asyncio.to_thread(_create, folder, part.filename)
+        file = await asyncio.to_thread(_create, folder, name)
         try:
             while not part.at_eof():
                 chunk = await part.read_chunk(_CHUNK_BYTES)
