@@ -211,6 +211,11 @@ def test_numbers_read_as_their_formats_show_them() -> None:
         (0.125, "?/4", "1/4"),
         (45356, "[$-411]ge.m.d", "2024.3.5"),
         (-0.25, "[h]:mm;-[h]:mm", "-6:00"),
+        (1 / 3, "General", "0.333333333"),
+        (-2000 / 3, "General", "-666.6666667"),
+        (4006381333931, "General", "4006381333931"),
+        (45356, "m/d(aaa) aaaa", "3/5(Tue) Tuesday"),
+        (45356, "d/m/bbbb bb", "5/3/2567 67"),
         (1e300, "yyyy", "1E+300"),
     ):
         assert shown_number(value, code) == text

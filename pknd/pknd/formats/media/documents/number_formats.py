@@ -25,16 +25,21 @@ BUILT_IN = {
 }  # fmt: skip
 DAY_ZERO, DAY_ZERO_1904 = datetime(1899, 12, 30), datetime(1904, 1, 1)
 _CODE_CHARS = 255
-_TOKEN = re.compile(r'(?is)"[^"]*"?|[\\_*].|\[[^\]]*\]|general|am/pm|a/p|e[+-]|y+|m+|d+|h+|s+|.')
+_TOKEN = re.compile(
+    r'(?is)"[^"]*"?|[\\_*].|\[[^\]]*\]|general|am/pm|a/p|e[+-]|a{3,}|b[12]|b{2,}|y+|m+|d+|h+|s+|.'
+)
 _CONDITION = re.compile(r"\[(<=|>=|<>|<|>|=)\s*(-?\d+(?:\.\d+)?)\]")
 _COMPARE = {
     "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge, "=": operator.eq,
     "<>": operator.ne,
 }  # fmt: skip
-_TIME = re.compile(r"(?i)y+|m+|d+|h+|s+|\[(?:h+|m+|s+)\]")
+_TIME = re.compile(r"(?i)a{3,}|b{2,}|y+|m+|d+|h+|s+|\[(?:h+|m+|s+)\]")
 _PADDING = {"0": "0", "?": " ", "#": ""}
 _MONTHS = "January February March April May June July August September October November December".split()  # noqa: SIM905
 _DAYS = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
+_ASIAN = {"e": "yyyy", "g": '""', "b1": '""', "b2": '""'}
+"""The year of an era or of another calendar is written as the common year."""
+_BUDDHIST_YEARS = 543
 _EXACT = Context(prec=700, rounding=ROUND_HALF_UP)
 _Tokens = tuple[str, ...]
 
@@ -97,8 +102,10 @@ def _section(value: float, sections: tuple[_Tokens, ...]) -> tuple[_Tokens, bool
 
 
 def _general(value: float) -> str:
-    # Excel shows 15 digits and stores 17.
-    text = f"{value:.15g}"
+    # Excel rounds decimals to fit 11 characters. Long whole numbers are mostly ids, so they keep 15 digits.
+    if 1e-4 <= abs(value) < 1e10:
+        value = round(value, 10 - len(str(int(abs(value)))))
+    text = f"{value:.6g}" if abs(value) < 1e-4 else f"{value:.15g}"
     return f"{Decimal(text):f}" if 1e-9 <= abs(value) < 1 else text.upper()
 
 
@@ -185,8 +192,7 @@ def _fraction(value: Decimal, tokens: _Tokens, slash: int) -> str:
 
 
 def _moment(value: float, tokens: _Tokens, day_zero: datetime) -> str:
-    # East Asian formats have a year of an era. It is written as the common year.
-    small = [{"e": "yyyy", "g": '""'}.get(one.lower(), one.lower()) for one in tokens]
+    small = [_ASIAN.get(one.lower(), one.lower()) for one in tokens]
     units = [(at, one.strip("[")[0]) for at, one in enumerate(small) if _TIME.fullmatch(one)]
     minutes = {
         at
@@ -214,9 +220,9 @@ def _moment(value: float, tokens: _Tokens, day_zero: datetime) -> str:
         unit, length = token.strip("[")[0], len(token.strip("[]"))
         if token.startswith("["):
             return str(int(seconds // {"h": 3600, "m": 60, "s": 1}[unit])).zfill(length)
-        if unit == "y":
-            return f"{moment.year:04}"[0 if length > 2 else 2 :]
-        if unit in "md" and length > 2:
+        if unit in "yb":
+            return f"{moment.year + _BUDDHIST_YEARS * (unit == 'b'):04}"[0 if length > 2 else 2 :]
+        if unit in "mda" and length > 2:
             name = _MONTHS[moment.month - 1] if unit == "m" else _DAYS[moment.weekday()]
             return name[: {3: 3, 5: 1}.get(length)]
         hour = (moment.hour - 1) % 12 + 1 if has_halves else moment.hour
