@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 from functools import cached_property
@@ -19,6 +20,14 @@ _SANDBOXED = (2, 15)
 """The first version with `--sandbox`, in which a text can include no file and fetch no address."""
 _USUAL_FOLDERS = ("/usr/local/bin", "/opt/homebrew/bin")
 """A daemon that starts at login may lack them in its PATH."""
+_WINDOWS_FOLDERS = (
+    ("LOCALAPPDATA", "Pandoc"),
+    ("PROGRAMFILES", "Pandoc"),
+    ("LOCALAPPDATA", "Microsoft/WinGet/Links"),
+)
+"""An installer adds its folder to PATH, but a running daemon keeps its old PATH."""
+_RENAMED = {"--no-highlight": "--syntax-highlighting=none", "--mathjax": "--math-method=mathjax"}
+"""Deprecated options and their successors."""
 
 
 class NoPandoc(CaptureError):
@@ -38,7 +47,8 @@ class Pandoc:
 
     @cached_property
     def _program(self) -> str | None:
-        places = (shutil.which("pandoc", path=folder) for folder in (None, *_USUAL_FOLDERS))
+        installed = [Path(top, name) for key, name in _WINDOWS_FOLDERS if (top := os.environ.get(key))]
+        places = (shutil.which("pandoc", path=folder) for folder in (None, *_USUAL_FOLDERS, *installed))
         return next(filter(None, places), None)
 
     @cached_property
@@ -46,13 +56,18 @@ class Pandoc:
         found = re.search(rb"\d+(?:\.\d+)+", self._run("--version") or b"")
         return tuple(map(int, found[0].split(b"."))) if found else ()
 
+    @cached_property
+    def _options(self) -> list[str]:
+        known = (self._run("--help") or b"").decode("utf-8", "replace")
+        return [new if new.partition("=")[0] in known else old for old, new in _RENAMED.items()]
+
     def html(self, text: str, syntax: str, path: Path) -> str:
         """Convert the text of a file. Blocking. Raises CaptureError."""
         if self._version < (least := _LEAST.get(syntax, _SANDBOXED)):
             raise NoPandoc(
                 path, f"pandoc {'.'.join(map(str, least))} or newer" if self._version else "pandoc"
             )
-        options = ("--sandbox", f"--from={syntax}", "--to=html", "--wrap=none", "--no-highlight", "--mathjax")
+        options = ("--sandbox", f"--from={syntax}", "--to=html", "--wrap=none", *self._options)
         output = self._run(*options, "+RTS", _MEMORY, "-RTS", given=text.encode("utf-8", "replace"))
         if output is None:
             reason = "pandoc refuses its markup, or exceeds the limits of time and memory"
