@@ -117,7 +117,7 @@ MAKERS: dict[str, Callable[[str], bytes]] = {
 
 _WORD = (
     'xmlns:w="http://schemas.openxmlformats.org/wordprocessingml/2006/main"'
-    ' xmlns:v="urn:schemas-microsoft-com:vml"'
+    ' xmlns="urn:drawing" xmlns:v="urn:schemas-microsoft-com:vml"'
     ' xmlns:r="http://schemas.openxmlformats.org/officeDocument/2006/relationships"'
 )
 _RELATED = "http://schemas.openxmlformats.org/officeDocument/2006/relationships/"
@@ -126,6 +126,20 @@ _RELATED = "http://schemas.openxmlformats.org/officeDocument/2006/relationships/
 def said(text: str, paragraph: str = "", run: str = "") -> str:
     """Write a paragraph of Word with the given properties."""
     return f"<w:p><w:pPr>{paragraph}</w:pPr><w:r><w:rPr>{run}</w:rPr><w:t>{text}</w:t></w:r></w:p>"
+
+
+def word_file(body: str, pictures: Mapping[str, bytes] = {}) -> bytes:
+    """Make a Word file. The name of each picture is also its id."""
+    listed = "".join(
+        f'<Relationship Id="{name}" Type="{_RELATED}image" Target="{name}"/>' for name in pictures
+    )
+    return zipped(
+        {
+            "word/document.xml": f"<w:document {_WORD}><w:body>{body}</w:body></w:document>",
+            "word/_rels/document.xml.rels": xml(listed),
+            **{f"word/{name}": data for name, data in pictures.items()},
+        }
+    )
 
 
 def handbook(last: str, picture: bytes) -> bytes:

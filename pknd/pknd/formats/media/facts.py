@@ -44,13 +44,15 @@ class Hidden(StrEnum):
     SLIDES = "hidden slides"
     TEXT = "hidden text"
     DELETIONS = "deleted text hidden in tracked changes"
+    CROPS = "the parts that were cropped from pictures"
 
 
 @value_class
 class Facts:
     """`width` and `height` in pixels, as it is shown; `text` is all that can be read in it; `cover`: a
     recording has a picture. `dated` in ms since 1970. `html` is a document's layout, if that was asked for;
-    it is not clean, and shows each of the `pictures` by its number."""
+    it is not clean, and shows each of the `pictures` by its number. It lacks the `lost_words`, and has
+    a remark in the place of so many `lost_pictures`."""
 
     title: str = ""
     width: int | None = None
@@ -64,6 +66,8 @@ class Facts:
     hidden: tuple[Hidden, ...] = ()
     html: str = ""
     pictures: tuple[str, ...] = ()
+    lost_words: tuple[str, ...] = ()
+    lost_pictures: int | None = None
 
     @property
     def warnings(self) -> tuple[str, ...]:
@@ -95,18 +99,19 @@ def unpacked(data: bytes) -> Facts:
     given = json.loads(data)
     if not isinstance(given, dict) or given.keys() != asdict(Facts()).keys():
         raise ValueError("these are no facts")
-    numbers = (given["width"], given["height"], given["duration_ms"], given["pages"], given["dated"])
-    for number in numbers:
+    for number in map(given.get, ("width", "height", "duration_ms", "pages", "dated", "lost_pictures")):
         if number is not None and (type(number) is not int or not 0 <= number < 2**48):
             raise ValueError(f"{number!r} is no size or duration")
-    if not isinstance(given["hidden"], list) or not isinstance(given["pictures"], list):
-        raise ValueError("hidden parts and pictures are lists")
-    texts = (given["title"], given["text"], given["html"], *given["pictures"])
+    for key in ("hidden", "pictures", "lost_words"):
+        if not isinstance(given[key], list):
+            raise ValueError(f"{key} is no list")
+        given[key] = tuple(given[key])
+    texts = (given["title"], given["text"], given["html"], *given["pictures"], *given["lost_words"])
     if not all(isinstance(one, str) for one in texts) or type(given["cover"]) is not bool:
         raise ValueError("title and text are texts, and cover is true or false")
     # Lone surrogates raise a ValueError here, and not later in the store.
     "".join(texts).encode()
-    given["hidden"], given["pictures"] = tuple(map(Hidden, given["hidden"])), tuple(given["pictures"])
+    given["hidden"] = tuple(map(Hidden, given["hidden"]))
     if given["problem"] is not None:
         given["problem"] = Problem(given["problem"])
     return Facts(**given)

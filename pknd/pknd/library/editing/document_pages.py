@@ -191,7 +191,7 @@ class DocumentPages:
         `known` maps file names to existing items. The page links to these instead of uploading them again.
         """
         uploads: dict[str, Upload] = {}
-        notes: list[str] = []
+        notes = list(page.losses.warnings())
         with TemporaryDirectory(prefix="pkn-upload-") as folder:
             files = {name: Path(folder, name) for name in page.pictures}
             for name, path in (files | ({page.original: original} if page.original else {})).items():

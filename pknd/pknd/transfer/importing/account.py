@@ -33,6 +33,7 @@ def account_of(
         if not (is_text or survey.unfolded.conversions.is_page(survey.path(number))):
             continue
         pages += 1
+        counts[True, False] += survey.unfolded.conversions.lost_pictures.get(survey.path(number), 0)
         for href, target in one.targets:
             if target is None and _NO_FILE.match(href):
                 continue

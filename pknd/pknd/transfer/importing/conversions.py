@@ -23,7 +23,8 @@ from pknd.formats.capture.exports.unread import is_kept_private, with_archive_pr
 from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.files.reading import capture_file, file_name, shown
 from pknd.formats.capture.omissions import OmissionKind, Omissions
-from pknd.formats.media.pages.converter import Page, PageConverter, page_name, syntax_of
+from pknd.formats.media.lost_words import lost_words_warning
+from pknd.formats.media.pages.converter import PICTURE_CURE, Page, PageConverter, page_name, syntax_of
 from pknd.formats.media.pages.dokuwiki import Access, data_folder, is_machinery
 from pknd.formats.media.pages.pandoc import NoPandoc
 from pknd.formats.media.reader import MediaReader
@@ -49,12 +50,26 @@ _TEMPLATES = OmissionKind(
     "not carried out",
     "edit the page",
 )
+_LOST_PICTURES = OmissionKind(
+    "picture that a page cannot show",
+    "pictures that a page cannot show",
+    "left in the attached original, as are all charts and EMF drawings",
+    PICTURE_CURE,
+)
+_LOST_WORDS = OmissionKind(
+    "page that lacks words of its file",
+    "pages that lack words of their files",
+    "imported without them",
+    "compare each with its file",
+)
 
 
 @dataclass(slots=True)
 class Conversions:
     """The converted files of one import. Without any, it reads files as they are."""
 
+    lost_pictures: dict[Path, int] = field(default_factory=dict)
+    """The number of pictures that each page cannot show."""
     _pages: dict[Path, Captured | DomainError] = field(default_factory=dict)
     _attached: dict[Path, tuple[Path, Path]] = field(default_factory=dict)
     """The converted file, and where the bytes lie, by the path that its page links to."""
@@ -130,7 +145,12 @@ class Conversions:
                 self._warnings[path] = "it" + error.message.removeprefix(shown(path))
             return
         self._pages[path] = page.captured
-        for name in page.unconverted:
+        self.lost_pictures[path] = page.losses.pictures
+        omissions.add(_LOST_PICTURES, file_name(path), page.losses.pictures)
+        if page.losses.words:
+            self._warnings[path] = lost_words_warning(page.losses.words)
+            omissions.add(_LOST_WORDS, file_name(path))
+        for name in page.losses.unconverted:
             omissions.add(_TEMPLATES, name)
 
     def _attach(self, path: Path, page: Page) -> None:

@@ -9,8 +9,9 @@ from pathlib import Path
 import pytest
 
 from pkn_protocol.control.items import ItemDetail, PublishRequest
+from pkn_protocol.control.kinds import Kind
 from tests.support.authoring import seen
-from tests.support.documents import handbook
+from tests.support.documents import handbook, word_file
 from tests.support.folders import imported, items, write
 from tests.support.inside import Inside
 from tests.support.page import browser_of, part_of
@@ -104,6 +105,21 @@ async def test_a_colleague_reads_documents_and_makes_a_page_of_one(tmp_path: Pat
         await browser.send(f"/items/{rules.item}/page")
         await settle()
         assert rules.item in (await titled(ann, "Rules")).targets.values()
+
+
+@pytest.mark.slow
+async def test_the_plan_tells_of_cropped_pictures_and_of_all_that_a_page_lacks(tmp_path: Path) -> None:
+    shapes = '<v:imagedata r:id="a.png" cropleft=".5"/><v:imagedata r:id="b.emf"/>'
+    guide = word_file(f"<w:p><w:r><w:pict>{shapes}</w:pict></w:r></w:p>", {"a.png": PNG, "b.emf": b"EMF"})
+    folder = write(tmp_path / "in", {"guide.docx": guide, "form.html": '<p>Owner <input value="Ida">'})
+    async with wiki(tmp_path, "Ann") as (ann,):
+        plan = await imported(ann, folder, audience=CIRCLE, pages=True, dry_run=True)
+        assert "cropped from pictures" in str(plan["notes"]) and '"Ida"' in str(plan["notes"])
+        account = plan["account"]
+        assert (account["pictures"], account["dead_pictures"]) == (1, 1)
+        assert sorted(one["names"][0] for one in account["omissions"]) == ["form.html", "guide.docx"]
+        wanted = PublishRequest(path=str(folder / "guide.docx"), audience=CIRCLE, kind=Kind.PAGE)
+        assert "lacks 1 picture" in str((await ann.daemon.library.items.publish(wanted)).warnings)
 
 
 @pytest.mark.needs("pandoc")

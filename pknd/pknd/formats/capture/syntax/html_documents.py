@@ -66,6 +66,10 @@ def document_text(text: str | None) -> str:
     return _EXTENSIONS.sub(r"\\\g<0>", literal(CONTROLS.sub(" ", text)))
 
 
+def is_hidden(element: Element) -> bool:
+    return element.get("hidden") is not None or bool(_HIDDEN.search(element.get("style") or ""))
+
+
 class _Document(Converter):
     def __init__(self, root: Element, replace: Replace) -> None:
         super().__init__(self._replaced, is_foreign=True)
@@ -75,9 +79,7 @@ class _Document(Converter):
         self._named = {unquote(href[1:]) for href in hrefs if href.startswith("#")}
 
     def _replaced(self, element: Element) -> str | None:
-        if element.get("hidden") is not None or _HIDDEN.search(element.get("style") or ""):
-            return ""
-        return self._hook(element)
+        return "" if is_hidden(element) else self._hook(element)
 
     def _anchor(self, element: Element) -> str:
         """Return `<span id="…"></span>`, so that `#id` links to the element still work in Markdown.
@@ -193,6 +195,8 @@ class _Document(Converter):
         text = self._run(element, level)
         if name == "a" and (target := element.get("href")):
             text = around(text.replace("  \n", " "), "[", f"]({link_target(CONTROLS.sub('', target))})")
+        elif name == "rt" and element.find("../rp") is None:
+            text = around(text, "(", ")")
         elif name in _KEPT_TAGS:
             text = around(text, f"<{name}>", f"</{name}>")
         elif sign := "~~" if _STRUCK.search(element.get("style") or "") else EMPHASIS.get(name):

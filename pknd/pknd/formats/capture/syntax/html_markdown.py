@@ -21,7 +21,7 @@ _BLOCKS = frozenset(
     }
 )
 HEADINGS = frozenset({"h1", "h2", "h3", "h4", "h5", "h6"})
-_UNSEEN = frozenset({"script", "style", "head", "template", "title", "meta", "link", "noscript", "iframe"})
+UNSEEN = frozenset({"script", "style", "head", "template", "title", "meta", "link", "noscript", "iframe"})
 EMPHASIS = {
     **dict.fromkeys(("b", "strong"), "**"),
     **dict.fromkeys(("i", "em", "cite"), "*"),
@@ -167,7 +167,7 @@ class Converter:
 
         for child in element:
             name = tag_name(child)
-            if name and name not in _UNSEEN:
+            if name and name not in UNSEEN:
                 if (text := self._replace(child)) is not None:
                     run.append(text)
                 elif "checkbox" in (child.get("class") or "").split():
@@ -271,7 +271,7 @@ class Converter:
         yield self._text(element.text)
         for child in element:
             name = tag_name(child)
-            if name and name not in _UNSEEN:
+            if name and name not in UNSEEN:
                 said = self._replace(child)
                 yield self._inline(child, name, level + 1) if said is None else said
             yield self._text(child.tail)

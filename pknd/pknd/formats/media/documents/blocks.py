@@ -15,6 +15,8 @@ BETWEEN_CELLS = " | "
 BULLET = "•"
 COVERED = "covered"
 """Tag for the place of a cell that a merged one covers. The text has it as an empty cell."""
+READING = "reading"
+"""Tag for the pronunciation above a word (ruby). The text lacks it, so that the word stays whole."""
 MOST_SPAN = 1000
 """Browsers accept no larger `colspan`."""
 _ENTRY = re.compile("\ufdd0(\\d)([^\ufdd0\ufdd1]*)\ufdd1")
@@ -76,7 +78,7 @@ def _line(inline: Element) -> str:
     text = (inline.text or "") + "".join(_line(one) + (one.tail or "") for one in inline)
     if inline.tag == "s" and text.strip():
         return f"~~{text}~~"
-    return "\n" if inline.tag == "br" else text
+    return {"br": "\n", READING: ""}.get(inline.tag, text)
 
 
 def _labelled(text: str) -> str:
@@ -91,7 +93,7 @@ def finished(root: Element) -> str:
     for parent in dict.fromkeys(one.getparent() for one in root.iter("p")):
         _nest_lists(parent)
     # The style sheet spaces the outermost blocks, and a cell needs no paragraph.
-    etree.strip_tags(root, "div")
+    etree.strip_tags(root, "div", READING)
     # A merged cell cannot reach from the head of a table into its body.
     etree.strip_tags(root, "thead", "tbody")
     for only in root.xpath("//td[count(*) = 1]/p | //th[count(*) = 1]/p"):

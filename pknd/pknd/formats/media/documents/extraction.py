@@ -65,6 +65,8 @@ class Extraction:
         self.hidden: set[Hidden] = set()
         self.layout = element("div") if has_layout else None
         """The blocks as HTML, if they are wanted. A picture's `src` names its part of the file."""
+        self.expected = ""
+        """Text that the layout must have, from a second and simpler reading of the file."""
         self._chars = 0
         self._until = time.perf_counter() + _SECONDS
         self._worked = time.process_time()

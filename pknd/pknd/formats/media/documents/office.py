@@ -9,9 +9,14 @@ from typing import BinaryIO
 from pknd.formats.media.documents.blocks import COVERED, MOST_SPAN, Element, cell, element, write
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.package import Package, attribute, integer, name_of, resolved
+from pknd.formats.media.documents.pictures import amount, picture_name
 from pknd.formats.media.facts import Hidden
 
 TRUE = ("1", "true", "on")
+_DRAWN = {"chart": "A chart", "relIds": "A diagram", "contentPart": "A drawing"}
+PICTURES = ("blip", "imagedata", *_DRAWN)
+"""Names of the elements that may show a picture."""
+_EDGES = ("left", "top", "right", "bottom")
 _CHARACTERS = {"tab": "\t", "ptab": "\t", "br": "\n", "cr": "\n", "noBreakHyphen": "-"}
 _RAISED = str.maketrans("0123456789+-−", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻")
 _NO_TEXT = frozenset({"p", "pPr", "rPh", "rt", "Fallback"})
@@ -84,7 +89,7 @@ class Blocks:
         self._part = part
         self._found = found
         self._begun = begun
-        self._pictures = {} if found.layout is None else related(package, part, "image")
+        self._pictures = related(package, part, "image")
 
     def of(self, source: Element) -> Element:
         root = element("div")
@@ -105,8 +110,10 @@ class Blocks:
                 case "text":
                     # Comments on slides have no paragraphs.
                     element("p", into, text_of(one) or one.text or "")
-                case "blip" if (picture := self._pictures.get(attribute(one, "embed"))) is not None:
-                    element("img", element("p", into), src=picture, alt="")
+                case name if (
+                    name in PICTURES and (picture := picture_of(one, self._pictures, self._found)) is not None
+                ):
+                    element("p", into).append(picture)
                 case "tbl" | "tr" as name:
                     self._add(one, element("table" if name == "tbl" else "tr", into))
                 case "tc":
@@ -126,6 +133,22 @@ class Blocks:
             columns = min(integer(attribute(span, "val")), MOST_SPAN)
             self._add(source, cell(row, columns))
             row.extend(element(COVERED) for _ in range(columns - 1))
+
+
+def picture_of(source: Element, parts: dict[str, str], found: Extraction) -> Element | None:
+    """Make the `img` for one of `PICTURES`. Its `src` is empty if the file does not hold it as a picture."""
+    key = next(filter(None, (attribute(source, name) for name in ("embed", "link", "id", "dm"))), None)
+    if key is None:
+        return None
+    if (crop := source.find("../{*}srcRect")) is not None:
+        edges = [amount(crop.get(edge[0], ""), 100_000) for edge in _EDGES]
+    else:
+        edges = [amount(source.get(f"crop{edge}", "")) for edge in _EDGES]
+    words = attribute(source, "title") or _DRAWN.get(name_of(source), "")
+    frame = next(source.iterancestors("{*}inline", "{*}anchor"), source)
+    for stated in frame.iterfind("{*}docPr"):
+        words = stated.get("descr", "").strip() or stated.get("title") or words
+    return element("img", src=picture_name(parts.get(key, ""), edges, found), alt=words)
 
 
 def has_text(source: Element) -> bool:

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
+from collections.abc import Iterator
 from typing import BinaryIO
 
+from pkn_protocol.file_formats import suffix_of
 from pknd.formats.media.documents.blocks import (
     BULLET,
     COVERED,
     MOST_SPAN,
+    READING,
     Element,
     cell,
     element,
@@ -20,14 +24,14 @@ from pknd.formats.media.documents.extraction import Extraction, Unreadable
 from pknd.formats.media.documents.numbering import Count
 from pknd.formats.media.documents.open_styles import OUTLINE, OpenStyles, is_struck
 from pknd.formats.media.documents.package import Package, attribute, integer, is_within, name_of, resolved
+from pknd.formats.media.documents.pictures import INCHES, amount, picture_name
 from pknd.formats.media.documents.sheets import LAST_COLUMN, Sheet
-from pknd.formats.media.facts import Hidden, Problem
+from pknd.formats.media.facts import PICTURE_TYPES, Hidden, Problem
 
 _MANIFEST, _CONTENT = "META-INF/manifest.xml", "content.xml"
 _CHARACTERS = {"s": " ", "tab": "\t", "line-break": "\n"}
 _NO_TEXT = frozenset(
     {
-        "ruby-text",
         "number",
         "title",
         "desc",
@@ -39,6 +43,8 @@ _NO_TEXT = frozenset(
         "index-source",
     }
 )
+_UNSEEN = ("tracked-changes", "covered-table-cell", "hidden-text")
+_CLIP = re.compile(r"rect\(\s*([^\s,]+)[\s,]+([^\s,]+)[\s,]+([^\s,]+)[\s,]+([^\s,)]+)")
 _VALUES = ("value", "date-value", "time-value", "boolean-value", "string-value")
 _FLOATING = frozenset({"frame", "custom-shape", "rect", "g", "annotation"})
 """Elements within a paragraph that have paragraphs of their own."""
@@ -62,7 +68,9 @@ def read_open_document(file: BinaryIO, found: Extraction) -> None:
     content = package.tree(_CONTENT, found)
     styles.add(content)
     blocks.is_at_top = True
-    found.show(blocks.of(next(content.iter("{*}body"), content)))
+    found.show(blocks.of(body := next(content.iter("{*}body"), content)))
+    if found.layout is not None:
+        found.expected = " ".join(blocks.all_text(body))
     texts = [text for one in margins for text in paragraphs(one) if any(map(str.isalpha, text))]
     if blocks.notes or texts:
         for one in (element("hr"), *blocks.notes, *(element("p", text=one) for one in dict.fromkeys(texts))):
@@ -86,6 +94,15 @@ class _Blocks:
         for one in source:
             self._add(one, root)
         return root
+
+    def all_text(self, source: Element, *, is_text: bool = False) -> Iterator[str]:
+        """Yield the text of all visible paragraphs, whatever elements they stand in."""
+        if (name := name_of(source)) in _NO_TEXT or name in _UNSEEN or self._is_hidden(source):
+            return
+        if is_text := name in ("p", "h") or (is_text and name not in _FLOATING):
+            yield from source.xpath("text()")
+        for one in source:
+            yield from self.all_text(one, is_text=is_text)
 
     def cell_text(self, source: Element, usual_style: str) -> str:
         """Read a cell of a sheet as its program shows it."""
@@ -141,12 +158,8 @@ class _Blocks:
                 if name != "table-cell" and "".join(source.itertext()).strip():
                     self._found.hidden.add(Hidden.CELLS)
                 return
-            case "image":
-                # Further pictures in a frame are copies for other programs.
-                if source.getprevious() is None:
-                    words = source.getparent().findtext("{*}title") or ""
-                    element("img", element("p", into), src=resolved("", attribute(source, "href")), alt=words)
-                return
+            case "frame" if source.find("{*}table") is None:
+                self._add_picture(source, into)
             case "page" if len(into):
                 element("hr", into)
             case "notes" if not "".join(source.itertext()).strip():
@@ -155,6 +168,17 @@ class _Blocks:
                 into = element({"table": "table", "table-row": "tr", "notes": "blockquote"}[name], into)
         for one in source:
             self._add(one, into)
+
+    def _add_picture(self, frame: Element, into: Element) -> None:
+        """Add the picture, chart or formula of a frame. It may have copies in several formats."""
+        clip = _CLIP.match(self._styles.of(frame).get("clip", ""))
+        edges = [amount(clip[at]) if clip else 0 for at in (4, 1, 2, 3)]
+        hrefs = [
+            attribute(one, "href") for one in frame.iterchildren("{*}image", "{*}object", "{*}object-ole")
+        ]
+        if names := [picture_name(resolved("", href), edges, self._found, INCHES) for href in hrefs]:
+            best = next((name for name in names if suffix_of(name) in PICTURE_TYPES), "")
+            element("img", element("p", into), src=best, alt=frame.findtext("{*}title") or "")
 
     def _add_list(self, source: Element, into: Element, depth: int, style: str, count: Count | None) -> None:
         style = attribute(source, "style-name") or style
@@ -213,6 +237,8 @@ class _Blocks:
                 self._found.hidden.add(Hidden.TEXT)
             elif name in _FLOATING:
                 self._add(one, floating)
+            elif name == "ruby-text":
+                element(READING, into, f"({one.text})" if one.text else "")
             elif name == "note":
                 mark = f"[{one.findtext('{*}note-citation') or '*'}]"
                 element("sup", into, mark)

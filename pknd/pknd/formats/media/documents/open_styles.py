@@ -14,6 +14,7 @@ _FAMILIES = {
     "h": "paragraph",
     "span": "text",
     "a": "text",
+    "frame": "graphic",
     "page": "drawing-page",
 }
 
@@ -44,6 +45,8 @@ class OpenStyles:
         """Gather the properties of an element's style. `name` names the style if the element does not."""
         kind = name_of(element)
         key = _FAMILIES.get(kind, kind), attribute(element, "style-name") or name
+        if kind == "frame" and key not in self._own:
+            key = "presentation", key[1]
         if key not in self._whole:
             found: dict[str, str] = {}
             name = key[1]

@@ -19,6 +19,7 @@ from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.dates import moment_of
 from pknd.formats.media.documents.blocks import BULLET, COVERED, Element, element, entry_mark, write
 from pknd.formats.media.documents.extraction import Extraction, whole
+from pknd.formats.media.documents.pictures import picture_name
 from pknd.formats.media.facts import Hidden
 
 _TITLE = re.compile(r"\{\\title\b ?((?:\\.|[^\\{}]){1,4000})\}")
@@ -26,7 +27,13 @@ _CREATED = re.compile(r"\\creatim\s*\\yr(\d{4})\s*\\mo(\d\d?)\s*\\dy(\d\d?)")
 _CODE_PAGE = re.compile(r"\\ansicpg(\d+)")
 _TOKEN = re.compile(r"\\([a-z]{1,32})(-?\d{1,10})? ?|\\[^a-z]|[{}]")
 _HEADING_STYLE = re.compile(r"(?i)\\s(\d+)[^{};]{0,1000}?heading ([1-6]);")
-_PICTURE = re.compile(r"\\(png|jpeg)blip(?>\\[a-z]+-?\d*|\{[^{}]*\}|\s)*+([0-9a-fA-F\s]*+)")
+_PICTURE = re.compile(
+    r"\{\\pict\b((?>\\[a-z]+-?\d*|\{(?>[^{}]++|\{(?>[^{}]++|\{[^{}]*+\})*+\})*+\}|\s)*+)([0-9a-fA-F\s]*+)"
+)
+"""The settings of a picture, and its bytes."""
+_EMBEDDED = re.compile(r"(?s)(?=\{\\(?:object\b|shp\b(?:(?!\\shp\b).){0,4000}?\\sn pib\}))")
+"""The place of an object or a floating picture. striprtf skips both."""
+_TEXT_BOX = re.compile(r"\{\\shptxt\b")
 _MARK = re.compile("\ufdd2([a-z]+)([-0-9 ]*)\ufdd3")
 
 
@@ -63,13 +70,43 @@ def read_rtf(file: BinaryIO, found: Extraction) -> None:
         found.offer_title(_plain("{" + title[1] + "}", encoding))
     if day := _CREATED.search(source):
         found.offer_date(moment_of("-".join(part.zfill(2) for part in day.groups())))
-    numbers = iter(range(len(source)))
-    source = _PICTURE.sub(lambda one: f"}}{_mark(one[1], next(numbers))}{{\\pict ", source)
+    pictures: list[str] = [""]
+
+    def marked_picture(picture: re.Match[str]) -> str:
+        pictures.append(_picture_name(len(pictures) - 1, picture[1], found))
+        rest = picture[0] if re.search(r"\\bin[1-9]", picture[1]) else "{\\pict "
+        return _mark("picture", len(pictures) - 1) + rest
+
+    source = _EMBEDDED.sub(_mark("picture", 0), _PICTURE.sub(marked_picture, source))
     # Word gives each picture twice, and striprtf would skip both.
     source = source.replace("\\*\\shppict", "").replace("\\pntext", "\\listtext")
-    source = source.replace("\\*\\footnote", "\\footnote")
+    source = source.replace("\\*\\footnote", "\\footnote").replace("{\\nonshppict", "{\\*\\nonshppict")
     source = remove_pict_groups(source)  # type: ignore[no-untyped-call]
-    found.show(_blocks(_plain("".join(_marked(source)), encoding), found))
+    found.show(_blocks(_plain("".join(_marked(source)), encoding), pictures, found))
+    if found.layout is not None and (boxes := "".join(_text_boxes(source))):
+        skipped = _blocks(_plain("".join(_marked(f"{{{boxes}}}")), encoding), pictures, found)
+        found.expected = " ".join((*found.layout.itertext(), *skipped.itertext()))
+
+
+def _text_boxes(source: str) -> Iterator[str]:
+    """Yield the content of each text box as a group. striprtf skips them."""
+    at = 0
+    while box := _TEXT_BOX.search(source, at):
+        depth, at = 0, len(source)
+        for token in _TOKEN.finditer(source, box.start()):
+            if not (depth := depth + (token[0] == "{") - (token[0] == "}")):
+                at = token.end()
+                break
+        yield "{" + source[box.end() : at]
+
+
+def _picture_name(number: int, settings: str, found: Extraction) -> str:
+    stated = {word: int(value or 0) for word, value in _TOKEN.findall(settings)}
+    kind = next((one for one in ("png", "jpeg") if f"{one}blip" in stated and not stated.get("bin")), "other")
+    # Edges and goals are in twips, of which a pixel has 15.
+    sides = [stated.get(f"pic{side}goal") or 15 * stated.get(f"pic{side}", 0) or 1 for side in "whwh"]
+    edges = (stated.get(f"piccrop{edge}", 0) / side for edge, side in zip("ltrb", sides, strict=True))
+    return picture_name(f"{number}.{kind}", edges, found)
 
 
 def rtf_picture(data: bytes, name: str) -> bytes:
@@ -145,7 +182,7 @@ def _changed(now: _Format, word: str, number: int, headings: dict[int, int]) -> 
     return now
 
 
-def _blocks(text: str, found: Extraction) -> Element:
+def _blocks(text: str, pictures: list[str], found: Extraction) -> Element:
     """Build paragraphs and tables from marked text."""
     root, paragraph, look, label = element("div"), element("p"), "plain", ""
     cells: list[Element] = []
@@ -181,9 +218,9 @@ def _blocks(text: str, found: Extraction) -> Element:
                 paragraph.text = f"[{len(notes)}] "
         elif name == "body":
             paragraph = body
-        elif name in ("png", "jpeg"):
+        elif name == "picture":
             if look not in ("hidden", "deleted"):
-                element("img", paragraph, src=f"{numbers[0]}.{name}", alt="")
+                element("img", paragraph, src=pictures[numbers[0]], alt="")
         else:
             look = name
         if look in ("hidden", "deleted"):

@@ -6,17 +6,13 @@ those are settled. The text is read from that copy directly, which is many times
 
 from __future__ import annotations
 
-import gc
-import io
-from collections.abc import Iterable
+import re
+from collections.abc import Iterable, Iterator
 from copy import deepcopy
 from typing import BinaryIO
-from zipfile import ZipFile
 
-import mammoth
 from lxml import etree
 
-from pknd.formats.capture.syntax.html_markdown import parsed_html
 from pknd.formats.media.documents.blocks import BULLET, MOST_SPAN, Element, element, entry_mark, paragraphs
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.formulas import linear
@@ -34,20 +30,18 @@ from pknd.formats.media.documents.office import (
     text_of,
 )
 from pknd.formats.media.documents.package import Package, attribute, integer, is_within, name_of
+from pknd.formats.media.documents.word_layout import sibling, word_layout
 from pknd.formats.media.documents.word_styles import Numbers, Styles, value
 from pknd.formats.media.facts import Hidden, Problem
+from pknd.formats.media.lost_words import lost_words
 
 _NOTES = ("footnotes", "endnotes")
 _BESIDE = ("diagramData", "chart", "comments", "header", "footer")
 _MOST_ELEMENTS = 60_000
 """Mammoth takes some seconds for so many. A longer document gets a simpler layout."""
 SIMPLER = "pkn shows this document without its emphasis and links. The original file has them."
-_STYLE_MAP = """
-p[style-name='Quote'] => blockquote > p:fresh
-p[style-name='Intense Quote'] => blockquote > p:fresh
-r[style-name='Emphasis'] => em
-u => u
-"""
+_RUBY_FIELD = re.compile(r"EQ .{0,200}?\\s\\up ?\d+\(([^()]*)\)[,;]([^()]*)\)")
+_BUTTON_FIELD = re.compile(r"(?:MACRO|GOTO)BUTTON +\S+ +(.*)")
 
 
 def read_docx(file: BinaryIO, found: Extraction) -> None:
@@ -57,9 +51,13 @@ def read_docx(file: BinaryIO, found: Extraction) -> None:
         part: settler.settled(part) for part in (main, *sorted(related(package, main, *_NOTES).values()))
     }
     _remove_unnamed_notes(trees[main], trees.values())
-    is_long = settler.elements > _MOST_ELEMENTS
-    layout = None if found.layout is None or is_long else _layout(package, trees, settler.style_names())
+    layout = None
     if found.layout is not None:
+        if settler.elements <= _MOST_ELEMENTS:
+            found.expected = "".join(text for tree in trees.values() for text in _all_text(tree))
+            layout = word_layout(package, trees, settler.style_names(), found)
+        if layout is not None and lost_words(found.expected, " ".join(layout.itertext())):
+            layout = None
         found.layout.append(element("p", text=SIMPLER) if layout is None else layout)
     for part, tree in trees.items() if layout is None else ():
         found.show(Blocks(package, part, found, _mark_heading).of(tree))
@@ -88,43 +86,44 @@ def _mark_heading(source: Element, made: Element) -> None:
         made.tag = f"h{style[7:]}"
 
 
-def _layout(package: Package, trees: dict[str, Element], styles: bytes) -> Element | None:
-    """Let Mammoth convert the settled parts. Each picture in its copy holds only its own name."""
-    copy = io.BytesIO()
-    with ZipFile(copy, "w") as archive:
-        pictures = {one for part in trees for one in related(package, part, "image").values()}
-        for part in package.names():
-            if part in trees:
-                archive.writestr(part, etree.tostring(trees[part]))
-            elif part.endswith("/styles.xml"):
-                archive.writestr(part, styles)
-            elif part in pictures:
-                archive.writestr(part, part)
-            elif part.endswith((".rels", "[Content_Types].xml")):
-                archive.writestr(part, b"".join(package.chunks(part)))
+def _all_text(root: Element) -> Iterator[str]:
+    """Yield the text of a part, whatever elements it stands in."""
+    for event, one in etree.iterwalk(root, events=("start", "end")):
+        if (name := name_of(one)) == "t":
+            yield one.text or "" if event == "start" else ""
+        elif name in ("p", "rt") or (name != "rPr" and one is not root and name_of(one.getparent()) == "r"):
+            yield " "
 
-    def source(picture: Element) -> dict[str, str]:
-        try:
-            with picture.open() as name:
-                return {"src": name.read().decode(), "alt": picture.alt_text or ""}
-        except Exception:  # it lies outside the file, or is missing
-            return {}
 
-    # Collections of its many small objects would take much of the time.
-    gc.disable()
-    try:
-        html = mammoth.convert_to_html(
-            copy,
-            style_map=_STYLE_MAP,
-            include_embedded_style_map=False,
-            convert_image=mammoth.images.img_element(source),
-        ).value
-    except Exception:  # the simpler layout takes what Mammoth refuses
-        return None
-    finally:
-        gc.enable()
-    root = parsed_html(f"<div>{html}</div>")
-    return None if root is None else root.find("body/div")
+def _write_out_fields(root: Element) -> None:
+    """Add the text that WordArt and some fields keep in their settings."""
+    for art in list(root.iterfind(".//{*}textpath[@string]")):
+        art.append(box := sibling(root, "txbxContent"))
+        box.append(paragraph := sibling(root, "p"))
+        paragraph.append(_run(root, art.get("string")))
+    begin, codes = None, list[str]()
+    for mark in list(root.iter("{*}fldChar", "{*}instrText", "{*}t")):
+        if begin is None and name_of(mark) != "fldChar":
+            continue
+        kind = attribute(mark, "fldCharType")
+        if name_of(mark) == "instrText":
+            codes.append(mark.text or "")
+        elif kind == "begin":
+            begin, codes = mark, []
+        elif kind != "separate":
+            if kind == "end" and begin is not None and (text := _field_text("".join(codes).strip(), begin)):
+                mark.addnext(sibling(mark, "t", text))
+            begin = None
+
+
+def _field_text(code: str, begin: Element) -> str:
+    if code == "FORMDROPDOWN":
+        entries = [attribute(entry, "val") for entry in begin.iter("{*}listEntry")]
+        chosen = integer(value(begin, "ffData/ddList/result") or value(begin, "ffData/ddList/default"), 0)
+        return "".join(entries[chosen : chosen + 1])
+    if ruby := _RUBY_FIELD.match(code):
+        return f"{ruby[2]}({ruby[1]})"
+    return button[1] if (button := _BUTTON_FIELD.match(code)) else ""
 
 
 class _Settler:
@@ -175,12 +174,12 @@ class _Settler:
                 formula.getparent().replace(formula, _run(paragraph, linear(formula)))
         for row in root.iter("{*}tr"):
             skipped = min(integer(value(row, "trPr/gridBefore"), 0), MOST_SPAN)
-            row[:0] = [_sibling(row, "tc") for _ in range(skipped)]
+            row[:0] = [sibling(row, "tc") for _ in range(skipped)]
         for look in root.iter("{*}tblLook"):
             rows = look.getparent().getparent().findall("{*}tr")
             if attribute(look, "firstRow") in TRUE and len(rows) > 1 and len(rows[0].findall("{*}tc")) > 1:
-                rows[0].insert(0, properties := _sibling(look, "trPr"))
-                properties.append(_sibling(look, "tblHeader"))
+                rows[0].insert(0, properties := sibling(look, "trPr"))
+                properties.append(sibling(look, "tblHeader"))
         for paragraph in list(root.iter("{*}p")):
             if self._found.is_late:
                 # An unsettled paragraph may be hidden.
@@ -188,6 +187,7 @@ class _Settler:
                 paragraph.clear()
             elif is_within(paragraph, root.tag):
                 self._settle(paragraph)
+        _write_out_fields(root)
         self.elements += sum(1 for _ in root.iter())
         self.unseen[part] = referred - references(root)
         self._unseen_comments |= comments - _comments_in(root)
@@ -248,9 +248,7 @@ class _Settler:
             paragraph.insert(0, _run(paragraph, entry_mark(*entry)))
         if heading is not None and (style := paragraph.find("{*}pPr")) is not None:
             etree.strip_elements(style, "{*}pStyle")
-            name = _sibling(paragraph, "pStyle")
-            name.set(_sibling(paragraph, "val").tag, f"Heading{min(heading, 6)}")
-            style.insert(0, name)
+            style.insert(0, sibling(paragraph, "pStyle", val=f"Heading{min(heading, 6)}"))
 
     def _settle_run(self, run: Element, styles: tuple[str | None, ...]) -> None:
         properties = run.find("{*}rPr")
@@ -262,8 +260,8 @@ class _Settler:
             run[:] = run.findall("{*}fldChar")
         elif switches:
             if properties is None:
-                run.insert(0, properties := _sibling(run, "rPr"))
-            properties.insert(0, _sibling(run, "strike"))
+                run.insert(0, properties := sibling(run, "rPr"))
+            properties.insert(0, sibling(run, "strike"))
             for old in properties.findall("{*}strike")[1:]:
                 properties.remove(old)
 
@@ -272,13 +270,7 @@ def _comments_in(root: Element) -> set[str]:
     return {attribute(one, "id") for one in root.iter("{*}commentReference")}
 
 
-def _sibling(other: Element, name: str) -> Element:
-    """Make an element in the namespace of another one. Word has two."""
-    return etree.Element(etree.QName(etree.QName(other).namespace, name))
-
-
 def _run(paragraph: Element, text: str) -> Element:
-    run, words = _sibling(paragraph, "r"), _sibling(paragraph, "t")
-    words.text = text
-    run.append(words)
+    run = sibling(paragraph, "r")
+    run.append(sibling(paragraph, "t", text))
     return run

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import re
 from base64 import b64decode
-from dataclasses import field, replace
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
 from functools import cache
 from hashlib import blake2b
 from pathlib import Path
 from urllib.parse import quote
 
+from pkn_protocol import amounts
 from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, WRITTEN, suffix_of, text_format
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, CaptureError, ItemKind
@@ -21,8 +23,10 @@ from pknd.formats.capture.syntax.html_markdown import Element, parsed_html
 from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.media.facts import PICTURE_TYPES
+from pknd.formats.media.lost_words import lost_words, lost_words_warning
 from pknd.formats.media.pages import asciidoc, dokuwiki, mediawiki, sphinx
 from pknd.formats.media.pages.labels import labels_below, project_of
+from pknd.formats.media.pages.losses import lost_by_pandoc, shown_text
 from pknd.formats.media.pages.pandoc import Pandoc
 from pknd.formats.media.pages.tidying import as_markdown, with_footnotes
 from pknd.formats.media.reader import MediaReader
@@ -32,9 +36,28 @@ MARKUPS = ("dokuwiki", "mediawiki", "rst", "asciidoc")
 """By pandoc's names."""
 MOST_BYTES = 128 * 1024 * 1024
 """Of a file, and of its pictures together. They are held in memory."""
+PICTURE_CURE = "paste a screenshot of each from the original"
 _SUFFIX_BY_TYPE = {kind: suffix for suffix, kind in reversed(PICTURE_TYPES.items())}
 _DATA_PICTURE = re.compile(r"data:(image/[\w+]+);base64,")
+_UNSHOWN = "//img[starts-with(@src, 'data:')] | //svg[.//text or .//image or parent::figure] | //canvas"
+"""Pictures that Markdown cannot hold. Other drawings within HTML are mostly icons."""
 _NOT_IN_NAMES = re.compile(r"[^\w-]+")
+
+
+@dataclass(slots=True)
+class Losses:
+    """The parts of a file that its page lacks."""
+
+    words: tuple[str, ...] = ()
+    pictures: int = 0
+    unconverted: list[str] = field(default_factory=list)
+    """Names of the templates and plugins that stay as text."""
+
+    def warnings(self) -> Iterator[str]:
+        if self.words:
+            yield lost_words_warning(self.words)
+        if self.pictures:
+            yield f"the page lacks {amounts.count(self.pictures, 'picture')} of the file; {PICTURE_CURE}"
 
 
 @value_class
@@ -44,8 +67,7 @@ class Page:
     captured: Captured
     pictures: dict[str, bytes] = field(default_factory=dict)
     original: str | None = None
-    unconverted: tuple[str, ...] = ()
-    """Names of the templates and plugins that stay as text."""
+    losses: Losses = field(default_factory=Losses)
 
 
 def syntax_of(path: Path) -> str | None:
@@ -81,9 +103,9 @@ class PageConverter:
             raise _refusal(path, "it is too large")
         data = path.read_bytes() if read.data is None else read.data
         pictures = _Pictures(stem_of(path))
-        title, unconverted = read.stated_title, list[str]()
+        title, losses = read.stated_title, Losses()
         if syntax == DOCUMENT:
-            root, read = self._document(path, data, read, pictures)
+            root, read = self._document(path, data, read, pictures, losses)
             title = read.heading
         else:
             is_whole = read.text is not None and read.data is not None
@@ -91,12 +113,15 @@ class PageConverter:
             if syntax == HTML:
                 root, title = _parsed(path, source), title or read.heading
                 pictures.take_inline(root)
+                losses.pictures = len(root.xpath(_UNSHOWN))
             else:
-                root = self._markup(path, syntax, source.replace("\r\n", "\n"), unconverted)
+                root = self._markup(path, syntax, source.replace("\r\n", "\n"), losses)
         if syntax == "mediawiki":
             title = title or stem_of(path).replace("_", " ")
         title = title or _heading(root, may_come_late=syntax in MARKUPS)
-        text = markdown_of_document(with_footnotes(root), as_markdown)
+        expected = shown_text(root := with_footnotes(root))
+        text = markdown_of_document(root, as_markdown)
+        losses.words += lost_words(expected, text)
         original = None if syntax in MARKUPS else pictures.name(data, suffix_of(path.name))
         if original is not None:
             text += f"\n\n*Made from [{document_text(file_name(path))}]({quote(original)}).*"
@@ -118,16 +143,17 @@ class PageConverter:
             hidden_links=(),
         )
         seen = {name: one for name, one in pictures.by_name.items() if quote(name) in text}
-        return Page(captured, seen, original, tuple(unconverted))
+        return Page(captured, seen, original, losses)
 
     def _document(
-        self, path: Path, data: bytes, read: Captured, pictures: _Pictures
+        self, path: Path, data: bytes, read: Captured, pictures: _Pictures, losses: Losses
     ) -> tuple[Element, Captured]:
         part = reader_of(data)
         facts = self._media.layout(DOCUMENT_BY_SUFFIX[suffix_of(path.name)], part, len(data))
         if facts.problem is not None or not facts.html:
             raise _refusal(path, facts.problem or "it has no text")
         root = _parsed(path, facts.html)
+        losses.words, losses.pictures = facts.lost_words, facts.lost_pictures or 0
         names = {
             str(number): pictures.add(self._media.picture(name, part, len(data)), suffix_of(name))
             for number, name in enumerate(facts.pictures)
@@ -136,10 +162,13 @@ class PageConverter:
             picture.set("src", names.get(picture.get("src"), "missing"))
         return root, replace(read, heading=facts.title or None, dated=read.dated or facts.dated)
 
-    def _markup(self, path: Path, syntax: str, source: str, unconverted: list[str]) -> Element:
+    def _markup(self, path: Path, syntax: str, source: str, losses: Losses) -> Element:
         def converted(text: str) -> Element:
-            return _parsed(path, self._pandoc.html(text, syntax, path))
+            html = self._pandoc.html(text, syntax, path)
+            losses.words = lost_by_pandoc(text, syntax, html)
+            return _parsed(path, html)
 
+        unconverted = losses.unconverted
         if syntax == "dokuwiki":
             return dokuwiki.linked(converted(dokuwiki.prepared(source, unconverted)), path)
         if syntax == "mediawiki":

@@ -1,0 +1,105 @@
+"""Layout of a Word file by Mammoth.
+
+Mammoth drops an element that it does not know, with all that is in it. So it gets a copy in plainer elements.
+"""
+
+from __future__ import annotations
+
+import gc
+import io
+import re
+from copy import deepcopy
+from zipfile import ZipFile
+
+import mammoth
+from lxml import etree
+
+from pknd.formats.capture.syntax.html_markdown import parsed_html
+from pknd.formats.media.documents.blocks import Element
+from pknd.formats.media.documents.extraction import Extraction
+from pknd.formats.media.documents.office import PICTURES, picture_of, related, text_of
+from pknd.formats.media.documents.package import Package, attribute, name_of
+
+_STYLE_MAP = """
+p[style-name='Quote'] => blockquote > p:fresh
+p[style-name='Intense Quote'] => blockquote > p:fresh
+r[style-name='Emphasis'] => em
+u => u
+"""
+_PICTURE_MARK = re.compile("\ufdd4\\d+\ufdd5")
+"""Number of a picture, between two code points that no text may have."""
+_DRAWINGS = ("{*}drawing", "{*}pict", "{*}object")
+
+
+def word_layout(
+    package: Package, trees: dict[str, Element], styles: bytes, found: Extraction
+) -> Element | None:
+    """Convert the settled parts of a file. Return None if Mammoth refuses them."""
+    copy, pictures = io.BytesIO(), dict[str, str]()
+    with ZipFile(copy, "w") as archive:
+        for part in package.names():
+            if part in trees:
+                _simplify_text(root := deepcopy(trees[part]))
+                _simplify_drawings(root, related(package, part, "image"), pictures, found)
+                archive.writestr(part, etree.tostring(root))
+            elif part.endswith("/styles.xml"):
+                archive.writestr(part, styles)
+            elif part.endswith((".rels", "[Content_Types].xml")):
+                archive.writestr(part, b"".join(package.chunks(part)))
+    # Collections of its many small objects would take much of the time.
+    gc.disable()
+    try:
+        html = mammoth.convert_to_html(copy, style_map=_STYLE_MAP, include_embedded_style_map=False).value
+    except Exception:  # the simpler layout takes what Mammoth refuses
+        return None
+    finally:
+        gc.enable()
+    if not pictures.keys() <= set(_PICTURE_MARK.findall(html)):
+        return None
+    html = _PICTURE_MARK.sub(lambda mark: pictures.get(mark[0], ""), html)
+    root = parsed_html(f"<div>{html}</div>")
+    return None if root is None else root.find("body/div")
+
+
+def _simplify_text(root: Element) -> None:
+    for field in list(root.iter("{*}fldSimple")):
+        # In the long form, a field that is a link stays one.
+        begin, middle, end = (
+            sibling(field, "fldChar", fldCharType=at) for at in ("begin", "separate", "end")
+        )
+        field[:] = [begin, sibling(field, "instrText", attribute(field, "instr")), middle, *field, end]
+    for ruby in list(root.iter("{*}ruby")):
+        readings = filter(None, map(text_of, ruby.iterfind("{*}rt")))
+        ruby[:] = [*ruby.iterfind("{*}rubyBase/*"), *(sibling(ruby, "t", f"({text})") for text in readings)]
+    for gap in root.iter("{*}cr", "{*}ptab", "{*}br"):
+        is_space = name_of(gap) == "ptab" or attribute(gap, "type") in ("page", "column")
+        gap.tag = sibling(gap, "tab" if is_space else "br").tag
+    etree.strip_tags(root, "{*}fldSimple", "{*}ruby", "{*}dir", "{*}bdo")
+
+
+def _simplify_drawings(
+    root: Element, parts: dict[str, str], pictures: dict[str, str], found: Extraction
+) -> None:
+    """Reduce each drawing to its text boxes and to marks. `pictures` gets the HTML for each mark."""
+    for drawing in reversed(list(root.iter(*_DRAWINGS))):
+        marks = ""
+        for source in drawing.iter(*(f"{{*}}{name}" for name in PICTURES)):
+            if (picture := picture_of(source, parts, found)) is not None:
+                marks += (mark := f"\ufdd4{len(pictures)}\ufdd5")
+                pictures[mark] = etree.tostring(picture, encoding="unicode")
+        if marks:
+            drawing.addprevious(link := sibling(root, "hyperlink"))
+            link.append(sibling(root, "t", marks))
+            for click in drawing.iterfind("*/{*}docPr/{*}hlinkClick"):
+                link.attrib.update({key: value for key, value in click.items() if value})
+        drawing.tag, drawing[:] = sibling(root, "pict").tag, list(drawing.iter("{*}txbxContent"))
+
+
+def sibling(other: Element, name: str, text: str | None = None, **attributes: str) -> Element:
+    """Make an element in the namespace of another one. Word has two."""
+    space = etree.QName(other).namespace
+    made = etree.Element(
+        etree.QName(space, name), {etree.QName(space, key): value for key, value in attributes.items()}
+    )
+    made.text = text
+    return made

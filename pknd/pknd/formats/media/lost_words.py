@@ -1,0 +1,34 @@
+"""Comparison of the words that went into a conversion with those that came out."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from itertools import islice
+from unicodedata import normalize
+
+_WORD = re.compile(r"[^\W\d_]+|\d+")
+_SEARCHED_CHARS = 100_000_000
+"""Limit on the characters that one comparison searches, which takes under a second."""
+_MOST_WORDS, _WORD_CHARS = 8, 30
+"""So much lets the user find the place."""
+
+
+def words_in(text: str) -> list[str]:
+    return _WORD.findall(normalize("NFKC", text))
+
+
+def lost_words(before: str, after: str) -> tuple[str, ...]:
+    """List the first words that are rarer after a conversion than before it."""
+    given, kept = words_in(before), words_in(after)
+    # Markup may divide a word or join two, so each suspect is also looked for without the gaps.
+    all_given, all_kept = "".join(given), "".join(kept)
+    suspects = islice(Counter(given) - Counter(kept), _SEARCHED_CHARS // (len(before) + len(after) + 1))
+    lost = (word[:_WORD_CHARS] for word in suspects if all_kept.count(word) < all_given.count(word))
+    return tuple(islice(lost, _MOST_WORDS))
+
+
+def lost_words_warning(words: tuple[str, ...]) -> str:
+    return (
+        f'the page lacks some words of the file, such as "{" ".join(words[:_MOST_WORDS])}"; add them by hand'
+    )
