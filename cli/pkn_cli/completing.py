@@ -112,7 +112,7 @@ COMPLETED = {
     **dict.fromkeys(("item", "question", "others"), Completed(_items)),
     **dict.fromkeys(("person", "people", "author"), Completed(_people)),
     "tags": Completed(_tags),
-    "circle": Completed(_circles),
+    **dict.fromkeys(("circle", "team"), Completed(_circles)),
     "key": Completed(_settings),
     "audience": Completed(_audiences),
 }

@@ -42,6 +42,10 @@ class Failure(errors.Error):
         super().__init__(code, message, hint, candidates=candidates)
         self.status = self.status if status is None else status
 
+    def is_unknown_key(self, key: str) -> bool:
+        """Tell whether an older daemon refused a key of the request. Released ones have no code for that."""
+        return self.message.startswith("unknown ") and repr(key) in self.message
+
 
 class NotRunning(errors.NotRunning, Failure):
     status = Exit.NOT_RUNNING

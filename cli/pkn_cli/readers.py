@@ -15,7 +15,6 @@ from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
 from pkn_cli.output.references import item_ref
 from pkn_cli.output.terminal import can_ask
-from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Published
 from pkn_protocol.control.readers import CHANGE_READERS, ReadersChanged, ReadersRequest
 
@@ -29,7 +28,7 @@ def change_readers(app: App, item: str, request: ReadersRequest, circle: str | N
         try:
             planned = app.client.call(route, replace(request, dry_run=True))
         except Failure as failure:
-            if failure.code != ErrorCode.BAD_REQUEST or "unknown key 'others'" not in str(failure):
+            if not failure.is_unknown_key("others"):
                 raise
             # A daemon from before an update erases nothing.
             request = replace(request, others=False)

@@ -13,7 +13,7 @@ from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import count
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
-from pkn_cli.output.sign_offs import shut_out_words
+from pkn_cli.output.sign_offs import sharing_advice
 from pkn_cli.writing import text_given
 from pkn_protocol.control import sign_offs
 
@@ -102,9 +102,8 @@ def write_sign_off(
         written = app.answer(route.of(item), sign_offs.SignRequest(_known(app, item)))
         said = f"{'signed as read:' if act == 'read' else 'approved'} {written.text.words}"
     app.say(f"{item_ref(written.id)}  {title_of(written.title)}  ({said}{', unchanged' * written.unchanged})")
-    # The last warning is that about the people who are shut out.
-    for warning in written.warnings[: -1 if written.shut_out else None]:
+    for warning in written.warnings:
         app.note(f"pkn: {warning}")
     if written.shut_out:
-        app.note(f"pkn: {shut_out_words(app, written.item, written.shut_out)}")
+        app.note(sharing_advice(app, written.item))
     return True

@@ -166,10 +166,9 @@ def edit(
             reply = app.client.json(EDIT.of(item), change)
         except Failure as failure:
             plain = replace(change, base=None, files_in=None)
-            is_unknown = "files_in" in str(failure) or change.base is not None
+            is_unknown = failure.is_unknown_key("files_in") or change.base is not None
             if failure.code != ErrorCode.BAD_REQUEST or not is_unknown:
                 raise
-            # A daemon from before an update does not know the key.
             reply = app.client.json(EDIT.of(item), plain)
     print_published(app, app.result(Published, reply))
 

@@ -191,7 +191,7 @@ def run_widening(
     try:
         return run_work(app, route, request, what)
     except Failure as failure:
-        if request.widen is None or "unknown key 'widen'" not in failure.message:
+        if request.widen is None or not failure.is_unknown_key("widen"):
             raise
     return run_widening(app, route, replace(request, widen=None), what)
 

@@ -91,9 +91,8 @@ def list_items(
     try:
         reply = _pages(app, replace(wanted, attachments=app.json or kind is not None), limit)
     except Failure as failure:
-        if "attachments" not in failure.message:
+        if not failure.is_unknown_key("attachments"):
             raise
-        # A daemon from before an update does not know the key.
         reply = _pages(app, wanted, limit)
     found = app.result(ItemList, reply)
     if not found.items:

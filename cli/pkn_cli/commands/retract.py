@@ -179,9 +179,8 @@ def _confirmed(app: App, request: RetractRequest, *, is_one: bool) -> RetractReq
         try:
             planned = planned_retraction(app, asked := replace(request, others=True))
         except Failure as failure:
-            if failure.code != ErrorCode.BAD_REQUEST or "others" not in failure.message:
+            if not failure.is_unknown_key("others"):
                 raise
-            # A daemon from before an update does not know the key.
             planned = planned_retraction(app, asked := request)
     else:
         planned = planned_retraction(app, asked := request)
@@ -242,7 +241,7 @@ def _print_one(app: App, done: Retracted, *, erase: bool, was_asked: bool) -> No
             f"its new item stays; to retract that too: {app.typed(f'retract {item_ref(done.moved_to)}')}"
         )
     name_former_readers(app, done.former_readers)
-    notes = () if was_asked else done.notes[1:] if done.archived and not erase else done.notes
+    notes = () if was_asked else done.warnings if done.archived and not erase else done.notes
     for line in (*map(harmless, notes), *attachment_lines(done.attachments)):
         app.note(line)
 

@@ -345,7 +345,7 @@ def continue_(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
             return app.answer(CONTINUE_CIRCLE.of(name), request)
         except Failure as failure:
             # An older daemon asks its own questions only.
-            if "unknown key 'ask'" not in failure.message:
+            if not failure.is_unknown_key("ask"):
                 raise
             return app.answer(CONTINUE_CIRCLE.of(name), replace(request, ask=False))
 

@@ -35,9 +35,10 @@ def _names(people: Sequence[Contributor]) -> str:
 
 def _request_words(request: ReadRequest, what: str) -> str:
     whom = _names(request.people) or f"everyone in {harmless(request.circle)}"
-    asks = "asks you" if request.waits and not request.asker.own else f"asked {whom}"
+    is_asked = request.waits and not request.asker.own
+    asks = "asks you" if is_asked else f"asked {whom}"
     due = f" by {harmless(request.due)}" if request.due else ""
-    reminded = f" (reminded {moment(request.reminded)})" if request.reminded and asks == "asks you" else ""
+    reminded = f" (reminded {moment(request.reminded)})" if request.reminded and is_asked else ""
     note = f": {harmless(' '.join(request.note.split()))}" if request.note else ""
     return f"{_name(request.asker)} {asks} to read {what}{due}{reminded}{note}"
 
@@ -81,12 +82,13 @@ def print_to_read(app: App, requests: Sequence[ReadRequest]) -> None:
         app.note(f"a request stays until you sign: {app.typed('comment ITEM --read')}")
 
 
+def sharing_advice(app: App, item: str) -> str:
+    return f"to send it with the present text: {app.typed(f'comment {item_ref(item)} --remind --share')}"
+
+
 def shut_out_words(app: App, item: str, people: Sequence[Contributor], title: str = "it") -> str:
-    command = app.typed(f"comment {item_ref(item)} --remind --share")
-    return (
-        f"{_names(people)} joined without the past, and cannot open the request to read {title}; "
-        f"to send it with the present text: {command}"
-    )
+    problem = f"{_names(people)} joined without the past, and cannot open the request to read {title}"
+    return f"{problem}; {sharing_advice(app, item)}"
 
 
 def print_record(app: App, record: SignOffRecord) -> None:

@@ -121,6 +121,8 @@ class Retracted:
     act: str = RETRACTED
     """As in `RetractedItem`."""
     notes: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
+    """Those of the `notes` that do not just describe the act."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -91,11 +91,21 @@ class NoticeCode(Enum):
     UNKNOWN_AUDIENCE = auto()
     ERASED_WORDS = auto()
     FOLDER_DENIED = auto()
+    PASSED_ON = auto()
+    CONTENT_SPOILED = auto()
+    PORT_NOT_ASKED = auto()
+    SECOND_ROUTER = auto()
+    PORT_CLOSED = auto()
+    NO_ANSWER = auto()
+    CROWDED = auto()  # Many guests at once cause it, and it passes within seconds.
+    ANOTHER_PERSON = auto()
+    TEAM_FULL = auto()
     READERS_AS_BEFORE = auto()
     READERS_OF_SOURCES = auto()
 
-    def marks(self, text: object) -> bool:
-        return isinstance(text, Notice) and text.code is self
+    def marks(self, *texts: object) -> bool:
+        """Tell whether any of these is a notice with this code."""
+        return any(isinstance(text, Notice) and text.code is self for text in texts)
 
 
 class Notice(str):

@@ -47,7 +47,7 @@ class FailedFile:
 
 
 NO_TEXT, PART_OF_TEXT = "its words are not searched", "only part of its text is searched"
-"""Beginnings of the notes on documents. A colon and the reason follow."""
+"""Beginnings of the notes on documents. Released commands match on them, so they never change."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -100,6 +100,7 @@ class Deleting:
             new,
             first.act,
             (*first.notes, *done.warnings),
+            done.warnings,
         )
 
     async def several(

@@ -6,6 +6,7 @@ import asyncio
 import sqlite3
 from collections.abc import AsyncGenerator
 
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.control.work import BadThing, Progress, VerifyRequest, VerifySummary
 from pkn_protocol.records.codec import BadEncoding, RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import Cid, cid_text, matches
@@ -20,7 +21,7 @@ from pknd.storage.store.contents.originals import OriginalChanged, lost_original
 
 BATCH = 200
 _RESTORE = "restore it from a backup or a peer"
-SPOILED = "a part of its content is missing or damaged"
+SPOILED = Notice("a part of its content is missing or damaged", code=NoticeCode.CONTENT_SPOILED)
 _FETCH = "get it again: a peer may have it; or restore it from a backup"
 _PUT_BACK = "put the file back, import it as it is now, or fetch it again: a peer may have the original"
 
@@ -63,8 +64,8 @@ class Verifier:
                         continue
                     problem = str(lost)
                 if problem is not None:
-                    hint = _PUT_BACK if lost is not None else _FETCH if problem == SPOILED else _RESTORE
-                    bad.append(BadThing(cid_text(cid), title, problem, hint))
+                    hint = _FETCH if NoticeCode.CONTENT_SPOILED.marks(problem) else _RESTORE
+                    bad.append(BadThing(cid_text(cid), title, problem, hint if lost is None else _PUT_BACK))
             return payloads, gone, bad  # `gone` counts old versions whose file is lost.
 
         return self._env.store.read_now(work)

@@ -13,7 +13,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published, PublishRequest
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.remarks import CommentRequest, Remark, ShareRequest, TagRequest
-from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.control.verdicts import MARK_TEXTS
 from pkn_protocol.pages.rules import first_state
 from pkn_protocol.records import limits
@@ -56,7 +56,6 @@ from pknd.storage.store.records.remarks import name_of, own_remarks
 from pknd.storage.store.records.states import current_version, state_of
 
 RATINGS = range(1, 6)
-PASSES_ON = "gets it, and passes it on with your name to all who can read the page"
 _TITLE_CHARS = 60
 _REPEAT_MS = 60_000
 """An identical verdict within this time is taken for a double click."""
@@ -368,8 +367,8 @@ class Remarks:
             author is not None and author == about.record.author and about.record.audience is not None
         )
         if author is not None and is_passed_on and record.kind != "retraction" and not unchanged:
-            name, _ = view.name(author)
-            warnings.append(f"{name} {PASSES_ON}")
+            text = f"{view.name(author)[0]} gets it, and passes it on with your name to the page's readers"
+            warnings.append(Notice(text, code=NoticeCode.PASSED_ON))
         return Remark(
             id=cid_text(record.id),
             kind=record.kind,

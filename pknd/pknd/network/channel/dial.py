@@ -18,6 +18,7 @@ from aiohttp.client_proto import ResponseHandler
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import ClientHandshake, Local, PeerAuthenticated
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.values import value_class
 from pknd.base import log
@@ -27,9 +28,9 @@ from pknd.network.channel.limits import Limits
 from pknd.network.channel.listener import CHANNEL_PATH
 from pknd.network.channel.tls import certificate_key, client_context
 
-RESET = "connection reset by peer"
-CLOSED = "it closed the connection during the handshake"
-SLOW = "the handshake took too long"
+_RESET = Notice("connection reset by peer", code=NoticeCode.CROWDED)
+_CLOSED = Notice("it closed the connection during the handshake", code=NoticeCode.CROWDED)
+_SLOW = Notice("the handshake took too long", code=NoticeCode.CROWDED)
 NONCE_BYTES = 32
 
 
@@ -162,10 +163,10 @@ class DialClient:
                 check(peer)
         except SocketEnded as error:
             await refuse(frames, error)
-            raise ConnectionError(CLOSED) from error
+            raise ConnectionError(_CLOSED) from error
         except TimeoutError as error:
             await refuse(frames, error)
-            raise TimeoutError(SLOW) from error
+            raise TimeoutError(_SLOW) from error
         except BaseException as error:
             await refuse(frames, error)
             raise
@@ -260,7 +261,9 @@ def _os_reason(error: OSError) -> str:
     if isinstance(error, socket.gaierror):
         return "unknown host name"
     if isinstance(error, ConnectionResetError | BrokenPipeError):
-        return RESET
+        return _RESET
+    if isinstance(error, ConnectionRefusedError):
+        return Notice("connection refused", code=NoticeCode.PORT_CLOSED)
     return os.strerror(error.errno).lower() if error.errno else "not reachable"
 
 

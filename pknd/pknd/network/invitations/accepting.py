@@ -9,15 +9,14 @@ import sqlite3
 from pkn_protocol.control import invitations as shapes
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.people import Trust
-from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.invitations.invitation import REMEMBERED_MS, BadInvitation, Flaw, Invitation, Kind
 from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.ids import did_key
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.errors import DomainError
 from pknd.network.invitations.circles import was_member
-from pknd.network.invitations.joining import CLOCKS_DIFFER_MS, EXPIRED, FULL, Attempt, Joining
-from pknd.network.invitations.reaching import ANOTHER_PERSON, CROWDED, NO_ANSWER
+from pknd.network.invitations.joining import CLOCKS_DIFFER_MS, EXPIRED, Attempt, Joining
 from pknd.network.peers.service import join_address
 from pknd.social.circles.consent import following_question
 from pknd.social.circles.continuations import follow
@@ -85,14 +84,15 @@ class Joins:
                 await attempt.round_over.wait()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(CROWD_SECONDS):
-                is_crowded = _is_in_a_crowd(attempt)
+                is_asking = attempt.trying and attempt.saved.proved
+                is_crowded = is_asking or _has_problem(attempt, NoticeCode.CROWDED)
                 while is_crowded and not attempt.is_over:
                     attempt.round_over.clear()
                     await attempt.round_over.wait()
                     # A try that times out in the crowd looks like one to a machine that is off.
-                    is_crowded = any(one.problem in (*CROWDED, NO_ANSWER) for one in attempt.problems)
-        is_foreign = {one.problem for one in attempt.problems} == {ANOTHER_PERSON} and not attempt.admins
-        if content.kind is Kind.CIRCLE and is_foreign:
+                    is_crowded = _has_problem(attempt, NoticeCode.CROWDED, NoticeCode.NO_ANSWER)
+        is_foreign = all(NoticeCode.ANOTHER_PERSON.marks(one.problem) for one in attempt.problems)
+        if content.kind is Kind.CIRCLE and attempt.problems and is_foreign and not attempt.admins:
             await self._joining.give_up(attempt.saved.number)
             raise DomainError(
                 ErrorCode.CONFLICT,
@@ -221,12 +221,10 @@ def checked_invitation(text: str) -> Invitation:
         raise DomainError(ErrorCode.BAD_INVITATION, *_FLAWS[error.flaw]) from None
 
 
-def _is_in_a_crowd(attempt: Attempt) -> bool:
-    is_asking = attempt.trying and attempt.saved.proved
-    return is_asking or any(one.problem in CROWDED for one in attempt.problems)
+def _has_problem(attempt: Attempt, *codes: NoticeCode) -> bool:
+    return any(code.marks(one.problem) for one in attempt.problems for code in codes)
 
 
 def _unusable(reason: str) -> DomainError:
-    return DomainError(
-        ErrorCode.CONFLICT, reason, "ask the inviter to make room" if reason == FULL else "ask for a new one"
-    )
+    hint = "ask the inviter to make room" if NoticeCode.TEAM_FULL.marks(reason) else "ask for a new one"
+    return DomainError(ErrorCode.CONFLICT, reason, hint)

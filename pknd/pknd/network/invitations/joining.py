@@ -12,6 +12,7 @@ from typing import Protocol
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.control.invitations import Unreached
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.invitations.invitation import (
     MINUTE_MS,
     MOST_ADDRESSES,
@@ -61,14 +62,13 @@ MOST_PAUSE_SECONDS = 300.0
 CLOCKS_DIFFER_MS = 10 * MINUTE_MS
 """The inviter's clock decides. This long after the end by our own clock nobody needs to be asked."""
 EXPIRED = "this invitation has expired"
-FULL = "the team of this link is full"
 _TOO_OLD = "the pkn there is too old for invitations: update it"
 _REASONS: Mapping[m.JoinState, str] = {
     m.JoinState.UNKNOWN: "the inviter has removed this invitation",
     m.JoinState.EXPIRED: EXPIRED,
     m.JoinState.USED: "somebody else has used this invitation",
     m.JoinState.SUSPENDED: "this link no longer works: a member was removed or left, or a backup restored",
-    m.JoinState.FULL: FULL,
+    m.JoinState.FULL: Notice("the team of this link is full", code=NoticeCode.TEAM_FULL),
 }
 
 

@@ -8,9 +8,9 @@ from functools import partial
 
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.invitations import Unreached
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.invitations.invitation import Address, Invitation
 from pknd.network.channel.connection import Connection
-from pknd.network.channel.dial import CLOSED, RESET, SLOW
 from pknd.network.channel.network import Network
 from pknd.network.peers.service import join_address
 
@@ -18,18 +18,9 @@ DIAL_SECONDS = 8.0
 """For one address, from the first packet to the authenticated peer."""
 STAGGER_SECONDS = 0.3
 """Between the first dials to two addresses: enough for one that works on the local network."""
-ENDED_EARLY = "the connection ended too early"
-ANOTHER_PERSON = "the pkn of another person answers: you may be on another network"
-NO_ANSWER = "no answer: the machine is off, or a firewall blocks the port"
-_BUSY = "pkn there is busy with other connections"
-CROWDED = (ENDED_EARLY, _BUSY)
-"""Problems that many guests at once cause, and that pass within seconds."""
-_WORDS = {
-    RESET: ENDED_EARLY,
-    CLOSED: ENDED_EARLY,
-    "connection refused": "connection refused: pkn does not run there, or uses another port",
-    "no answer": NO_ANSWER,
-}
+ENDED_EARLY = Notice("the connection ended too early", code=NoticeCode.CROWDED)
+_NO_ANSWER = Notice("no answer: the machine is off, or a firewall blocks the port", code=NoticeCode.NO_ANSWER)
+_BUSY = Notice("pkn there is busy with other connections", code=NoticeCode.CROWDED)
 
 
 class InviterNotReached(Exception):
@@ -101,11 +92,14 @@ async def _dial(
         if error.code in (CloseCode.TOO_MANY, CloseCode.TOO_SLOW):
             problem = _BUSY
     except TimeoutError as error:
-        problem = _BUSY if str(error) == SLOW else NO_ANSWER
+        problem = _BUSY if NoticeCode.CROWDED.marks(*error.args) else _NO_ANSWER
     except OSError as error:
-        problem = _WORDS.get(str(error), str(error))
+        problem = ENDED_EARLY if NoticeCode.CROWDED.marks(*error.args) else str(error)
+        if NoticeCode.PORT_CLOSED.marks(*error.args):
+            problem += ": pkn does not run there, or uses another port"
     else:
         if invitation.is_by(connection.peer.author):
             return connection
-        problem = ANOTHER_PERSON
+        text = "the pkn of another person answers: you may be on another network"
+        problem = Notice(text, code=NoticeCode.ANOTHER_PERSON)
     return Unreached(name, problem)

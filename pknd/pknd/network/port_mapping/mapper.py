@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from ipaddress import ip_address
 
 from pkn_protocol.control.status import Alert, LogLevel, SettingSource
+from pkn_protocol.control.steps import Notice, NoticeCode
 from pknd.base import log
 from pknd.network.port_mapping.datagrams import NONCE_BYTES, NatPmp, Pcp
 from pknd.network.port_mapping.router import (
@@ -36,10 +37,15 @@ _CLOSE_SECONDS = 1.0
 _FIRST_SECONDS = 8.0
 """An invitation waits no longer for the router. All three protocols are tried in this time."""
 
-NOT_ASKED = "the router is asked for a port once you invite or trust somebody, or are in a team"
+NOT_ASKED = Notice(
+    "the router is asked for a port once you invite or trust somebody, or are in a team",
+    code=NoticeCode.PORT_NOT_ASKED,
+)
 SILENT = "the router does not open ports on request (UPnP, NAT-PMP, PCP)"
 REFUSED = "the router refused to open a port"
-SECOND_ROUTER = "the router is behind another router, perhaps your provider's"
+SECOND_ROUTER = Notice(
+    "the router is behind another router, perhaps your provider's", code=NoticeCode.SECOND_ROUTER
+)
 
 
 class PortMapper:
@@ -157,7 +163,7 @@ class PortMapper:
                 lease = await client.open(wished)
             except (NoAnswer, Refused) as error:
                 log.event("network.port_not_opened", LogLevel.DEBUG, method=client.name, error=repr(error))
-                if isinstance(error, Refused) and problem != SECOND_ROUTER:
+                if isinstance(error, Refused) and not NoticeCode.SECOND_ROUTER.marks(problem):
                     problem = SECOND_ROUTER if isinstance(error, NoOuterAddress) else REFUSED
                 continue
             if not lease.port or not lease.seconds:

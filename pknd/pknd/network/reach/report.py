@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 from pkn_protocol.control.reach import Reachability
-from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.reach.addresses import is_public
 from pkn_protocol.values import value_class
 from pknd.network.channel.network import Network
 from pknd.network.peers.service import join_address
-from pknd.network.port_mapping.mapper import NOT_ASKED, SECOND_ROUTER, PortMapper
+from pknd.network.port_mapping.mapper import PortMapper
 from pknd.network.reach.pipes import limits_of
 from pknd.network.reach.service import Reach
 from pknd.social.trust.view import CurrentView
@@ -41,7 +41,7 @@ class ReachReport:
         return replace(
             self._verdict(names),
             introducers=names,
-            port_waits=self.mapper.problem == NOT_ASKED,
+            port_waits=NoticeCode.PORT_NOT_ASKED.marks(self.mapper.problem),
             helper=config.helper,
             pipes=len(pipes),
             relayed_bytes=pipes.bytes_today(),
@@ -62,7 +62,7 @@ class ReachReport:
             return Reachability("open", f"reachable at {address}{opened}{doubt}", address=address)
         forward = f"forward TCP port {self.network.port} on your router to this machine"
         problem = self.mapper.problem
-        if problem == SECOND_ROUTER:
+        if NoticeCode.SECOND_ROUTER.marks(problem):
             forward = "ask your provider for a public address or IPv6"
         if introducers:
             more = len(introducers) - _MOST_NAMED
@@ -72,7 +72,7 @@ class ReachReport:
             )
             advice = f"for direct connections, {forward}" if is_slow else ""
             return Reachability("introduced", f"reachable through {names}", advice)
-        if problem == NOT_ASKED:
+        if NoticeCode.PORT_NOT_ASKED.marks(problem):
             return Reachability("closed", f"not open to the internet: {problem}")
         advice = "connect to a friend whose machine is reachable"
         return Reachability(

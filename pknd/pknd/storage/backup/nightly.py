@@ -33,7 +33,7 @@ class NightlyBackups:
     def __init__(self, env: Environment, config: ConfigFile) -> None:
         self._env = env
         self._config = config
-        self._problem: str | None = None
+        self._problem: DomainError | None = None
 
     async def state(self) -> NightlyBackup | None:
         """Return when the last backup was made and what prevents the next; None without a folder."""
@@ -42,14 +42,13 @@ class NightlyBackups:
             return None
         last = await self._env.store.read(_last)
         made = last["made"] if last.get("folder") == folder else None
-        return NightlyBackup(folder, made, self._problem)
+        return NightlyBackup(folder, made, self._problem.line() if self._problem else None)
 
     async def alerts(self) -> list[Alert]:
         """Tell of a last backup that lacks files, also one made by hand, and of a failed one."""
         found = await asyncio.to_thread(lacking_alerts, self._env.home)
-        if self._problem is not None:
-            problem, _, advice = self._problem.partition("; ")
-            found.append(Alert("backup", f"the nightly backup failed: {problem}", advice or "see the log"))
+        if (error := self._problem) is not None:
+            found.append(Alert("backup", f"the nightly backup failed: {error}", error.hint or "see the log"))
         return found
 
     async def run(self) -> None:
@@ -59,7 +58,7 @@ class NightlyBackups:
             self._problem = await self._turn()
             await changed.wait(LOOK_SECONDS if self._problem is None else RETRY_SECONDS)
 
-    async def _turn(self) -> str | None:
+    async def _turn(self) -> DomainError | None:
         """Make a backup if one is due; return what prevented it."""
         state, now = await self.state(), self._env.now()
         if state is None or (state.made is not None and last_night(now) <= state.made <= now):
@@ -67,9 +66,8 @@ class NightlyBackups:
         try:
             done = await run_backup("add", self._env.home, state.folder)
         except DomainError as error:
-            problem = "; ".join(filter(None, (error.message, error.hint)))
-            log.event("backup.failed", LogLevel.WARNING, folder=state.folder, error=problem)
-            return problem
+            log.event("backup.failed", LogLevel.WARNING, folder=state.folder, error=error.line())
+            return error
         value = json.dumps({"folder": state.folder, "made": now}).encode()
         await self._env.store.write(lambda db: put_setting(db, _LAST, value))
         log.event("backup.made", file=done["file"], bytes=done["bytes"])

@@ -63,6 +63,7 @@ class Speaker:
     name: str
     far: int
     note: str = ""
+    has_left: bool = False
 
     @property
     def own(self) -> bool:
@@ -113,7 +114,7 @@ def speaker_of(person: Person, via: str | None = None) -> Speaker:
 
 def former_member(by: Speaker, circle: str) -> Speaker:
     """Place a person beside what they wrote for a circle before they left it."""
-    return Speaker(by.id, by.name, 1, f"formerly in {circle}")
+    return Speaker(by.id, by.name, 1, f"formerly in {circle}", has_left=True)
 
 
 def when(time_ms: int, now_ms: int) -> str:

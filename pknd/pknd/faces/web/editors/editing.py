@@ -14,6 +14,7 @@ from pkn_protocol.control.items import BY_SUGGESTION, NOT_AT_ALL, EditRequest, I
 from pkn_protocol.text.conflicts import MOST_WORDINGS, after_choice
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import tree_around
+from pknd.faces.web.common.words import sentence
 from pknd.faces.web.editors import together
 from pknd.faces.web.editors.editor import Sheet, has_visual_editor, submitted, takes_files, values_of
 from pknd.faces.web.editors.writing import as_new
@@ -153,7 +154,7 @@ async def _tick(request: web.Request) -> web.StreamResponse:
         is_saved, said = True, await ticking
     except DomainError as error:
         is_saved, said = False, [error.message]
-    message = " ".join(f"{one[:1].upper()}{one[1:].rstrip('.')}." for one in said)
+    message = " ".join(map(sentence, said))
     return web.json_response({"saved": is_saved, "message": message})
 
 

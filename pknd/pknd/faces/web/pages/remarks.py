@@ -11,13 +11,13 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.remarks import CommentRequest, ShareRequest, TagRequest
+from pkn_protocol.control.steps import NoticeCode
 from pkn_protocol.control.summaries import ListFilter
 from pkn_protocol.records.quotes import RESOLVED
 from pknd.base.errors import DomainError
 from pknd.faces.web.editors.editor import typed_tags
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.library.remarks.seen_readers import ReadersChangedError
-from pknd.library.remarks.service import PASSES_ON
 
 
 def routes() -> list[web.RouteDef]:
@@ -91,7 +91,7 @@ async def _write_comment(
             # The thread is folded away, and the reader goes on in the text.
             return go_to(f"/items/{ref}")
     # The form has said who reads the comment. Other warnings stand at the top of the view.
-    warnings = tuple(one for one in warnings if not one.endswith(PASSES_ON))
+    warnings = tuple(one for one in warnings if not NoticeCode.PASSED_ON.marks(one))
     return face.saved(sent, f"/items/{ref}" + ("" if warnings else f"#c-{name}"), warnings)
 
 

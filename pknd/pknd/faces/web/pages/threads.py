@@ -21,11 +21,11 @@ from pknd.library.remarks.quotes import in_record, with_words
 
 @value_class
 class Said:
-    """A comment in its thread, whose first comment is `first`. `to` names the person whom it answers."""
+    """A comment in its thread, whose first comment is `first`. `to` is the person whom it answers."""
 
     comment: Comment
     by: Speaker
-    to: str | None
+    to: Speaker | None
     standing: str
     first: str
 
@@ -71,7 +71,7 @@ def _ordered(item: ItemDetail, near: Near) -> list[Said]:
     said, first = [], ""
     for depth, comment in in_threads(without_decisions(item.comments), item.verdicts):
         first = first if depth else comment.id
-        to = speakers[comment.reply_to].name if comment.reply_to in speakers else None
+        to = speakers.get(comment.reply_to or "")
         said.append(Said(comment, speakers[comment.id], to, standing(comment, item.verdicts), first))
     return said
 

@@ -51,7 +51,7 @@ async def _delete(request: web.Request) -> web.StreamResponse:
     )
     done = await items.retract(ref, archive=not erases, trash=trashes)
     if done.archived:
-        return face.saved(request, f"/items/{done.id}", done.notes[1:] if trashes else done.notes)
+        return face.saved(request, f"/items/{done.id}", done.warnings if trashes else done.notes)
     onward = f"/items/{back}#comments" if back else "/"
     if done.former_readers:
         return face.render(request, "retracted.html", readers=done.former_readers, onward=onward)
