@@ -105,6 +105,7 @@ class PknCommand(click.Command):
 
     def __init__(self, *arguments: Any, prints: str, examples: Sequence[str], **options: Any) -> None:
         super().__init__(*arguments, **options)
+        self.callback = self.callback and click.pass_obj(self.callback)
         self.prints = prints
         self.examples = tuple(examples)
         for parameter in self.params:
@@ -141,7 +142,9 @@ class PknCommand(click.Command):
 
 
 class DefaultGroup(click.Group):
-    """Group that runs the subcommand `default` if none is named."""
+    """Group that runs the subcommand `default` if none is named. Its `command` is like the one below."""
+
+    command_class = PknCommand
 
     def __init__(self, *arguments: Any, default: str, **options: Any) -> None:
         super().__init__(*arguments, **{"no_args_is_help": False, **options})
@@ -170,14 +173,7 @@ def command(name: str, *, prints: str, examples: Sequence[str], **options: Any) 
 
     The docstring is the help: one imperative line, then what the user has to know.
     """
-
-    def declare(function: Callback) -> click.Command:
-        declared: click.Command = click.command(
-            name, cls=PknCommand, prints=prints, examples=examples, **options
-        )(click.pass_obj(function))
-        return declared
-
-    return declare
+    return click.command(name, cls=PknCommand, prints=prints, examples=examples, **options)
 
 
 def _check_readers(ctx: click.Context) -> None:

@@ -44,7 +44,7 @@ class Failure(errors.Error):
 
     def is_unknown_key(self, key: str) -> bool:
         """Tell whether an older daemon refused a key of the request. Released ones have no code for that."""
-        return self.message.startswith("unknown ") and repr(key) in self.message
+        return self.code == "bad-request" and repr(key) in self.message
 
 
 class NotRunning(errors.NotRunning, Failure):

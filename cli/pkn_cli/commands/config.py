@@ -8,7 +8,7 @@ from typing import Any
 import click
 
 from pkn_cli.client import JsonObject
-from pkn_cli.command import DefaultGroup, command
+from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import NotRunning
 from pkn_cli.output.foreign import harmless
@@ -39,7 +39,7 @@ def config() -> None:
     """
 
 
-@command(
+@config.command(
     "list",
     prints="a table of settings: name, value, source and meaning.",
     examples=["pkn config list"],
@@ -62,7 +62,7 @@ def list_settings(app: App) -> None:
     )
 
 
-@command("get", prints="the value alone.", examples=["pkn config get default_audience"])
+@config.command("get", prints="the value alone.", examples=["pkn config get default_audience"])
 @click.argument("key")
 def get_setting(app: App, key: str) -> None:
     """Show one setting."""
@@ -70,7 +70,9 @@ def get_setting(app: App, key: str) -> None:
     app.say(harmless(app.result(Setting, reply).value))
 
 
-@command("set", prints="the setting with its new value.", examples=["pkn config set default_audience public"])
+@config.command(
+    "set", prints="the setting with its new value.", examples=["pkn config set default_audience public"]
+)
 @click.argument("key")
 @click.argument("value")
 def set_setting(app: App, key: str, value: str) -> None:
@@ -80,7 +82,7 @@ def set_setting(app: App, key: str, value: str) -> None:
     _show_changed(app, *_ask(app, SET_SETTING, "set", key, value))
 
 
-@command(
+@config.command(
     "unset", prints="the setting with its default value.", examples=["pkn config unset default_audience"]
 )
 @click.argument("key")
@@ -106,7 +108,3 @@ def _show_changed(app: App, reply: JsonObject, running: bool) -> None:
         wait_for_model(app)
     if setting.needs_restart and running:
         app.note(f"the new value applies from the next start on: {app.typed('down')}, then {app.typed('up')}")
-
-
-for _subcommand in (list_settings, get_setting, set_setting, unset_setting):
-    config.add_command(_subcommand)

@@ -10,7 +10,7 @@ import click
 from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.client import JsonObject, read
-from pkn_cli.command import DefaultGroup, command
+from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import Exit, Failure
 from pkn_cli.output.amounts import ago, count
@@ -47,7 +47,7 @@ def device() -> None:
     """Use pkn on several machines of your own."""
 
 
-@command(
+@device.command(
     "invite", prints="the invitation, and on a terminal also its QR code.", examples=["pkn device invite"]
 )
 @click.option(
@@ -74,7 +74,9 @@ def invite(app: App, minutes: int | None, addresses: tuple[str, ...]) -> None:
     print_invitation(app, app.result(Invitation, reply))
 
 
-@command("list", prints="a table of your machines: id, name, state and age.", examples=["pkn device list"])
+@device.command(
+    "list", prints="a table of your machines: id, name, state and age.", examples=["pkn device list"]
+)
 def list_devices(app: App) -> None:
     """List your machines."""
     found = app.answer(DEVICES).devices
@@ -92,7 +94,7 @@ def _state(one: OwnDevice) -> str:
     return "not met yet" if one.last_seen is None else f"seen {ago(one.last_seen)}"
 
 
-@command(
+@device.command(
     "rename",
     prints="the id and the new name.",
     examples=["pkn device rename this laptop", "pkn device rename 3fa9 office"],
@@ -108,7 +110,7 @@ def rename(app: App, ref: str, name: str) -> None:
     app.say(f"{one.id[:8]} is now called {harmless(one.name)}")
 
 
-@command(
+@device.command(
     "duplicates",
     prints="a table of the files that are two items, and what becomes of this machine's copy.",
     examples=["pkn device duplicates", "pkn device duplicates --retract"],
@@ -133,7 +135,7 @@ def duplicates(app: App, retract: bool) -> None:
         app.note(f"to retract the spare copies: {app.typed('device duplicates --retract')}")
 
 
-@command(
+@device.command(
     "remove",
     prints="how many of its records stay valid, how many are deleted, and who gets the new keys.",
     examples=["pkn device remove laptop --since 2d", "pkn device remove 3fa9 --dry-run"],
@@ -214,7 +216,3 @@ def _print_records(app: App, fate: str, number: int, last: Sequence[SignedRecord
             for one in last
         ]
         print_table(["kind", "title", "dated", "arrived"], rows, flexible=1)
-
-
-for _subcommand in (invite, list_devices, rename, remove, duplicates):
-    device.add_command(_subcommand)

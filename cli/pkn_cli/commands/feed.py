@@ -10,7 +10,7 @@ from typing import Any
 import click
 
 from pkn_cli.client import read
-from pkn_cli.command import DefaultGroup, command
+from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import AlreadyTold, no_file
 from pkn_cli.feed_choice import choice_of, choice_options
@@ -69,7 +69,7 @@ def feed() -> None:
     """
 
 
-@command(
+@feed.command(
     "add",
     prints="the title of each new feed, its number, and how many entries came.",
     examples=["pkn feed add example.org", "pkn feed add subscriptions.opml --every 4h"],
@@ -126,7 +126,7 @@ def _is_file(source: str) -> bool:
     return False
 
 
-@command(
+@feed.command(
     "list",
     prints="a table of your feeds: number, title, entries, last and next look, and what is wrong.",
     examples=["pkn feed list"],
@@ -162,7 +162,7 @@ def _problem(one: Feed) -> str:
     return one.problem if one.failures < 2 else f"{one.problem} ({one.failures} times)"
 
 
-@command(
+@feed.command(
     "refresh",
     prints="how many feeds were looked at, and how many entries are new or changed.",
     examples=["pkn feed refresh", "pkn feed refresh 3"],
@@ -189,7 +189,7 @@ def refresh(app: App, feeds: tuple[str, ...]) -> None:
         raise AlreadyTold(f"{count(len(done.failed), 'feed')} failed", app.typed("feed list"))
 
 
-@command(
+@feed.command(
     "remove",
     prints="the title and the address of the removed feed.",
     examples=["pkn feed remove 3", "pkn feed remove example.org --entries"],
@@ -207,7 +207,7 @@ def remove(app: App, feed: str, entries: bool) -> None:
     app.say(f"{harmless(gone.feed.title)} is removed{with_them}; it was at {harmless(gone.feed.url)}")
 
 
-@command(
+@feed.command(
     "export",
     prints="the path of the file; without FILE, the list itself.",
     examples=["pkn feed export feeds.opml"],
@@ -226,7 +226,7 @@ def export(app: App, file: str | None) -> None:
     app.say(harmless(str(Path(file))))
 
 
-@command(
+@feed.command(
     "serve",
     prints="the address of the feed; with --list, a table of served feeds.",
     examples=["pkn feed serve", "pkn feed serve --tag physics --to trusted", "pkn feed serve --stop 2"],
@@ -274,7 +274,9 @@ def _described(choice: FeedChoice) -> str:
     return " ".join(given) or "your public items"
 
 
-@command("get", prints="reference, title and size of the recording.", examples=["pkn feed get h2kq7xmv3a"])
+@feed.command(
+    "get", prints="reference, title and size of the recording.", examples=["pkn feed get h2kq7xmv3a"]
+)
 @click.argument("item")
 @click.option(
     "--number", type=click.IntRange(1), default=1, metavar="N", help="Which one, if the entry has several."
@@ -290,7 +292,3 @@ def get(app: App, item: str, number: int) -> None:
     done = app.result(Download, reply)
     app.say(f"{accent(item_ref(done.item))}  {bold(title_of(done.title))}  ({size(done.size)}, private)")
     app.note(f"to play it: {app.typed(f'open {item_ref(done.item)}')}")
-
-
-for _subcommand in (add, list_feeds, refresh, get, remove, export, serve):
-    feed.add_command(_subcommand)

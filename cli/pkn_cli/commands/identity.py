@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from pkn_cli.asking import confirm
-from pkn_cli.command import DefaultGroup, command
+from pkn_cli.command import DefaultGroup
 from pkn_cli.commands.id import show_identity
 from pkn_cli.context import App
 from pkn_cli.output.terminal import can_ask
@@ -17,7 +17,7 @@ def identity() -> None:
     """Show your identity, or secure it with recovery words."""
 
 
-@command(
+@identity.command(
     "show",
     prints="your name, your id, this device's key, and your fingerprint as six words.",
     examples=["pkn identity show"],
@@ -27,7 +27,7 @@ def show(app: App) -> None:
     show_identity(app)
 
 
-@command(
+@identity.command(
     "recovery-words",
     prints="24 numbered words.",
     examples=["pkn identity recovery-words", "pkn identity recovery-words --confirm"],
@@ -75,7 +75,3 @@ def _remove(app: App) -> None:
         "The secret of your identity is no longer on this disk. Keep the words: they restore it after "
         "the loss of this machine, and open your backups."
     )
-
-
-identity.add_command(show)
-identity.add_command(recovery_words)

@@ -6,7 +6,7 @@ import click
 
 from pkn_cli import options
 from pkn_cli.client import read
-from pkn_cli.command import DefaultGroup, command
+from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import age, ago
@@ -35,7 +35,7 @@ def invite() -> None:
     """
 
 
-@command(
+@invite.command(
     "new",
     prints="the invitation, and on a terminal also its QR code.",
     examples=[
@@ -85,7 +85,7 @@ def new(
     app.note(old_versions_note(app))
 
 
-@command(
+@invite.command(
     "list",
     prints="a table of your invitations: number, name, state, time left and age.",
     examples=["pkn invite list"],
@@ -121,7 +121,7 @@ def _state(one: Invitation) -> str:
             return f"open, expires {age(one.expires)}"
 
 
-@command(
+@invite.command(
     "show",
     prints="the invitation, and on a terminal also its QR code.",
     examples=["pkn invite show 3"],
@@ -145,7 +145,7 @@ def show(app: App, number: int) -> None:
     )
 
 
-@command(
+@invite.command(
     "remove",
     prints="the number of the removed invitation.",
     examples=["pkn invite remove 3"],
@@ -160,7 +160,3 @@ def remove(app: App, number: int) -> None:
     if gone.state is InvitationState.USED and gone.person:
         name = harmless(gone.petname or gone.name or "")
         app.note(f"you still trust {name or 'the person who used it'}; {app.typed('untrust')} changes that")
-
-
-for _subcommand in (new, list_invitations, show, remove):
-    invite.add_command(_subcommand)

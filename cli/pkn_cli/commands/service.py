@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import click
 
-from pkn_cli.command import DefaultGroup, command
+from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.service.manager import Manager, daemon_command, errors_file, manager_of
@@ -20,13 +20,15 @@ def service() -> None:
     """
 
 
-@command("show", prints="whether the service is installed, and its file.", examples=["pkn service show"])
+@service.command(
+    "show", prints="whether the service is installed, and its file.", examples=["pkn service show"]
+)
 def show(app: App) -> None:
     """Show whether the service is installed."""
     _show(app, manager_of(app.home))
 
 
-@command("install", prints="the service's file.", examples=["pkn service install"])
+@service.command("install", prints="the service's file.", examples=["pkn service install"])
 def install(app: App) -> None:
     """Install the service, and start your daemon.
 
@@ -49,7 +51,7 @@ def install(app: App) -> None:
         app.note(f"macOS may deny a service the local network and your folders; {app.typed('doctor')} tells")
 
 
-@command("remove", prints="that the service is not installed.", examples=["pkn service remove"])
+@service.command("remove", prints="that the service is not installed.", examples=["pkn service remove"])
 def remove(app: App) -> None:
     """Remove the service.
 
@@ -69,8 +71,3 @@ def _show(app: App, manager: Manager) -> None:
         app.say(f"pknd starts whenever you log in: {manager.file}")
     else:
         app.say(f"pknd starts only when you type {app.typed('up')}")
-
-
-service.add_command(show)
-service.add_command(install)
-service.add_command(remove)

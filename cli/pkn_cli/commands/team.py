@@ -7,7 +7,7 @@ from dataclasses import replace
 import click
 
 from pkn_cli.asking import confirm, confirming
-from pkn_cli.command import DefaultGroup, command
+from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import count
@@ -50,7 +50,7 @@ def team() -> None:
     """
 
 
-@command(
+@team.command(
     "new",
     prints="the team's name and its people.",
     examples=[
@@ -77,7 +77,7 @@ def new(app: App, name: str, people: tuple[str, ...], team: str | None) -> None:
         app.note(f"to let people join by a link: {app.typed(f'invite --team {system.shell_word(name)}')}")
 
 
-@command(
+@team.command(
     "list",
     prints="a table of teams: name, owner, people, and items that are here.",
     examples=["pkn team list"],
@@ -104,7 +104,7 @@ def list_circles(app: App) -> None:
             app.note(f"{_called(one.owner)} has a team {one.name!r} with you; to be in it: {joining}")
 
 
-@command(
+@team.command(
     "show",
     prints="the team's name, its owner and its people, and who reads only what is newer than they are.",
     examples=["pkn team show garden"],
@@ -129,7 +129,7 @@ def show(app: App, name: str) -> None:
             app.note(f"to let them count: {accepting}")
 
 
-@command(
+@team.command(
     "add",
     prints="the team's name and its people.",
     examples=["pkn team add garden chiara", "pkn team add garden chiara --past"],
@@ -155,7 +155,7 @@ def add(app: App, name: str, people: tuple[str, ...], past: bool, called: str | 
         app.note(old_versions_note(app))
 
 
-@command(
+@team.command(
     "remove",
     prints="the team's name and its people.",
     examples=["pkn team remove garden bruno", "pkn team remove garden bruno --strict"],
@@ -184,7 +184,7 @@ def remove(app: App, name: str, people: tuple[str, ...], strict: bool, yes: bool
     )
 
 
-@command("admin", prints="the team's name and its people.", examples=["pkn team admin aero Bruno"])
+@team.command("admin", prints="the team's name and its people.", examples=["pkn team admin aero Bruno"])
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
 @_YES
@@ -205,7 +205,7 @@ def admin(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
     _changed(app, app.answer(NAME_ADMINS.of(name), CircleRequest(people)))
 
 
-@command(
+@team.command(
     "role",
     prints="the team's name and its people.",
     examples=["pkn team role aero Dario reader", "pkn team role aero Bruno writer"],
@@ -229,7 +229,7 @@ def role(app: App, name: str, person: str, new_role: str, yes: bool) -> None:
     )
 
 
-@command("unlink", prints="the team's name and its people.", examples=["pkn team unlink aero"])
+@team.command("unlink", prints="the team's name and its people.", examples=["pkn team unlink aero"])
 @click.argument("name")
 def unlink(app: App, name: str) -> None:
     """End all links into a team.
@@ -239,7 +239,7 @@ def unlink(app: App, name: str) -> None:
     _changed(app, app.answer(END_LINKS.of(name)))
 
 
-@command("accept", prints="the team's name and its people.", examples=["pkn team accept garden bruno"])
+@team.command("accept", prints="the team's name and its people.", examples=["pkn team accept garden bruno"])
 @click.argument("name")
 @click.argument("people", nargs=-1, required=True)
 def accept(app: App, name: str, people: tuple[str, ...]) -> None:
@@ -251,7 +251,7 @@ def accept(app: App, name: str, people: tuple[str, ...]) -> None:
     _changed(app, app.answer(ACCEPT_IN_CIRCLE.of(name), CircleRequest(people)))
 
 
-@command("delete", prints="the name of the team.", examples=["pkn team delete garden"])
+@team.command("delete", prints="the name of the team.", examples=["pkn team delete garden"])
 @click.argument("name")
 @_YES
 def delete(app: App, name: str, yes: bool) -> None:
@@ -269,7 +269,7 @@ def delete(app: App, name: str, yes: bool) -> None:
     _changed(app, app.answer(DELETE_CIRCLE.of(name)), "deleted")
 
 
-@command("leave", prints="the name of the team.", examples=["pkn team leave garden"])
+@team.command("leave", prints="the name of the team.", examples=["pkn team leave garden"])
 @click.argument("name")
 @_YES
 def leave(app: App, name: str, yes: bool) -> None:
@@ -295,7 +295,7 @@ def leave(app: App, name: str, yes: bool) -> None:
     )
 
 
-@command(
+@team.command(
     "join",
     prints="the team's name and its people.",
     examples=["pkn team join garden", "pkn team join Bruno/aero"],
@@ -321,7 +321,7 @@ def join(app: App, name: str, yes: bool) -> None:
     _changed(app, joined)
 
 
-@command(
+@team.command(
     "continue",
     prints="the team's name and its people.",
     examples=["pkn team continue aero", "pkn team continue aero Chiara Dario"],
@@ -417,21 +417,3 @@ def _owner(shown: Circle) -> str:
 
 def _called(member: CircleMember) -> str:
     return claimed_name(member.name) if member.claimed else harmless(member.name)
-
-
-for _subcommand in (
-    new,
-    list_circles,
-    show,
-    add,
-    remove,
-    admin,
-    role,
-    unlink,
-    accept,
-    delete,
-    leave,
-    join,
-    continue_,
-):
-    team.add_command(_subcommand)

@@ -10,7 +10,7 @@ import click
 
 from pkn_cli import options
 from pkn_cli.client import read
-from pkn_cli.command import DefaultGroup, command
+from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import ago, count, moment
@@ -60,7 +60,7 @@ _folder = click.option("--folder", metavar="PATH", help="This folder with all be
 _circle = options.team("The team that has the folder.")
 
 
-@command(
+@watch.command(
     "for",
     prints="a line for each match: reference, author, title, kind and age. With --save, the name of the "
     "saved question. With --page or --folder, its title.",
@@ -171,7 +171,7 @@ def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
     )
 
 
-@command(
+@watch.command(
     "list",
     prints="a table of saved questions: name, words, filters, new matches and age. Then one of the watched "
     "pages and folders.",
@@ -238,7 +238,7 @@ def _day(time_ms: int) -> str:
         return moment(time_ms)
 
 
-@command(
+@watch.command(
     "remove",
     prints="the name and the words of the removed question, or the page or folder.",
     examples=["pkn watch remove layers", "pkn watch remove --folder policies --team aero"],
@@ -261,7 +261,3 @@ def remove(
     gone = app.answer(REMOVE_WATCH.of(name))
     question = " ".join(part for part in (harmless(gone.query), _options(gone)) if part)
     app.say(f"{harmless(gone.name)} is removed; it was: {question}")
-
-
-for _subcommand in (watch_for, list_watches, remove):
-    watch.add_command(_subcommand)

@@ -18,7 +18,7 @@ DIAL_SECONDS = 8.0
 """For one address, from the first packet to the authenticated peer."""
 STAGGER_SECONDS = 0.3
 """Between the first dials to two addresses: enough for one that works on the local network."""
-ENDED_EARLY = Notice("the connection ended too early", code=NoticeCode.CROWDED)
+ENDED_EARLY: str = Notice("the connection ended too early", code=NoticeCode.CROWDED)
 _NO_ANSWER = Notice("no answer: the machine is off, or a firewall blocks the port", code=NoticeCode.NO_ANSWER)
 _BUSY = Notice("pkn there is busy with other connections", code=NoticeCode.CROWDED)
 
