@@ -109,7 +109,7 @@ def import_paths(
     A file continues the item that a team already has of it, if you may edit that item. Colleagues' edits
     are merged. If the item is from another present member, pkn asks first; a script needs --continue.
 
-    A file can be an export of another program: Confluence (HTML or XML, also unpacked), MediaWiki, Notion,
+    A file can be an export of another program: Confluence (CSV, XML or HTML), MediaWiki, Notion,
     Evernote, Joplin, Google Keep, Simplenote, Bear, browsers' bookmarks, linkding, Pinboard, Pocket, Shaarli,
     Instapaper, Raindrop, Readwise, or a zip of an Obsidian vault or of other notes. Restricted pages and
     drafts stay private, and so do other archives and exports. The feeds of an OPML file are followed. A

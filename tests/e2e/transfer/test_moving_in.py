@@ -193,6 +193,18 @@ def test_files_that_no_page_links_stay_private(team: Team, tmp_path: Path, form:
     assert set(_omitted(planned)["files of an export that no page links"]) == private
 
 
+def test_files_that_were_imported_one_by_one_are_remembered(team: Team, circle: str, tmp_path: Path) -> None:
+    _bring(
+        team[0], made.write_folder(tmp_path, {"wiki/tasks.csv": "Hire,Ida", "notion/Oars.md": "Ash"}), circle
+    )
+    made.write_folder(tmp_path / "wiki", made.xml_export())
+    assert _omitted(_bring(team[0], tmp_path / "wiki", circle))["file in the export's folder"] == [
+        "tasks.csv"
+    ]
+    made.write_folder(tmp_path / "notion", {f"Mast {sign * 32}.md": sign for sign in "cd"})
+    assert _bring(team[0], tmp_path / "notion", circle)["unchanged"] == 1
+
+
 def test_two_archives_of_one_name_stay_apart(team: Team, circle: str, tmp_path: Path) -> None:
     ann, ben = team
     rules = "# Rules\n\nBe kind to each other, and close the door behind you in winter."
@@ -223,6 +235,9 @@ def test_a_damaged_export_changes_nothing(team: Team, tmp_path: Path) -> None:
     before = ann.pkn("list", "--limit", "200")["items"]
     whole = _zip(tmp_path / "cut.zip", made.WORKSHOP).read_bytes()
     (tmp_path / "cut.zip").write_bytes(whole[: len(whole) // 2])
+    others.write_notion(notion := tmp_path / "notion.zip")
+    notion.write_bytes(notion.read_bytes()[:200])
+    made.write_folder(tmp_path / "tables", {**made.csv_export(), "bodycontent.csv": 'contentid,body\n1,"<p>'})
     made.write_folder(tmp_path / "half", {**made.WORKSHOP, "entities.xml": xml[: xml.index("ContentPerm")]})
     made.write_folder(tmp_path / "none", {"exportDescriptor.properties": "exportType=space\nspaceKey=A"})
     _zip(tmp_path / "large.zip", made.html_export([(1, 0, "Lines", "<br>" * 500_000)]))

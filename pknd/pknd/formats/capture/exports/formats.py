@@ -33,7 +33,7 @@ _TEXT_BYTES = 16 * 1024 * 1024
 _SEARCHED_BYTES = 1024 * 1024
 _CUT_ZIP = re.compile(
     rb"PK\x03\x04.{26}[^\0-\x1f]{0,300}?(?:entities\.xml|exportDescriptor\.properties|attachments/\d+/"
-    rb"|AO_[0-9A-F]{6}_|content\.csv|content_perm|spaces\.csv"
+    rb"|AO_[0-9A-F]{6}_|content\.csv|content_perm|spaces\.csv|ExportBlock-| [0-9a-f]{32}|source/notes\.json"
     rb"|_\d+\.html|styles/site\.css|images/icons/|\.obsidian/|\.textbundle/|Takeout/|Export-[0-9a-f]{8}|\.md)",
     re.DOTALL,
 )
