@@ -55,11 +55,19 @@ def export() -> None:
 @command(
     "markdown",
     prints="how many items there are, and how many files were written or are unchanged.",
-    examples=["pkn export markdown ~/export", "pkn export markdown ~/export --all --tag physics"],
+    examples=[
+        "pkn export markdown ~/export",
+        "pkn export markdown ~/export --all --tag physics",
+        "pkn export markdown ~/wiki --team aero",
+    ],
 )
 @click.argument("folder", metavar="DIR", type=click.Path())
 @_selection
-def export_markdown(app: App, folder: str, **chosen: Any) -> None:
+@options.team("Export this team's whole wiki, as one tree.")
+@click.option("--section", "sections", metavar="NAME", multiple=True, help="With --team: this section too.")
+def export_markdown(
+    app: App, folder: str, circle: str | None, sections: tuple[str, ...], **chosen: Any
+) -> None:
     """Export items as Markdown files with attachments.
 
     Each text is a file with its title, tags, date and audience in front matter, and with its comments at the
@@ -71,8 +79,14 @@ def export_markdown(app: App, folder: str, **chosen: Any) -> None:
     changed, or that no export wrote, are never overwritten.
 
     pkn import DIR makes the same items in another home, for the same readers.
+
+    A team's export has its order, front pages, files and comments, and no hidden comments.
+    pkn import DIR --to TEAM gives another team the same wiki.
     """
-    _export_folder(app, EXPORT_MARKDOWN, folder, **chosen)
+    if sections and circle is None:
+        raise click.UsageError("--section needs --team")
+    shape = partial(ExportRequest, circle=circle, sections=sections)
+    _export_folder(app, EXPORT_MARKDOWN, folder, shape=shape, **chosen)
 
 
 @command(

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import FileNote, Work
@@ -21,6 +21,10 @@ class ExportRequest:
     kind: Kind | None = None
     since: int | None = None
     timeout_ms: int = 10_000
+    circle: str | None = field(default=None, kw_only=True)
+    """For Markdown: the team whose whole wiki is written, as one tree."""
+    sections: tuple[str, ...] = field(default=(), kw_only=True)
+    """The sections of that team that go along, each in a folder of its own."""
 
 
 @dataclass(frozen=True, slots=True)

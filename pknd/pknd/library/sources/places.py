@@ -10,7 +10,7 @@ from pkn_system import system
 EXPORTS = Path("/dev/null/pkn")
 """Fake folder for the source paths of items imported from other programs' exports. No file can be there."""
 ZIPPED_FOLDERS = (EXPORTS / "obsidian", EXPORTS / "notes")
-_WIKIS = (EXPORTS / "confluence", EXPORTS / "mediawiki")
+_WIKIS = (EXPORTS / "confluence", EXPORTS / "mediawiki", EXPORTS / "team")
 
 
 def are_other_entries(one: Path, other: Path) -> bool:

@@ -20,6 +20,7 @@ from pknd.social.people.service import People
 from pknd.storage.environment import Environment
 from pknd.transfer.exporting.bundle_out import BundleExport
 from pknd.transfer.exporting.markdown import MarkdownExport
+from pknd.transfer.exporting.team import TeamExport
 
 
 class Exports:
@@ -29,6 +30,8 @@ class Exports:
         self._contents = contents
 
     def markdown(self, request: ExportRequest) -> AsyncGenerator[Progress | ExportSummary, None]:
+        if request.circle is not None or request.sections:
+            return TeamExport(self._env, self._people.view, self._contents).run(request)
         return MarkdownExport(self._env, self._people, self._contents).run(request)
 
     async def site(self, request: SiteRequest) -> AsyncGenerator[Progress | ExportSummary, None]:

@@ -207,7 +207,7 @@ def described(db: sqlite3.Connection, held: Held, source: Source | None = None) 
 
 
 def _wanted(one: Exported, place: Place | None, roots: tuple[Path, ...], view: PeopleView) -> str:
-    name = _file_name(one)
+    name = file_name(one)
     path = None if place is None else place.path
     if one.source is not None and path is None:
         root = next((root for root in roots if one.source.is_relative_to(root)), one.source.parent)
@@ -221,7 +221,7 @@ def _wanted(one: Exported, place: Place | None, roots: tuple[Path, ...], view: P
     return f"{portable_path(folders)}/{name}" if folders else name
 
 
-def _file_name(one: Exported) -> str:
+def file_name(one: Exported) -> str:
     name = one.name if one.source is None else _decoded(one.source.name)
     if one.is_markdown:
         if name is not None and text_type(name) == MARKDOWN:

@@ -4,19 +4,24 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import AsyncGenerator, Iterator, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterator, Sequence
+from contextlib import aclosing
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
+from pkn_protocol.control.comments import Quote
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.exporting import ExportRequest, ExportSummary
 from pkn_protocol.control.work import FileNote, Progress
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.hidden import inserted
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES
+from pknd.formats.capture.exports.team_index import INDEX_NAME
 from pknd.formats.capture.fields.front_matter import REMARKS_MARK
 from pknd.formats.capture.notes.export_notes import NotedFields
 from pknd.library.contents.hidden_comments import insertions_of, own_text
@@ -24,17 +29,19 @@ from pknd.library.contents.reader import ContentReader
 from pknd.library.links.tables import targets_in
 from pknd.library.publishing.bookmarks import is_feed_entry
 from pknd.library.remarks.views import comments_of, ratings_of
-from pknd.library.versions.item_text import merged_text
+from pknd.library.versions.item_text import ItemText, merged_text
 from pknd.social.trust.audiences import audience_label, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
+from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import Held, get_row, versions
 from pknd.storage.store.records.remarks import remarks_on
 from pknd.storage.store.sources.web_pages import web_page_text
+from pknd.storage.store.store import Store
 from pknd.transfer.exporting.contents import MissingContents, pieces
 from pknd.transfer.exporting.folder import ExportFolder, filling
 from pknd.transfer.exporting.front_matter import date_text, front_matter
@@ -43,7 +50,6 @@ from pknd.transfer.exporting.layout import CoWritten, Exported, Layout, chosen, 
 from pknd.transfer.exporting.relative_links import with_relative_links
 from pknd.transfer.exporting.site.addresses import SEARCH_INDEX
 
-_DAY_MS = 86_400_000
 BATCH = 100
 _TEXT_BYTES = REFERENCE_ABOVE_BYTES - 64 * 1024
 """An import leaves larger texts in their place, with their front matter. They are exported as they are."""
@@ -66,6 +72,9 @@ class MarkdownExport:
         if folder.generated(SEARCH_INDEX):
             problem = f"{request.path} holds a site, whose visitors would get your private notes"
             raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")
+        if folder.generated(INDEX_NAME):
+            problem = f"{request.path} holds a team's export, whose readers would get your private notes"
+            raise DomainError(ErrorCode.CONFLICT, problem, "choose another folder")
         last = await asyncio.to_thread(folder.last_copy_paths)
         others = CoWritten(folder.earlier)
         layout = await asyncio.to_thread(
@@ -73,13 +82,10 @@ class MarkdownExport:
         )
         items = list(layout.items.values())
         absent = MissingContents(self._env, self._contents, timeout_s=request.timeout_ms / 1000)
-        async with filling(folder):
-            for at in range(0, len(items), BATCH):
-                batch = items[at : at + BATCH]
-                async for progress in absent.fetch(batch):
-                    yield progress
-                await asyncio.to_thread(self._write, batch, layout, folder, absent, view)
-                yield Progress(at + len(batch), len(items), batch[-1].path)
+        write = partial(self._write_one, layout, folder, view, absent)
+        async with filling(folder), aclosing(write_items(store, items, folder, absent, write)) as steps:
+            async for progress in steps:
+                yield progress
         yield folder.summary(len(items), absent.missing.values(), [*absent.notes, *others.notes])
 
     def _lay_out(
@@ -102,36 +108,17 @@ class MarkdownExport:
             folder.keep(path)
         return layout
 
-    def _write(
+    def _write_one(
         self,
-        batch: Sequence[Exported],
         layout: Layout,
         folder: ExportFolder,
-        absent: MissingContents,
         view: PeopleView,
+        absent: MissingContents,
+        one: Exported,
+        held: Held,
     ) -> None:
-        for one in batch:
-            if one.row in absent.earlier and folder.has_later(one.path, one.time):
-                absent.missing[one.row] = FileNote(
-                    one.title, "its file stays, since it may have a newer text"
-                )
-            if one.row in absent.missing:
-                folder.keep(one.path)
-                continue
-            try:
-                self._write_one(one, layout, folder, view, absent.unshown.get(one.row, ""))
-            except (LookupError, BadManifest, BadChunk, OriginalChanged) as error:
-                absent.missing[one.row] = FileNote(one.title, str(error))
-                folder.keep(one.path)
-
-    def _write_one(
-        self, one: Exported, layout: Layout, folder: ExportFolder, view: PeopleView, unshown: str
-    ) -> None:
-        store = self._env.store
-        held = store.read_now(lambda db: get_row(db, one.row))
-        if held is None or not isinstance(item := held.record.body, Item):
-            raise LookupError("it was deleted meanwhile")
-        if one.is_markdown and (one.size or 0) <= _TEXT_BYTES:
+        store, item, unshown = self._env.store, body_of(held.record), absent.unshown.get(one.row, "")
+        if has_fields(one):
             data = store.read_now(
                 partial(self._text, one=one, held=held, layout=layout, view=view, unshown=unshown)
             )
@@ -160,18 +147,11 @@ class MarkdownExport:
         unshown: str,
     ) -> bytes:
         """The text of an item with its fields, and with what was said about it."""
-        item = held.record.body
-        if not isinstance(item, Item):
-            raise LookupError("it is not a page or file")
-        files, records = self._env.store.files, [held.record]
-        if joined := merged_text(db, files, held):
-            data, records = joined.text.encode(), [version.record for version in reversed(joined.versions)]
-        else:
-            data = b"" if item.payload is None else read_whole(db, files, item.payload)
-        shared = data.decode("utf-8", "replace")
-        meant = {href: cid for record in records for href, cid in targets_in(db, record, shared).items()}
-        targets = layout.targets(one, (*linked_ids(db, held.record), *meant.values()))
-        targets = [target for target in targets if _may_name(db, held, data, target.item)]
+        item, files = body_of(held.record), self._env.store.files
+        shared, joined, meant, linked = shared_text(db, files, held)
+        targets = [
+            target for target in layout.targets(one, linked) if _may_name(db, held, shared, target.item)
+        ]
         text, others = with_relative_links(
             joined.own_text(db, files, view.me) if joined else own_text(db, files, held, shared, view.me),
             one.path,
@@ -196,9 +176,71 @@ class MarkdownExport:
         return (fields + text + remarks).encode("utf-8", "replace")
 
 
-def _may_name(db: sqlite3.Connection, held: Held, text: bytes, target: Cid) -> bool:
+async def write_items(
+    store: Store,
+    items: Sequence[Exported],
+    folder: ExportFolder,
+    absent: MissingContents,
+    write: Callable[[Exported, Held], None],
+) -> AsyncGenerator[Progress, None]:
+    """Fetch contents, and call `write` in a thread. An item without its content keeps its earlier file."""
+
+    def write_batch(batch: Sequence[Exported]) -> None:
+        for one in batch:
+            if one.row in absent.earlier and folder.has_later(one.path, one.time):
+                absent.missing[one.row] = FileNote(
+                    one.title, "its file stays, since it may have a newer text"
+                )
+            try:
+                if one.row not in absent.missing:
+                    write(one, _version(store, one))
+            except (LookupError, BadManifest, BadChunk, OriginalChanged) as error:
+                absent.missing[one.row] = FileNote(one.title, str(error))
+            if one.row in absent.missing:
+                folder.keep(one.path)
+
+    for at in range(0, len(items), BATCH):
+        batch = items[at : at + BATCH]
+        async for progress in absent.fetch(batch):
+            yield progress
+        await asyncio.to_thread(write_batch, batch)
+        yield Progress(at + len(batch), len(items), batch[-1].path)
+
+
+def _version(store: Store, one: Exported) -> Held:
+    held = store.read_now(lambda db: get_row(db, one.row))
+    if held is None or not isinstance(held.record.body, Item):
+        raise LookupError("it was deleted meanwhile")
+    return held
+
+
+def has_fields(one: Exported) -> bool:
+    """Tell whether an item's file gets front matter."""
+    return one.is_markdown and (one.size or 0) <= _TEXT_BYTES
+
+
+class SharedText(NamedTuple):
+    """A text as its readers have it, with the item that each link means, and all that it links to."""
+
+    text: str
+    joined: ItemText | None
+    meant: dict[str, Cid]
+    linked: tuple[Cid, ...]
+
+
+def shared_text(db: sqlite3.Connection, files: BlockFiles, held: Held) -> SharedText:
+    text, records = "", [held.record]
+    if joined := merged_text(db, files, held):
+        text, records = joined.text, [version.record for version in reversed(joined.versions)]
+    elif (payload := body_of(held.record).payload) is not None:
+        text = read_whole(db, files, payload).decode("utf-8", "replace")
+    meant = {href: cid for record in records for href, cid in targets_in(db, record, text).items()}
+    return SharedText(text, joined, meant, (*linked_ids(db, held.record), *meant.values()))
+
+
+def _may_name(db: sqlite3.Connection, held: Held, text: str, target: Cid) -> bool:
     """Tell whether a link may become a path. That would give away the title of an item for fewer people."""
-    if cid_text(target).encode() not in text:
+    if cid_text(target) not in text:
         return True
     readers = held.record.audience or PUBLIC
     return not any(widens(one.record.audience or PUBLIC, readers) for one in versions(db, target))
@@ -233,14 +275,19 @@ def _remark_parts(db: sqlite3.Connection, item: Cid, view: PeopleView, now: int)
         yield "## Comments"
         held = {one.record.id for one in versions(db, item)}
         for one in comments_of(db, said.comments, view, versions=held):
-            yield f"{_escaped(one.author_name)}, {date_text(one.time // _DAY_MS * _DAY_MS)}:"
-            quote = [] if one.quote is None else [f"> {_escaped(one.quote.exact)}", ""]
-            yield "\n".join(f"> {line}".rstrip() for line in (*quote, *one.text.splitlines()))
+            yield comment_text(one.author_name, date_text(one.time)[:10], one.quote, one.text)
     if said.ratings:
         yield "## Ratings"
         yield "\n".join(
             f"- {_escaped(one.author_name)}: {one.value} of 5" for one in ratings_of(said, view).by
         )
+
+
+def comment_text(author: str, date: str, quote: Quote | None, text: str) -> str:
+    """Write a comment as a quotation below its writer's name."""
+    passage = [] if quote is None else [f"> {_escaped(quote.exact)}", ""]
+    lines = (f"> {line}".rstrip() for line in (*passage, *text.splitlines()))
+    return f"{_escaped(author)}, {date}:\n\n" + "\n".join(lines)
 
 
 def _escaped(text: str) -> str:

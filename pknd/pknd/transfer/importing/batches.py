@@ -198,7 +198,9 @@ class BatchWriter:
                 is_converted and kind is ItemKind.FILE
             ):
                 draft = replace(draft, captured=replace(draft.captured, kind=ItemKind.PAGE))
-            if (
+            if listed := survey.teams.listed.get(survey.path(number)):
+                draft = replace(draft, is_attached=listed.attached and draft.item is None)
+            elif (
                 draft.item is None
                 and not is_converted
                 and (survey.files[number].readers.most or survey.sites.is_contents(survey.path(number)))

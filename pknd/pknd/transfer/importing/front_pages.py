@@ -61,7 +61,7 @@ def _pages_beside_folders(db: sqlite3.Connection, survey: Survey) -> Iterator[tu
             places.setdefault(path := Path(f"{folder}.md"), path)
     for path, place in places.items():
         is_beside = os.path.isdir(os.path.splitext(path)[0])  # noqa: PTH112, PTH122 - quicker, and never raises
-        if is_beside and (source := source_at(db, place)) is not None:
+        if is_beside and path not in survey.teams.listed and (source := source_at(db, place)) is not None:
             state = state_of(db, source.item)
             if state.kind in ("note", "page") and not (state.is_attached or state.is_trashed):
                 yield path.stem, state

@@ -61,6 +61,7 @@ from pknd.transfer.importing.ordering import order_tree
 from pknd.transfer.importing.placing import Placer, Placing
 from pknd.transfer.importing.relinking import dead_links, may_lack_links, relink
 from pknd.transfer.importing.survey import Survey, Surveyed, begin_survey, failure
+from pknd.transfer.importing.team_wikis import restore_wikis
 from pknd.transfer.importing.unfolded import Unfolded
 from pknd.transfer.importing.withheld import kept_narrow, withheld_files
 
@@ -201,7 +202,11 @@ class Importer:
         conversions, omissions = unfolded.conversions, unfolded.omissions
         files = await asyncio.to_thread(conversions.without_machinery, files, set(named), omissions)
         wanted = await asyncio.to_thread(
-            lambda: [one for one in unfolded.convertible(files) if not survey.sites.holds_back(one)]
+            lambda: [
+                one
+                for one in unfolded.convertible(files)
+                if not (survey.sites.holds_back(one) or one in survey.teams.listed)
+            ]
         )
         converting = conversions.convert(
             self._env, self._publisher.media, wanted, omissions, asked=request.pages
@@ -266,12 +271,13 @@ class Importer:
             books = [] if done.is_volume_full else [*named, *(ZIPPED_FOLDERS if unfolded.exports else ())]
             is_named = request.pages and not planned.placing.nameless
             ordering = order_tree(self._env, self._publisher, survey, books, since, makes_folders=is_named)
-            async with aclosing(ordering):
-                async for said in ordering:
-                    if isinstance(said, Progress):
-                        yield said
-                    else:
-                        done.notes.append(said)
+            for work in (ordering, restore_wikis(self._env, self._publisher, unfolded)) if books else ():
+                async with aclosing(work):
+                    async for said in work:
+                        if isinstance(said, Progress):
+                            yield said
+                        else:
+                            done.notes.append(said)
         gone, more = await asyncio.to_thread(
             gone_from,
             self._env,

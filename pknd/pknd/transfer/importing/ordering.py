@@ -42,6 +42,7 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader, whole_tree
 from pknd.storage.store.settings import get_setting, put_setting
 from pknd.storage.store.sources.source_files import path_of, source_at
+from pknd.storage.store.store import Store
 from pknd.transfer.importing.book_outline import (
     Chapter,
     Spot,
@@ -129,16 +130,24 @@ async def order_tree(
         if (planned := await store.read(work)) is None:
             continue
         filing, applied, keys = planned
-        for said in await set_folders(store, publisher, filing.folders):
-            yield FileNote(_NAVIGATION, said)
-        async with aclosing(place_items(store, publisher, filing.items)) as steps:
+        async with aclosing(apply_filing(store, publisher, filing)) as steps:
             async for step in steps:
-                if isinstance(step, Progress):
-                    yield step
-                else:
-                    yield FileNote(_NAVIGATION, f'"{step.title}" keeps its position: {step.reason}')
+                yield step
         for key in keys:
             await store.write(partial(put_setting, key=key, value=applied))
+
+
+async def apply_filing(
+    store: Store, publisher: Publisher, filing: Filing
+) -> AsyncGenerator[Progress | FileNote, None]:
+    for said in await set_folders(store, publisher, filing.folders):
+        yield FileNote(_NAVIGATION, said)
+    async with aclosing(place_items(store, publisher, filing.items)) as steps:
+        async for step in steps:
+            if isinstance(step, Progress):
+                yield step
+            else:
+                yield FileNote(_NAVIGATION, f'"{step.title}" keeps its position: {step.reason}')
 
 
 class _Planner:

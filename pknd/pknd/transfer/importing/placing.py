@@ -117,7 +117,7 @@ class Placer:
     def plan(self, plans: Mapping[int, Plan]) -> Placing:
         tops: dict[Path | None, dict[tuple[Path, str], dict[int, Plan]]] = {}
         for number, plan in plans.items():
-            key = self._survey.path(number).parent, plan.audience
+            key = self._survey.teams.folder_of(self._survey.path(number)), plan.audience
             root = self._top(*key) or (_outermost(key[0], self._named) if plan.before is None else None)
             tops.setdefault(root, {}).setdefault(key, {})[number] = plan
         audience, names = self._survey.asked or self._survey.default, self._request.folder_names
@@ -249,6 +249,9 @@ class Placer:
         """Plan the files of one folder. `flat` is where they were put while its name was not shared."""
         placing, taken = self._placing, cache(partial(self._taken_names, path, audience))
         for number, plan in group.items():
+            listed = self._survey.teams.listed.get(self._survey.path(number))
+            if listed is not None and listed.folder is None:
+                continue
             if plan.source is None or plan.before is None:
                 placing.paths[number] = path
                 file = self._survey.path(number)

@@ -60,6 +60,7 @@ from pknd.transfer.importing.kept_contents import KeptContents
 from pknd.transfer.importing.known_entries import KnownBookmarks
 from pknd.transfer.importing.outside_notes import links_of_left_out, shown_before
 from pknd.transfer.importing.sites import SCAFFOLDING, Sites
+from pknd.transfer.importing.team_files import TeamFiles
 from pknd.transfer.importing.unfolded import Unfolded
 from pknd.transfer.importing.vault_folders import VaultFolders
 
@@ -120,6 +121,7 @@ class Survey:
     typed: frozenset[Path] = frozenset()
     """The files and folders that the user named."""
     sites: Sites = field(default_factory=Sites)
+    teams: TeamFiles = field(default_factory=TeamFiles)
     keeps: bool = False
     widen: bool | None = None
     saved: SavedFiles | None = None
@@ -169,8 +171,10 @@ class Survey:
                 continue
             self.names.call(number, file.names)
             # An upload is no moved file: its twin may be an item for other readers.
-            has_past = not is_uploaded(place)
-            source = None
+            # Nor is a file of a team's export, whose twin stays with the old team.
+            is_teams = path in self.teams.listed
+            has_past = not (is_uploaded(place) or is_teams)
+            source = source_at(db, place) if is_teams else None
             if known and has_past:
                 source = self._renamed(db, place) or source_of(db, file, self._taken)
             if source is not None and source.path != place and path in self.unfolded.conversions.attached:
@@ -180,7 +184,7 @@ class Survey:
                 source = self.returned.take(db, file, captured)
             elif source is not None and self.returned is not None:
                 source = self.returned.caught_up(db, source, file, captured)
-            if source is None and self.bookmarks is not None:
+            if source is None and self.bookmarks is not None and not is_teams:
                 source = self.bookmarks.take(db, file, captured)
                 if source is not None and source.digest == file.digest and self.returned is not None:
                     self.returned.found.append(source)
@@ -188,7 +192,7 @@ class Survey:
                 number,
                 file,
                 captured.size,
-                self._readers_of(db, captured, source, is_named=path in self.typed),
+                self._readers_of(db, captured, source, path),
                 source,
                 notes=notes_on(captured),
             )
@@ -225,12 +229,12 @@ class Survey:
                 self.new_chars += len(captured.text or "")
 
     def _readers_of(
-        self, db: sqlite3.Connection, captured: Captured, source: Source | None, *, is_named: bool
+        self, db: sqlite3.Connection, captured: Captured, source: Source | None, path: Path
     ) -> Readers:
         # The usual command for a whole folder must not undo a move to fewer readers.
         stays = (
             source is not None
-            and not is_named
+            and path not in self.typed
             and is_withdrawn(db, source.item)
             and widens(audience_of_source(db, source) or PRIVATE, self.asked or PRIVATE, self.people)
         )
@@ -240,7 +244,9 @@ class Survey:
             captured.audience,
             captured.audience_reason,
             keeps=self.keeps or stays,
-            saved=None if self.saved is None else self.saved.limit(db, captured, source),
+            saved=None
+            if self.saved is None or path in self.teams.listed
+            else self.saved.limit(db, captured, source),
             widen=bool(self.widen),
             people=self.people,
         )
@@ -402,7 +408,10 @@ class Survey:
         return captured
 
     def _capture(self, path: Path) -> Captured:
-        captured = self.sites.translated(path, self.unfolded.capture(path))
+        if path in self.teams.listed:
+            captured = self.teams.capture(path)
+        else:
+            captured = self.sites.translated(path, self.unfolded.capture(path))
         return captured if self.people is None else with_circle(captured, self.people, self.asked)
 
 
@@ -424,6 +433,8 @@ def begin_survey(
         roots += [path if path.is_dir() else path.parent, *roots_of(db, path)]
         if (vault := vault_of(path)) is not None:
             roots.append(vault)
+    teams = TeamFiles()
+    teams.admit(unfolded, request, people)
     return Survey(
         request.audience,
         default,
@@ -437,6 +448,7 @@ def begin_survey(
             wanted=map(Path, request.also),
             everything=request.everything,
         ),
+        teams=teams,
         returned=ReturnedItems(db, people.me),
         people=people,
         typed=frozenset(paths),

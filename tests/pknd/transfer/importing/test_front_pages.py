@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import TreeRequest
 from tests.support.folders import imported, write
@@ -10,6 +12,7 @@ from tests.support.page import anna
 __all__ = ["anna"]
 
 
+@pytest.mark.slow
 async def test_a_page_beside_its_folder_is_the_front_page_also_after_changes(anna, tmp_path):
     async def brought():
         await imported(anna, wiki, audience="team", pages=True)

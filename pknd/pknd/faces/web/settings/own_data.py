@@ -8,6 +8,7 @@ import tempfile
 import zipfile
 from collections.abc import AsyncIterator
 from contextlib import aclosing, asynccontextmanager
+from dataclasses import replace
 from datetime import datetime
 from pathlib import Path
 
@@ -56,12 +57,19 @@ async def _backup(request: web.Request) -> web.StreamResponse:
 
 async def _export(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    everybody = bool(field(await face.form(request), "everybody"))
+    fields = await face.form(request)
+    everybody, team = bool(field(fields, "everybody")), field(fields, "team") or None
     async with _scratch(face) as folder:
-        notes = folder / f"pkn-notes-{_today(face)}"
-        async with aclosing(face.services.exports.markdown(ExportRequest(str(notes), everybody))) as steps:
+        notes = folder / f"pkn-{'wiki' if team else 'notes'}-{_today(face)}"
+        wanted = ExportRequest(str(notes), everybody, circle=team)
+        async with aclosing(face.services.exports.markdown(wanted)) as steps:
             [summary] = [step async for step in steps if isinstance(step, ExportSummary)]
-        if not summary.items:
+        if team:
+            if not summary.items:
+                raise DomainError(ErrorCode.NO_SUCH_ITEM, f"{team} has no pages to export yet")
+            # The zip is for others too, and the notes name the sections that it lacks.
+            summary = replace(summary, notes=())
+        elif not summary.items:
             hint = "the pages that you co-wrote are among everybody's notes" if summary.notes else ""
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "there are no notes to export yet", hint)
         file = await asyncio.to_thread(_zipped, notes, summary)

@@ -21,6 +21,7 @@ from pknd.formats.capture.exports.notion import unfold_notion
 from pknd.formats.capture.exports.pinboard import unfold_pinboard
 from pknd.formats.capture.exports.signs import Archive, Entry, Format, Layout, Program, Text
 from pknd.formats.capture.exports.simplenote import unfold_simplenote
+from pknd.formats.capture.exports.team import unfold_team
 from pknd.formats.capture.exports.textbundles import unfold_textbundles
 from pknd.formats.capture.exports.vault import unfold_vault
 from pknd.formats.capture.exports.zips import GZIP_MARK
@@ -90,6 +91,7 @@ _OBSIDIAN = Format("Obsidian vault", "obsidian", "note", partial(unfold_vault, i
 CONFLUENCE_HTML = Format("Confluence HTML export", "confluence", "page", unfold_html, is_wiki=True)
 _XML = Format("Confluence XML export", "confluence", "page", unfold_xml, is_wiki=True)
 _CSV = Format("Confluence CSV export", "confluence", "page", unfold_csv, is_wiki=True)
+_TEAM = Format("Team export", "team", "page", unfold_team, is_wiki=True)
 _MEDIAWIKI = Format("MediaWiki dump", "mediawiki", "page", unfold_mediawiki, is_wiki=True)
 _EVERNOTE = Format("Evernote export", "evernote", "note", unfold_evernote, has_ids=False)
 _JOPLIN = Format("Joplin export", "joplin", "note", unfold_joplin)
@@ -113,6 +115,7 @@ _MATTERMOST_TYPES = r"version|team|channel|user|post|emoji|role|scheme|direct_\w
 _TELEGRAM_CHAT = r'"type"\s*:\s*"(?:personal_chat|saved_messages|private_(?:group|supergroup|channel))"'
 
 _PROGRAMS = (
+    Program("pkn", Layout(((r"pkn-team\.json", ""),), (".*",), _TEAM), holds="a team's pages"),
     Program(
         "Confluence",
         _dump(_XML, (r"entities\.xml", _entities := rf"\A{XML_PROLOG}<hibernate-generic[\s>]")),

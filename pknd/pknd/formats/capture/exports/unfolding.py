@@ -20,6 +20,7 @@ from pkn_protocol.control.work import FailedFile
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.formats.capture.captured import CaptureError, first_line
+from pknd.formats.capture.exports.team_index import TeamIndex
 from pknd.formats.capture.fields.audience import readers_of
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.omissions import OmissionKind, Omissions
@@ -86,6 +87,7 @@ class Unfolding:
     private: dict[str, str] = field(default_factory=dict)  # Paths that stay private, each with the reason.
     family: str | None = None  # Set if another archive of this name may have the same keys.
     former_addresses: Sequence[str] = ()  # As in ImportRequest.
+    team: TeamIndex | None = None  # Set if pkn itself exported it.
     _taken: dict[str, int] = field(default_factory=dict)
     _unchecked: int = _ROOM_STEP
 

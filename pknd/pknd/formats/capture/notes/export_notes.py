@@ -99,6 +99,15 @@ def with_noted_fields(captured: Captured, path: Path) -> Captured:
     if captured.audience is None and said.audience not in ("public", "trusted", "private"):
         captured = replace(captured, audience="private", circle=said.audience)
     return replace(
+        with_fields(captured, said),
+        audience=captured.audience or said.audience,  # The file's own audience wins.
+        audience_reason=captured.audience_reason or f"it was exported as {said.audience}",
+    )
+
+
+def with_fields(captured: Captured, said: NotedFields) -> Captured:
+    """Give a file its exported fields, except for the audience."""
+    return replace(
         captured,
         kind=ItemKind(said.kind) if said.kind in frozenset(ItemKind) else captured.kind,
         title=said.title,
@@ -107,6 +116,4 @@ def with_noted_fields(captured: Captured, path: Path) -> Captured:
         lang=said.lang,
         dated=said.date,
         url=said.url,
-        audience=captured.audience or said.audience,  # The file's own audience wins.
-        audience_reason=captured.audience_reason or f"it was exported as {said.audience}",
     )

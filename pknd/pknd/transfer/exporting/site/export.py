@@ -83,6 +83,10 @@ class SiteExport:
         Raises:
             DomainError: the folder cannot be used, or a filter names nothing.
         """
+        if self._request.circle is not None or self._request.sections:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, "a site has no team's pages", "export the team as Markdown"
+            )
         if self._base and not self._base.startswith(("http://", "https://")):
             problem = f'"{self._request.base}" is not a web address'
             raise DomainError(ErrorCode.BAD_REQUEST, problem, "write it as https://example.org/notes/")

@@ -1,0 +1,48 @@
+"""Import of a team's export from pkn, as a folder or a zip."""
+
+from __future__ import annotations
+
+from collections.abc import Generator
+from pathlib import Path
+
+from pknd.formats.capture.exports.team_index import INDEX_NAME, MOST_INDEX_BYTES, read_index
+from pknd.formats.capture.exports.unfolding import Unfolding, key_of
+from pknd.formats.capture.exports.unpacked import open_export
+from pknd.formats.capture.exports.zips import copy_entry, read_entry, visible_files
+from pknd.formats.capture.omissions import OmissionKind
+
+_SECTION = OmissionKind(
+    "section", "sections", "left out", "make a section in the new team, and import its folder for that"
+)
+_ADDED = OmissionKind(
+    "file that the export does not list",
+    "files that the export does not list",
+    "left out",
+    "move them out of its folder, and import them by themselves",
+)
+_ABSENT = OmissionKind("file that the export lists", "files that the export lists", "missing or ignored")
+
+
+def unfold_team(path: Path, out: Unfolding) -> Generator[int, None, None]:
+    """Copy the files that the outermost index lists. Yield the count of pages so far."""
+    with open_export(path, out.name, needed=(INDEX_NAME,)) as archive:
+        entries = {entry.filename: entry for entry in visible_files(archive)}
+        tops = [name.removesuffix(INDEX_NAME) for name in entries if name.split("/")[-1] == INDEX_NAME]
+        top = min(tops, key=len, default="")
+        entry = entries.pop(top + INDEX_NAME, None)
+        data = read_entry(archive, entry, out.name, most_bytes=MOST_INDEX_BYTES) if entry else b""
+        out.team = index = read_index(data, out.name)
+        for name, file in index.files.items():
+            if (entry := entries.pop(top + name, None)) is None:
+                out.omissions.add(_ABSENT, name)
+                continue
+            with out.create(name, key_of(file.item)) as copy:
+                copy_entry(archive, entry, copy, out)
+            out.notes += file.fields.kind != "file"
+            yield out.notes
+    sections = tuple(one for one in tops if one != top and one + INDEX_NAME in entries)
+    for section in sections:
+        out.omissions.add(_SECTION, section.removeprefix(top))
+    for name in entries:
+        if name != top + index.contents and not name.startswith(sections):
+            out.omissions.add(_ADDED, name.removeprefix(top))

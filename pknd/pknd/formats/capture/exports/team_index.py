@@ -1,0 +1,92 @@
+"""The index of a team's export (`pkn-team.json`): the tree and the comments, which Markdown cannot hold."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Mapping
+
+from pkn_protocol.control.codec import BadShape, from_json, to_json
+from pkn_protocol.control.comments import Quote
+from pkn_protocol.records.limits import TITLE_BYTES
+from pkn_protocol.records.paths import TOP, UNFIT, is_rank, path_problem
+from pkn_protocol.values import value_class
+from pknd.formats.capture.captured import CaptureError
+from pknd.formats.capture.notes.export_notes import NotedFields
+
+INDEX_NAME = "pkn-team.json"
+MOST_INDEX_BYTES = 128 * 1024 * 1024
+"""Enough for 100,000 pages with a few comments each."""
+EXPORTED_AUDIENCE = "the exported team"
+"""The audience that its files state. No team has this name, so a file by itself stays private."""
+
+
+@value_class
+class TeamComment:
+    id: str
+    author: str
+    date: str
+    text: str
+    reply_to: str | None = None
+    quote: Quote | None = None
+    resolved: bool = False
+
+
+@value_class
+class TeamFile:
+    """`folder` is its place in the tree, whose names a disk may not allow. A question may have none."""
+
+    item: str
+    fields: NotedFields
+    folder: str | None = None
+    rank: str | None = None
+    attached: bool = False
+    pinned: bool = False
+    template: bool = False
+    comments: tuple[TeamComment, ...] = ()
+
+
+@value_class
+class TeamFolder:
+    title: str = ""
+    rank: str | None = None
+
+
+@value_class
+class TeamIndex:
+    """`files` are keyed by their paths in the export. `contents` is the path of its table of contents."""
+
+    team: str
+    name: str
+    files: Mapping[str, TeamFile]
+    folders: Mapping[str, TeamFolder]
+    contents: str = ""
+    is_section: bool = False
+
+
+def write_index(index: TeamIndex) -> bytes:
+    return json.dumps(to_json(index, defaults=False), indent=1, ensure_ascii=False).encode() + b"\n"
+
+
+def read_index(data: bytes, name: str) -> TeamIndex:
+    """Decode the index of the export `name`. Raises CaptureError if it is damaged."""
+    try:
+        index = from_json(TeamIndex, json.loads(data))
+        write_index(index)  # JSON can hold halves of characters, which no record can.
+        if all(_checks(index)):
+            return index
+    except (ValueError, RecursionError, BadShape):
+        pass
+    raise CaptureError("damaged", f"{name} is damaged: its {INDEX_NAME} cannot be read", "export it again")
+
+
+def _checks(index: TeamIndex) -> Iterator[bool]:
+    yield len({file.item for file in index.files.values()}) == len(index.files)
+    yield len(set(map(str.casefold, index.files))) == len(index.files)
+    for path, file in index.files.items():
+        yield all(part[:1] not in ("", ".") for part in path.split("/"))
+        yield ":" not in path and not UNFIT.search(path)
+        yield path_problem(file.folder or TOP) is None and (file.rank is None or is_rank(file.rank))
+        yield all(len(one.quote.twins) in (0, 3) for one in file.comments if one.quote)
+    for path, folder in index.folders.items():
+        yield path_problem(path) is None and (folder.rank is None or is_rank(folder.rank))
+        yield len(folder.title.encode()) <= TITLE_BYTES

@@ -1,0 +1,86 @@
+"""The files of a team's export while they are imported: their readers, fields and folders."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.control.work import ImportRequest
+from pkn_protocol.teams.sections import followed_team
+from pknd.base.errors import DomainError
+from pknd.formats.capture.captured import Captured
+from pknd.formats.capture.exports.team_index import EXPORTED_AUDIENCE, INDEX_NAME, TeamFile
+from pknd.formats.capture.exports.unfolding import key_of
+from pknd.formats.capture.fields.audience import PRIVATE, readers_of
+from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.notes.export_notes import with_fields
+from pknd.formats.capture.omissions import OmissionKind
+from pknd.social.trust.view import PeopleView
+from pknd.transfer.importing.unfolded import Unfolded
+
+_FOR_NO_TEAM = OmissionKind(
+    "file of a team's export", "files of a team's export", "kept private", "import its own folder, for a team"
+)
+
+
+class TeamFiles:
+    """The `listed` files of all team exports in one import, by the paths at which they are read."""
+
+    def __init__(self) -> None:
+        self.listed: dict[Path, TeamFile] = {}
+        self._folders: dict[Path, Path] = {}
+        self._private: set[Path] = set()
+
+    def admit(self, unfolded: Unfolded, request: ImportRequest, people: PeopleView) -> None:
+        """Take the exports of a request. Raises DomainError if a section would go to a team without a yes."""
+        for export in unfolded.exports:
+            out = export.out
+            if (index := out.team) is None:
+                continue
+            team = people.circles.get(request.audience or "") if _is_export_itself(export.file) else None
+            if team is None:
+                self._private.update(out.folder / name for name in index.files)
+            if index.is_section and team and not followed_team(team) and not request.widen:
+                raise DomainError(
+                    ErrorCode.WIDENS,
+                    f'"{index.name}" was a restricted section, and would go to all of {team.name}',
+                    Notice("import it for a section", NextStep(Step.CONFIRM_READERS)),
+                )
+            for name, file in index.files.items():
+                # Each team gets pages of its own, so a second import takes nothing from the first.
+                out.keys[name] = key_of(file.item, team.id if team else PRIVATE)
+                self.listed[out.folder / name] = file
+                self._folders[out.folder / name] = Path(f"{out.folder}{file.folder or ''}")
+
+    def folder_of(self, path: Path) -> Path:
+        """Return the folder in which a file would lie if the disk mirrored the tree."""
+        return self._folders.get(path) or path.parent
+
+    def capture(self, path: Path) -> Captured:
+        """Read a listed file; blocking. It stays private if the user has marked it so since the export."""
+        captured, fields = capture_file(path), self.listed[path].fields
+        if captured.circle == EXPORTED_AUDIENCE:
+            warnings = tuple(one for one in captured.warnings if not one.startswith(captured.audience_reason))
+            added = readers_of((), set(captured.tags) - set(fields.tags))
+            captured = replace(
+                captured,
+                audience=added.audience,
+                audience_reason=added.reason,
+                circle=None,
+                warnings=warnings,
+            )
+        elif captured.media_type != "text/markdown" or not captured.stated_title:
+            captured = with_fields(captured, fields)
+        if path in self._private:
+            reason, omissions = "it is from a team's export", ((_FOR_NO_TEAM, ""),)
+            captured = replace(
+                captured, audience=PRIVATE, audience_reason=reason, circle=None, omissions=omissions
+            )
+        return replace(captured, is_copied=captured.path is not None)
+
+
+def _is_export_itself(named: Path) -> bool:
+    """Tell an export from a folder around it. Windows unpacks a zip into a second folder of its name."""
+    return any(path.is_file() for path in (named, named / INDEX_NAME, named / named.name / INDEX_NAME))

@@ -1,0 +1,130 @@
+"""The order, folder titles, pins and comments of a team's export, applied after its files are stored.
+
+Each step only fills gaps. So a repeated import completes an interrupted one, and undoes nobody's work.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import sqlite3
+from collections.abc import AsyncGenerator, Mapping
+from contextlib import aclosing
+from functools import partial
+
+from pkn_protocol.control.work import FileNote, Progress
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.limits import TEXT_BYTES
+from pkn_protocol.records.model import Comment
+from pkn_protocol.records.paths import TOP, trail
+from pkn_protocol.records.places import Placement
+from pkn_protocol.records.quotes import RESOLVED, THREAD_MARKS, repetition
+from pknd.base.errors import DomainError
+from pknd.formats.capture.exports.team_index import TeamComment, TeamFile, TeamIndex
+from pknd.formats.capture.exports.unfolding import key_of
+from pknd.formats.capture.syntax.comments import without_comments
+from pknd.library.editing.filing import Filing
+from pknd.library.publishing.publisher import Publisher
+from pknd.library.reading.shelf import PINS, TEMPLATES
+from pknd.library.remarks.quotes import in_record
+from pknd.library.remarks.service import checked_text
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
+from pknd.storage.store.records.remarks import name_of, remarks_on
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.sources.source_files import source_at
+from pknd.transfer.importing.ordering import apply_filing
+from pknd.transfer.importing.unfolded import Export, Unfolded
+
+_Pages = list[tuple[TeamFile, ItemState]]
+_ITEM_ID = re.compile(r"bafyrei[a-z2-7]{52}")
+
+
+async def restore_wikis(
+    env: Environment, publisher: Publisher, unfolded: Unfolded
+) -> AsyncGenerator[Progress | FileNote, None]:
+    for export in unfolded.exports:
+        if (index := export.out.team) is None:
+            continue
+        pages = await env.store.read(partial(_stored, unfolded=unfolded, export=export, index=index))
+        filing = await env.store.read(partial(_plan_tree, index=index, pages=pages))
+        async with aclosing(apply_filing(env.store, publisher, filing)) as steps:
+            async for step in steps:
+                yield step
+        new_ids = {file.item: cid_text(state.item) for file, state in pages}
+        discussed = [page for page in pages if page[0].comments]
+        for done, (file, state) in enumerate(discussed, 1):
+            for problem in await _write_comments(env, publisher, file, state, new_ids):
+                yield FileNote(file.fields.title, problem)
+            yield Progress(done, len(discussed), "comments")
+
+
+def _stored(db: sqlite3.Connection, unfolded: Unfolded, export: Export, index: TeamIndex) -> _Pages:
+    found = (
+        (file, state_of(db, source.item))
+        for name, file in index.files.items()
+        if (source := source_at(db, unfolded.place(export.out.folder / name)))
+    )
+    return [(file, state) for file, state in found if state.heads and not state.is_trashed]
+
+
+def _plan_tree(db: sqlite3.Connection, index: TeamIndex, pages: _Pages) -> Filing:
+    filing = Filing()
+    for file, state in pages:
+        tree = state.circle or OWN_TREE
+        for among, is_marked in ((PINS, file.pinned), (TEMPLATES, file.template)):
+            mark = f"{among}/{cid_text(state.item)}"
+            if is_marked and state.circle and setting_of(db, tree, mark).titled < 0:
+                filing.set_folder(tree, mark, title="pinned")
+        # The wiki may lie below a folder now. A page may have moved, or the user has shared no folder names.
+        old, new = (file.folder or TOP).rstrip("/"), (state.path or TOP).rstrip("/")
+        if file.attached or not new.endswith(old):
+            continue
+        if file.rank and not state.position.rank and state.path:
+            filing.items[state.item] = Placement(path=state.path, rank=file.rank)
+        for path in index.folders.keys() & trail(old or TOP)[1:]:
+            folder, setting = index.folders[path], setting_of(db, tree, here := new.removesuffix(old) + path)
+            if folder.title and setting.titled < 0:
+                filing.set_folder(tree, here, title=folder.title)
+            if folder.rank and setting.ranked < 0:
+                filing.set_folder(tree, here, rank=folder.rank)
+    return filing
+
+
+async def _write_comments(
+    env: Environment, publisher: Publisher, file: TeamFile, state: ItemState, new_ids: Mapping[str, str]
+) -> list[str]:
+    """Write the comments that a page lacks, and return the problems."""
+    held = (await env.store.read(partial(remarks_on, item=state.item, now=env.now()))).comments
+    # The page may be the exported one itself, or a colleague may have imported the same export.
+    written = {cid_text(name_of(one.record)): name_of(one.record) for one in held}
+    texts = {body.text: name_of(one.record) for one in held if isinstance(body := one.record.body, Comment)}
+    write = partial(publisher.write_record, "comment", audience=state.audience, item=state.item)
+    problems, resolved = [], []
+    for comment in file.comments:
+        key = f"imported-comment:{key_of(state.item.hex(), comment.id)}"
+        try:
+            body = _body(comment, written.get(comment.reply_to or "", state.heads[0]), new_ids)
+            if comment.id in written or body.text in texts:
+                written[comment.id] = written.get(comment.id) or texts[body.text]
+            elif await env.store.read(partial(get_setting, key=key)) is None:  # Otherwise it was deleted.
+                record, _ = await write(body, along=partial(put_setting, key=key, value=b"1"))
+                written[comment.id] = record.id
+                resolved += [record.id] * comment.resolved
+                await asyncio.sleep(0.001)  # Comments sort by their milliseconds.
+        except DomainError as error:
+            problems.append(f"a comment by {comment.author} was not imported: {error.message}")
+    for first in resolved:
+        await write(Comment(first, THREAD_MARKS[RESOLVED], mark=RESOLVED))
+    return problems
+
+
+def _body(comment: TeamComment, about: Cid, new_ids: Mapping[str, str]) -> Comment:
+    """Draft a comment. The user signs it, so its first line names its writer, if there is room."""
+    quote = in_record(comment.quote) if comment.quote else None
+    words = _ITEM_ID.sub(lambda old: new_ids.get(old[0], old[0]), without_comments(comment.text))
+    text = f"{repetition(quote)}{comment.author}, {comment.date}:\n\n{words}"
+    fitting = text if len(text.encode()) <= TEXT_BYTES else repetition(quote) + words
+    return Comment(about, checked_text(fitting, "comment"), quote=quote)

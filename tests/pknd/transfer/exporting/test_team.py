@@ -1,0 +1,124 @@
+"""A team's export gives another team the same wiki, and nothing that its members could not all read."""
+
+from __future__ import annotations
+
+import json
+import re
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.collections import TreeRequest
+from pkn_protocol.control.exporting import ExportRequest
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.remarks import CommentRequest
+from pknd.base.errors import DomainError
+from pknd.formats.capture.exports.team_index import read_index
+from tests.support.folders import imported, items, write
+from tests.support.page import anna, browser, published
+
+__all__ = ["anna", "browser"]
+BOOK = {
+    "SUMMARY.md": "- [Start](README.md)\n- [Zoo](zoo.md)\n- [The house](Office.md)\n  - [Keys](Office/k.md)",
+    "README.md": "# Start\n\nSee [[Keys]] and ![](a.png). %% hush %%\n",
+    "zoo.md": "# Zoo\n\nFeed the [goats](Office.md) daily.\n",
+    "Office.md": "# Office\n\n[Keys](Office/k.md)\n",
+    "Office/k.md": "# Keys\n",
+    "Office/prices.csv": "a,b\n",
+    "a.png": b"\x89PNG\r\n\x1a\n" + bytes(40),
+    "diary.md": "hush #private",
+}
+
+
+@pytest.fixture
+async def teams(anna, tmp_path):
+    for name, team in (("old", None), ("new", None), ("board", "old"), ("council", "new")):
+        await anna.daemon.social.circles.new(name, CircleRequest(team=team))
+    await imported(anna, write(tmp_path / "book", BOOK), audience="old", pages=True)
+    await published(anna, "# Wages\n\nhush", "board")
+    return anna
+
+
+async def exported(anna, path, **more):
+    request = ExportRequest(str(path), **{"circle": "old", **more})
+    return [step async for step in anna.daemon.transfer.exports.markdown(request)][-1]
+
+
+async def wiki(anna, team):
+    """Describe a team's tree, and each page's links and threads."""
+    library = anna.daemon.library
+    tree = await library.collections.tree(TreeRequest(team))
+    found = {one.path: [one.title, one.order] for one in tree.folders}
+    for one in tree.entries:
+        page = await library.items.show(one.id, fetch=False, timeout_s=0)
+        words = {said.id: said.text.split()[-1] for said in page.comments}
+        threads = [(words[it.id], words.get(it.reply_to), it.quote, it.resolved) for it in page.comments]
+        links = sorted(link.title for link in page.linked)
+        found[one.title] = [one.folder, one.order, one.front, one.kind, links, threads]
+    return found, len(tree.entries), [one.title for one in await library.shelf.pinned(team)]
+
+
+def has_secret(folder):
+    return any(b"hush" in path.read_bytes() for path in folder.rglob("*") if path.is_file())
+
+
+@pytest.mark.slow
+async def test_another_team_gets_the_same_wiki(teams, browser, tmp_path):
+    library, zoo = teams.daemon.library, (await items(teams))["Zoo"][0].item
+    text = f"# Why?\n\n[It](pkn:{zoo}) and [[prices.csv]]"
+    await library.items.publish(PublishRequest(text=text, audience="old", folder="Q: and A?"))
+    await library.items.publish(PublishRequest(text="# Goats", audience="old", folder="zoo"))
+    first = await library.remarks.comment(zoo, CommentRequest("Or %% hush %% weekly?", quote="daily"))
+    await library.remarks.comment(first.id, CommentRequest("No."))
+    await library.remarks.comment(first.id, CommentRequest("", mark="resolved"))
+    await library.shelf.pin(zoo, wanted=True)
+    before = await wiki(teams, "old")
+
+    page = (await browser.get("/circle?name=old"))[1]
+    [(token, team)] = re.findall(r'/machine/export">.*?value="([^"]+)".*?name="team" value="([^"]+)"', page)
+    form = {"token": token, "team": team}
+    async with browser.session.post(f"{browser.address}/machine/export", data=form) as answer:
+        (tmp_path / "wiki.zip").write_bytes(await answer.read())
+    await imported(teams, tmp_path / "wiki.zip", audience="new")
+    assert await wiki(teams, "new") == before
+
+    await exported(teams, out := tmp_path / "out")
+    assert not has_secret(out)
+    assert (await exported(teams, out)).written == 0
+    assert (await imported(teams, out, audience="new"))["imported"] == 0
+    assert await wiki(teams, "new") == await wiki(teams, "old") == before
+
+
+@pytest.mark.slow
+async def test_an_export_gets_no_readers_unasked(teams, tmp_path):
+    out = write(tmp_path / "larger", {"mine.md": "#private"}) / "backups" / "out"
+    await exported(teams, out, sections=("board",))
+    for path, audience in ((out.parent.parent, "new"), (out.parent, "new"), (out, "public"), (out, None)):
+        done = await imported(teams, path, audience=audience, dry_run=True)
+        assert set(done["by_audience"]) == {"private"}
+    write(out, {"zoo.md": (out / "zoo.md").read_text() + "\n#private", "added.md": "# Added"})
+    await imported(teams, out, audience="new")
+    assert {"Start", "Zoo", "Wages", "Added"} & set((await wiki(teams, "new"))[0]) == {"Start"}
+    section = out / "Section board"
+    with pytest.raises(Exception, match="was a restricted section"):
+        await imported(teams, section, audience="new", widen=False)
+    assert (await imported(teams, section, audience="council", widen=False))["by_audience"] == {"council": 1}
+
+    assert [note.path for note in (await exported(teams, out)).notes] == ["board"]
+    assert not has_secret(out)
+    for other in (None, "new"):
+        with pytest.raises(DomainError, match="export"):
+            await exported(teams, out, circle=other)
+
+
+@pytest.mark.parametrize(
+    ("path", "more"), [("../a.md", {}), ("/a.md", {}), ("a.md", {"folder": "/.."}), ("a.md", {"rank": "?"})]
+)
+def test_a_damaged_index_is_refused(path, more):
+    def index(files):
+        return json.dumps({"team": "t", "name": "t", "files": files, "folders": {}}).encode()
+
+    file = {"item": "i", "fields": {"title": "A", "kind": "page", "audience": ""}}
+    assert read_index(index({"a.md": file}), "out").files
+    with pytest.raises(DomainError, match="out is damaged"):
+        read_index(index({path: file | more}), "out")
