@@ -21,12 +21,17 @@ ALONE := $(call scenarios,people twenty_hosts film circle_links) tests/windows/t
 STARTS := $(call scenarios,demo denied joining_devices kills older_homes recovery refusals repair)
 STARTS += tests/cli/test_terminal.py tests/cli/test_up_down.py tests/pknd/test_main.py
 
-.PHONY: editor bytecode demo test test-long $(LONG_STAGES) test-windows mutants check bench lock docs clean
+.PHONY: editor bytecode demo test test-slow test-all test-long $(LONG_STAGES) test-windows mutants check bench lock docs clean
 
+PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check
+install = $(1) --require-hashes -r requirements/dev.txt && $(1) --no-deps --no-build-isolation --editable .
+
+# uv takes seconds where pip takes minutes. But it reads none of pip's settings, such as a company's mirror.
 $(STAMP): requirements/dev.txt pyproject.toml
-	$(PYTHON) -m venv $(VENV)
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --require-hashes -r requirements/dev.txt
-	$(BIN)/python -m pip install --quiet --disable-pip-version-check --no-deps --no-build-isolation --editable .
+	$(PYTHON) -m venv $(VENV) || uv venv --quiet --clear --seed --python $(PYTHON) $(VENV)
+	sed -n '/^uv==/,/# via/p' requirements/dev.txt > $(VENV)/uv.txt
+	{ $(PIP) -r $(VENV)/uv.txt && $(call install,$(BIN)/uv pip install --quiet --python $(VENV)); } || \
+	{ echo "uv failed, so pip installs the packages"; $(call install,$(PIP)); }
 	touch $@
 
 $(NPM_STAMP): package-lock.json
@@ -38,13 +43,19 @@ editor: $(if $(shell command -v npm),$(NPM_STAMP))
 
 # Once, before many processes each compile the source.
 bytecode: $(STAMP) editor
-	$(BIN)/python -m compileall -q protocol pknd cli
+	$(BIN)/python -m compileall -q -j 0 protocol pknd cli
 
 demo: bytecode
 	$(BIN)/python demo/run.py $(if $(DIR),"$(DIR)")
 
 test: bytecode
-	$(PYTEST) $(IN_PARALLEL) -m "not long"
+	$(PYTEST) $(IN_PARALLEL) -m "not slow and not long"
+
+test-slow: bytecode
+	$(PYTEST) $(IN_PARALLEL) -m "slow and not long"
+
+test-all:
+	$(MAKE) --keep-going --jobs=1 test test-slow
 
 # One stage at a time. A stage that fails does not stop the next.
 test-long:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from base64 import b64decode
+from importlib.util import find_spec
 
 import pytest
 from lxml import etree, html
@@ -58,8 +59,9 @@ def test_short_names_become_emoji_outside_code_and_addresses() -> None:
     assert words(tree(markdown_html(text))) == "🎉👍 ✅ :tada: :tada: https://example.org/:x:/a"
 
 
+# Not imported here: its native library would report leaks when the tests end.
+@pytest.mark.skipif(not find_spec("mmdr"), reason="mmdr has no wheel for this system")
 async def test_diagrams_become_pictures_and_a_broken_one_keeps_its_source() -> None:
-    pytest.importorskip("mmdr")
     sources = (
         'graph LR; Ebb --> Flut["Flut ü"]; c@{ img: "https://example.org/a.png" }',
         "graph TD; <b>a -->",
