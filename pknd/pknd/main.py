@@ -49,12 +49,8 @@ Run = Callable[[ConfigFile, Home, asyncio.Event], Awaitable[None]]
 
 
 def main(arguments: Sequence[str] | None = None, run: Run | None = None) -> int:
-    """Run pknd in the foreground until SIGTERM, SIGINT or `pkn down`; the exit status.
-
-    0 when asked to stop, 1 when it could not start or failed (one line on stderr says what to do), 2 for
-    wrong usage, 75 when another daemon serves this home.
-    """
-    given = _parser().parse_args(arguments)
+    """Run pknd in the foreground until SIGTERM, SIGINT or `pkn down`, and return the exit status."""
+    given = argument_parser().parse_args(arguments)
     system.keep_new_files_private()
     system.prepare_streams()
     system.prepare_daemon(_OPEN_FILES)
@@ -150,11 +146,12 @@ def load_daemon() -> Run:
     return run
 
 
-def _parser() -> argparse.ArgumentParser:
+def argument_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(
         prog="pknd",
         description="The daemon of a personal knowledge network. It runs in the foreground; "
         "`pkn up` starts it in the background.",
+        epilog="Example: pknd --name Anna --background &",
         allow_abbrev=False,
     )
     parser.add_argument("--home", metavar="DIR", help="where everything is kept (default: $PKN_HOME)")
@@ -175,10 +172,10 @@ def _parser() -> argparse.ArgumentParser:
         action="store_true",
         help="neither announce this daemon on the local network nor look for others",
     )
-    parser.add_argument("--web", action="store_true", help="serve the page, which asks for a missing name")
-    parser.add_argument("--log-level", choices=[level.value for level in LogLevel])
+    parser.add_argument("--web", action="store_true", help="serve the web interface; it asks for a name")
+    parser.add_argument("--log-level", choices=[level.value for level in LogLevel], help="default info")
     parser.add_argument(
-        "--log-format", choices=[form.value for form in LogFormat], default=LogFormat.LOGFMT.value
+        "--log-format", choices=[form.value for form in LogFormat], default="logfmt", help="default logfmt"
     )
     parser.add_argument(
         "--background", action="store_true", help="log into the home's pknd.log instead of stderr"

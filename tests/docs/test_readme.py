@@ -1,4 +1,4 @@
-"""The tour, to which the README leads, shows the commands' real output."""
+"""README and the tour show the commands' real output."""
 
 from __future__ import annotations
 
@@ -9,8 +9,9 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).resolve().parents[2]
-TOUR = (ROOT / "docs" / "terminal.md").read_text(encoding="utf-8")
 
 # What is another at every run: keys, ids, fingerprints, ports, times, sizes of a database.
 _VARYING = (
@@ -38,15 +39,15 @@ def lines_of(text: str) -> list[list[str]]:
     return [sorted(line.replace(",", " ").split()) for line in text.splitlines()]
 
 
-def taken_again() -> str:
+def taken_again(page: str) -> str:
     """What the tour prints now; on a loopback of its own where that can be had, for mDNS finds everybody."""
-    program = "import runpy, sys; sys.stdout.write(runpy.run_path(sys.argv[1])['page_part']())"
+    program = "import runpy, sys; sys.stdout.write(runpy.run_path(sys.argv[1])['page_part'](sys.argv[2]))"
     alone = ["unshare", "--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
     there = all(map(shutil.which, ("unshare", "ip")))
     if not there or subprocess.run([*alone, "true"], capture_output=True, timeout=20, check=False).returncode:
         alone = []
     done = subprocess.run(
-        [*alone, sys.executable, "-c", program, str(ROOT / "tools/docs/tour.py")],
+        [*alone, sys.executable, "-c", program, str(ROOT / "tools/docs/tour.py"), page],
         stdout=subprocess.PIPE,
         text=True,
         timeout=110,
@@ -55,7 +56,8 @@ def taken_again() -> str:
     return done.stdout
 
 
-def test_the_tour_prints_what_its_page_shows() -> None:
+@pytest.mark.parametrize("page", ["README.md", pytest.param("docs/terminal.md", marks=pytest.mark.slow)])
+def test_the_tour_prints_what_its_page_shows(page: str) -> None:
     tour = runpy.run_path(str(ROOT / "tools/docs/tour.py"))
-    shown = TOUR.partition(tour["BEGIN"])[2].partition(tour["END"])[0]
-    assert lines_of(shown.strip()) == lines_of(taken_again().strip())
+    shown = (ROOT / page).read_text("utf-8").partition(tour["BEGIN"])[2].partition(tour["END"])[0]
+    assert lines_of(shown.strip()) == lines_of(taken_again(page).strip())

@@ -15,6 +15,7 @@ import click
 
 from pkn_cli.catalogue import ALIASES, COMMANDS, HABITS
 from pkn_cli.root import pkn
+from pknd.main import HOME_IN_USE, WRONG_WORDS, argument_parser
 
 FOLDER = Path(__file__).resolve().parents[2] / "docs"
 PAGE = FOLDER / "commands.md"
@@ -25,7 +26,8 @@ _HEAD = """# Commands
 
 <!-- written by tools/docs/generate.py from each command's --help; change it there -->
 
-This page has the texts of `pkn --help` and `pkn COMMAND --help`. With `--json` every command prints one JSON
+This page has the texts of `pkn --help`, `pkn COMMAND --help` and [`pknd --help`](#pknd).
+With `--json` every command prints one JSON
 document with the shapes of [control-api.md](control-api.md). `pkn log`, and `pkn publish` with several files,
 print one per line. An error is then `{"error": {"code", "message", "hint"}}` on stderr.
 Before it, `pkn watch` may print `{"missed": N}` there, and `pkn news --follow` the news of people that it
@@ -50,7 +52,7 @@ def main() -> int:
 
 def page() -> str:
     """The whole page."""
-    return "\n".join([_HEAD, *_parts()])
+    return "\n".join([_HEAD, *_parts(), *_daemon()])
 
 
 def _parts() -> Iterator[str]:
@@ -68,6 +70,22 @@ def _parts() -> Iterator[str]:
     yield "## Other names\n"
     others = [f"`pkn {alias}` is `pkn {name}`" for alias, name in {**ALIASES, **HABITS}.items()]
     yield "; ".join(others) + ".\n"
+
+
+def _daemon() -> Iterator[str]:
+    """Describe pknd. A table, since each Python lays out the help of argparse differently."""
+    parser = argument_parser()
+    yield f"## pknd\n\n{parser.description} SIGTERM, Ctrl-C and `pkn down` stop it.\n\n    {parser.epilog}\n"
+    yield "| Option | Meaning |\n|---|---|"
+    for action in parser._actions:
+        value = "" if action.nargs == 0 else f" {action.metavar or action.dest.upper()}"
+        choices = f"{', '.join(action.choices)}; " if action.choices else ""
+        yield f"| `{action.option_strings[-1]}{value}` | {choices}{action.help} |"
+    yield (
+        "\nOptions override [the settings](configuration.md) for this run. The exit status is 0 after a stop,"
+        f" 1 after a failure,\n2 for wrong usage, {WRONG_WORDS} for wrong recovery words,"
+        f" and {HOME_IN_USE} if another daemon serves the home.\n"
+    )
 
 
 def _command(command: click.Command, name: str, parent: click.Context) -> Iterator[str]:

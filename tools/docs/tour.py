@@ -1,6 +1,6 @@
-"""The tour in docs/terminal.md: real commands on real daemons, and their output.
+"""The tours in README.md and docs/terminal.md: real commands on real daemons, and their output.
 
-`python tools/docs/tour.py` runs it, and writes the page. A test runs it too and
+`python tools/docs/tour.py` runs them, and writes the pages. A test runs them too and
 compares what stays the same from run to run. Both daemons listen on 127.0.0.1.
 """
 
@@ -14,13 +14,12 @@ import sys
 import tempfile
 import textwrap
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "terminal.md"
 PKN = Path(sys.executable).with_name("pkn")
 BEGIN = "<!-- tour: written by tools/docs/tour.py -->\n"
 END = "<!-- end of the tour -->\n"
@@ -28,6 +27,8 @@ COLUMNS = 96
 WIDTH = 110
 _DEADLINE_SECONDS = 30.0
 _HOME = r"/home/\1/.local/share/pkn"
+_OTHER_PEER = re.compile(r"^[0-9a-f]{12}  (?!~Anna ).*\n", re.MULTILINE)
+"""mDNS also finds the other daemons of this machine."""
 
 PAGE_OF_ANNA = """# Sourdough
 
@@ -49,6 +50,15 @@ class Step:
     text: str = ""
 
 
+FIRST_STEPS = (
+    Step("anna", "pkn up --name Anna"),
+    Step("bruno", "pkn up --name Bruno"),
+    Step("bruno", "pkn peers", shows=r"Anna.*online.* ms +0 +mdns"),
+    Step("bruno", "pkn trust {anna} --yes"),
+    Step("anna", "pkn trust {bruno} --yes"),
+    Step("anna", "echo 'Feed the starter the evening before.' | pkn publish - --title Sourdough"),
+    Step("bruno", "pkn query feeding a starter", shows=r"distance 1 · \d+ s\n.*evening"),
+)
 STEPS = (
     Step(
         "anna",
@@ -103,6 +113,7 @@ STEPS = (
     ),
     Step("anna", "pkn show {page}", shows="(?s)eight hours.*rye"),
 )
+TOURS = {"README.md": FIRST_STEPS, "docs/terminal.md": STEPS}
 QUERIES = {"page": "sourdough kind:page", "question": "starter kind:question"}
 """Words that find the items which steps name in braces."""
 
@@ -123,11 +134,11 @@ class Tour:
             (folder / f"home-{who}").mkdir(mode=0o700)
             (folder / f"home-{who}" / "config.toml").write_text('listen = "127.0.0.1:0"\n', encoding="utf-8")
 
-    def run(self) -> Iterator[tuple[Step, str, str]]:
+    def run(self, steps: Sequence[Step]) -> Iterator[tuple[Step, str, str]]:
         """Each step, its command as typed, and what it printed."""
-        for step in STEPS:
+        for step in steps:
             command = self._filled(step.command)
-            yield step, command, self._until_shown(step, command)
+            yield step, command, _OTHER_PEER.sub("", self._until_shown(step, command))
 
     def stop(self) -> None:
         for who in ("anna", "bruno"):
@@ -196,12 +207,12 @@ def touring() -> Iterator[Tour]:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-def page_part() -> str:
-    """The tour as Markdown."""
+def page_part(page: str) -> str:
+    """Run the tour of a page, and return it as Markdown."""
     lines: list[str] = []
     inside = False
     with touring() as tour:
-        for step, command, printed in tour.run():
+        for step, command, printed in tour.run(TOURS[page]):
             if step.text:
                 lines += [*(["```", ""] if inside else []), textwrap.fill(step.text, WIDTH), "", "```console"]
             elif not inside:
@@ -213,11 +224,10 @@ def page_part() -> str:
 
 
 def main() -> int:
-    text = PAGE.read_text(encoding="utf-8")
-    before, rest = text.split(BEGIN)
-    _, after = rest.split(END)
-    tour = page_part()
-    PAGE.write_text(f"{before}{BEGIN}\n{tour}\n{END}{after}", encoding="utf-8")
+    for page in sys.argv[1:] or TOURS:
+        before, rest = (ROOT / page).read_text("utf-8").split(BEGIN)
+        _, after = rest.split(END)
+        (ROOT / page).write_text(f"{before}{BEGIN}\n{page_part(page)}\n{END}{after}", "utf-8")
     return 0
 
 
