@@ -25,8 +25,17 @@ class Answered(Exception):
     """End of a command that has printed its JSON."""
 
 
+def typed(command: str = "") -> str:
+    """Return a command as the user has to type it for the home of the running command."""
+    context = click.get_current_context(silent=True)
+    home = context and context.find_root().params.get("home")
+    return (f"pkn --home {system.shell_word(home)} {command}" if home else f"pkn {command}").rstrip()
+
+
 class App:
     """One run of `pkn`. `home_option` is the value of `--home`; `json` tells whether to print JSON."""
+
+    typed = staticmethod(typed)
 
     def __init__(self, home_option: str | None) -> None:
         self.home_option = home_option
@@ -46,16 +55,9 @@ class App:
             from pkn_cli.client import ControlClient
 
             self._client = ControlClient(
-                self.home, start_hint=f"start it with: {self.typed('up')}", warn=self.warn
+                self.home, start_hint=f"start it with: {typed('up')}", warn=self.warn, program=typed()
             )
         return self._client
-
-    def typed(self, command: str) -> str:
-        """Return a command as the user has to type it for the same home."""
-        if self.home_option is None:
-            return f"pkn {command}"
-
-        return f"pkn --home {system.shell_word(self.home_option)} {command}"
 
     def answer(self, route: Route[Request, Result], request: Request | None = None) -> Result:
         """Call the route whose reply is the command's result. With `--json` that ends the command."""

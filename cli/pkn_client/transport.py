@@ -9,13 +9,13 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, nullco
 from http import HTTPStatus
 from pathlib import Path
 from typing import Any
-from urllib.parse import unquote, urlencode
+from urllib.parse import quote, unquote, urlencode
 
 from pkn_client.errors import Error, NotRunning, Starting, Suggestion
 from pkn_client.guard import PATIENCE_SECONDS, PROBE_SECONDS, Guard
 from pkn_client.process import daemon_process
 from pkn_client.reply import Reply
-from pkn_protocol.control.errors import PROBLEMS_HEADER, ErrorCode
+from pkn_protocol.control.errors import PROBLEMS_HEADER, PROGRAM_HEADER, ErrorCode
 from pkn_protocol.control.socket_rules import UnsafeSocket
 from pkn_protocol.http_heads import BadReply, request_head
 from pkn_system import system
@@ -98,8 +98,10 @@ class Transport:
         *,
         start_hint: str = "start it with: pkn up",
         warn: Callable[[str], None] = lambda problem: None,
+        program: str = "pkn",
     ) -> None:
-        """`warn` gets problems that the daemon reports with any reply."""
+        """`warn` gets problems that the daemon reports with any reply. Advice names `program`."""
+        self._headers = {PROGRAM_HEADER: quote(program, errors="replace")}
         self._home = home
         self._socket = system.control_path(home)
         self._start_hint = start_hint
@@ -203,7 +205,7 @@ class Transport:
                     # The daemon accepts no connections, and the queue of the socket is full.
                     raise self._not_answering() from error
                 guard.start()
-                response = connection.exchange(method, target, headers, data)
+                response = connection.exchange(method, target, self._headers | headers, data)
                 refused = _refused(response) if response.status >= HTTPStatus.BAD_REQUEST else None
             if refused is None or refused.code != ErrorCode.STORE_DAMAGED:
                 for problem in response.headers.get(PROBLEMS_HEADER.lower(), "").split():

@@ -8,6 +8,7 @@ from pkn_cli.command import command
 from pkn_cli.commands.peers import print_peer
 from pkn_cli.context import App
 from pkn_cli.output.progress import StatusLine
+from pkn_cli.output.references import key_ref
 from pkn_protocol.control.people import CONNECT, ConnectRequest, Trust
 
 
@@ -31,5 +32,5 @@ def connect(app: App, address: str, identifier: str | None) -> None:
     with StatusLine(f"connecting to {address}", enabled=not app.json):
         peer = app.answer(CONNECT, request)
     print_peer(peer)
-    if peer.trust is Trust.NONE:
-        app.note(f"to trust them: {app.typed('trust NAME')}; to see names and keys: {app.typed('people')}")
+    if peer.trust is Trust.NONE and peer.author:
+        app.note(f"to trust them: {app.typed(f'trust {key_ref(peer.author)}')}")

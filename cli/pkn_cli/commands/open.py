@@ -12,7 +12,7 @@ from pathlib import Path
 import click
 
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import size
 from pkn_cli.output.foreign import harmless
@@ -126,7 +126,9 @@ def _opener() -> Callable[[Path], None]:
         return system.file_opener()
     except FileNotFoundError as error:
         raise Failure(
-            "no-opener", f"this system has no {error.filename}", "to save the content: pkn get ITEM --save"
+            "no-opener",
+            f"this system has no {error.filename}",
+            f"to save the content: {typed()} get ITEM --save",
         ) from None
 
 

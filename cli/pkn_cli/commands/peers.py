@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.output.amounts import ago, fetched, moment, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.people import standing
@@ -15,7 +15,7 @@ from pkn_cli.output.tables import print_fields, print_table
 from pkn_protocol.control.people import PEER, PEERS, Announcement, Peer, Peers, PeerState
 
 _ANNOUNCED = {
-    Announcement.OFF: "off (pkn config set mdns true turns it on)",
+    Announcement.OFF: "off ({pkn} config set mdns true turns it on)",
     Announcement.WAITING: "sent; no result yet",
     Announcement.SEEN: "sent and received: multicast works on this machine",
     Announcement.NOT_SEEN: "sent but not received: this network or a firewall may block multicast",
@@ -49,12 +49,12 @@ def _print_all(app: App, known: Peers) -> None:
         print_fields(
             [
                 ("listens on", harmless(", ".join(known.listen)) or "no address"),
-                ("announcement", _ANNOUNCED[known.announcement]),
+                ("announcement", _ANNOUNCED[known.announcement].format(pkn=typed())),
                 *reach_fields(known.reach),
                 (
                     "try",
                     harmless(known.hint)
-                    or "pkn connect HOST[:PORT] with the address of another person's machine",
+                    or f"{typed()} connect HOST[:PORT] with the address of another person's machine",
                 ),
             ]
         )

@@ -33,7 +33,7 @@ def people(app: App, person: str | None) -> None:
 
 def _print_all(app: App, known: People) -> None:
     if not known.people:
-        app.note("no people yet; pkn peers shows who is near")
+        app.note(f"no people yet; {app.typed()} peers shows who is near")
         return
     print_table(
         ["person", "name", "trust", "items", "devices", "seen", "vouched"],

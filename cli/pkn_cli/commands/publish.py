@@ -13,7 +13,7 @@ from pkn_cli import options
 from pkn_cli.asking import confirm, widening
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import AlreadyTold, Exit, Failure, no_file
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.published import print_published
@@ -174,7 +174,7 @@ def _source(app: App, what: str) -> dict[str, str]:
         return {"path": path}
     if _URL.fullmatch(what):
         return {"url": what}
-    raise no_file(what, "to publish a text from standard input: pkn publish -")
+    raise no_file(what, f"to publish a text from standard input: {typed()} publish -")
 
 
 def _count_files(folder: str) -> str:

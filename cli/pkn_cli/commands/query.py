@@ -9,7 +9,7 @@ import click
 from pkn_cli import options
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
@@ -143,7 +143,7 @@ def _print(app: App, result: QueryResult, *, local: bool, timeout_ms: int) -> No
         app.note(f"not complete: {asked} in time; {advice}")
     meant = _did_you_mean(result)
     if not result.hits:
-        alone = "no peer was asked" + ("" if local else "; pkn peers shows who is near")
+        alone = "no peer was asked" + ("" if local else f"; {typed()} peers shows who is near")
         where = asked if result.peers_asked else alone
         app.note(f"nothing found for {result.query!r}; {meant or result.hint or where}")
         return

@@ -67,8 +67,8 @@ def status(app: App, review: bool, yes: bool) -> None:
             ("to read", f"{count(about.to_read, 'request')}: {app.typed('news')}" if about.to_read else ""),
             (
                 "disk",
-                f"{size(about.own_bytes)} of yours, {size(about.held_bytes)} for others "
-                f"(at most {size(about.max_disk_bytes)})",
+                f"{size(about.own_bytes)} of yours, {size(about.held_bytes - about.index_bytes)} for others "
+                f"and {size(about.index_bytes)} of indexes (these two at most {size(about.max_disk_bytes)})",
             ),
             ("meaning", state_line(about.meaning)),
             ("backup", _backup(about.backup)),

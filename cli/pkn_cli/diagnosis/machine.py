@@ -9,6 +9,7 @@ from collections.abc import Callable
 from importlib.util import find_spec
 from pathlib import Path
 
+from pkn_cli.context import typed
 from pkn_cli.diagnosis.finding import Finding
 from pkn_cli.output.amounts import moment, size
 from pkn_cli.service.manager import Manager
@@ -40,7 +41,7 @@ def keys(home: Path) -> Finding:
         return Finding(
             "keys",
             f"the key of this device is not in {folder}",
-            "restore a backup with pkn restore, or your identity with pkn up --recover",
+            f"restore a backup with {typed()} restore, or your identity with {typed()} up --recover",
         )
     open_ones = [path for path in sorted(folder.glob("*.key")) if not system.is_private(path)]
     if open_ones:

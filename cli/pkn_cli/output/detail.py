@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 
+from pkn_cli.context import typed
 from pkn_cli.output.amounts import ago, count, date, moment, size
 from pkn_cli.output.changes import suggestion_lines
 from pkn_cli.output.foreign import harmless
@@ -64,7 +65,7 @@ def detail_lines(item: ItemDetail, *, every: bool = False, every_link: bool = Fa
             yield line
     if item.text_state is TextState.CUT:
         yield ""
-        yield f"(cut here; to get the whole text: pkn get {reference_of(item)} -o FILE)"
+        yield f"(cut here; to get the whole text: {typed()} get {reference_of(item)} -o FILE)"
     if item.has_page:
         yield ""
         yield dim("From the page:" if item.page_text is None else "The page, as saved on this machine:")
@@ -81,6 +82,7 @@ def detail_lines(item: ItemDetail, *, every: bool = False, every_link: bool = Fa
     if not is_piped:
         # In one piece, so that it can be clicked and copied.
         yield ""
+        yield dim(f"in the browser, after {typed('web')}:")
         yield dim(item_link(harmless(item.item)))
 
 
@@ -254,7 +256,7 @@ def _thread_lines(
             yield ""
             yield from _comment_lines(comment, min(depth, _MOST_DEPTH) * _INDENT, standing(comment, verdicts))
             if decides and comment.suggestion is not None and comment.suggestion.state == "open":
-                yield dim(f"to accept it: pkn merge {item_ref(comment.id)}; or add --decline")
+                yield dim(f"to accept it: {typed()} merge {item_ref(comment.id)}; or add --decline")
     if folded := [comment for comment in comments if comment.id not in shown]:
         strangers = sum(map(is_by_stranger, folded))
         some = f", {strangers}" if strangers < len(folded) else ""

@@ -9,68 +9,71 @@ from __future__ import annotations
 import shutil
 import sys
 from collections.abc import Iterator, Mapping
+from contextvars import ContextVar
 from pathlib import Path
 
 from pkn_protocol.control.codec import Json
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_system import system
 
+PROGRAM = ContextVar("PROGRAM", default="pkn")
+"""The way in which the user of this request calls `pkn`, perhaps with `--home`."""
 WORDS: Mapping[Step, str] = {
-    Step.LIST_OWN_ITEMS: "`pkn list --mine` shows what you published",
-    Step.FILTER_ITEMS: "`pkn list {filters}` lists all items that the filters match",
-    Step.SEARCH: "`pkn query {words}` finds items by title and text",
-    Step.SHOW_HISTORY: "`pkn history {item}` lists the versions",
-    Step.RESTORE_VERSION: "`pkn edit {item}@N` makes version N the current one",
-    Step.MERGE_VERSIONS: "`pkn merge {item}` makes one version of them",
-    Step.DROP_VERSIONS: "`pkn history {item} --drop-old` deletes them for its readers",
-    Step.SUGGEST_CHANGE: "`pkn edit {item} --suggest` sends its author your change",
-    Step.CUT_ITEM: "`pkn cut {item}` makes a text of your own from it",
-    Step.SHOW_ITEM: "`pkn show {item}` shows the item with its comments",
-    Step.COMMENT: "`pkn comment {item}` comments on it",
-    Step.GET_CONTENT: "`pkn get {item}` fetches it if a peer has it",
-    Step.RETRACT_ITEM: "`pkn retract {item}` takes it back",
+    Step.LIST_OWN_ITEMS: "`{pkn} list --mine` shows what you published",
+    Step.FILTER_ITEMS: "`{pkn} list {filters}` lists all items that the filters match",
+    Step.SEARCH: "`{pkn} query {words}` finds items by title and text",
+    Step.SHOW_HISTORY: "`{pkn} history {item}` lists the versions",
+    Step.RESTORE_VERSION: "`{pkn} edit {item}@N` makes version N the current one",
+    Step.MERGE_VERSIONS: "`{pkn} merge {item}` makes one version of them",
+    Step.DROP_VERSIONS: "`{pkn} history {item} --drop-old` deletes them for its readers",
+    Step.SUGGEST_CHANGE: "`{pkn} edit {item} --suggest` sends its author your change",
+    Step.CUT_ITEM: "`{pkn} cut {item}` makes a text of your own from it",
+    Step.SHOW_ITEM: "`{pkn} show {item}` shows the item with its comments",
+    Step.COMMENT: "`{pkn} comment {item}` comments on it",
+    Step.GET_CONTENT: "`{pkn} get {item}` fetches it if a peer has it",
+    Step.RETRACT_ITEM: "`{pkn} retract {item}` takes it back",
     Step.PUBLISH_ANYWAY: "keep it to yourself with --to private, or publish it all the same with --yes",
     Step.CHOOSE_READERS: "to share it, repeat the whole command with --to AUDIENCE",
-    Step.CHANGE_READERS: "`pkn edit {item} --to AUDIENCE` changes who reads it",
+    Step.CHANGE_READERS: "`{pkn} edit {item} --to AUDIENCE` changes who reads it",
     Step.CONFIRM: "to do it anyway, repeat the command with --yes",
     Step.CONFIRM_READERS: "to confirm, repeat the command with --yes",
-    Step.EDIT_AS_FILE: "`pkn edit {item} --kind file FILE` replaces the text with the file",
-    Step.IMPORT_FOR: "`pkn import {file} --to {audience} --yes` shares it",
-    Step.VERIFY: "`pkn verify` checks everything else",
-    Step.LIST_PEOPLE: "`pkn people` shows whom this machine knows",
-    Step.TRUST_PERSON: "`pkn trust {person}` changes that",
-    Step.NAME_PERSON: "`pkn trust KEY PETNAME` gives them a name of your choice",
-    Step.BLOCK_PERSON: "`pkn block {person}` removes everything by its author from this machine",
-    Step.UNBLOCK_PERSON: "`pkn unblock {person}` changes that",
-    Step.LIST_CIRCLES: "`pkn team` shows your teams",
-    Step.FOLLOW_CONTINUATION: "to come along, type `pkn team join {circle} --yes`",
-    Step.CONTINUE_CIRCLE: "`pkn team continue {circle}` makes you its admin",
-    Step.JOIN_CIRCLE: "`pkn team join {circle}` does that",
-    Step.ADD_MEMBER: "`pkn team add {circle} PERSON --past` adds a person",
-    Step.ANSWER_RETURN: "`pkn team show {circle}` has the commands that agree or decline",
-    Step.LIST_INVITATIONS: "`pkn invite list` shows your invitations",
-    Step.LIST_JOINS: "`pkn join` shows those that are waiting",
-    Step.LIST_DEVICES: "`pkn device list` shows your machines",
+    Step.EDIT_AS_FILE: "`{pkn} edit {item} --kind file FILE` replaces the text with the file",
+    Step.IMPORT_FOR: "`{pkn} import {file} --to {audience} --yes` shares it",
+    Step.VERIFY: "`{pkn} verify` checks everything else",
+    Step.LIST_PEOPLE: "`{pkn} people` shows whom this machine knows",
+    Step.TRUST_PERSON: "`{pkn} trust {person}` changes that",
+    Step.NAME_PERSON: "to trust them: `{pkn} trust {person}`",
+    Step.BLOCK_PERSON: "`{pkn} block {person}` removes everything by its author from this machine",
+    Step.UNBLOCK_PERSON: "`{pkn} unblock {person}` changes that",
+    Step.LIST_CIRCLES: "`{pkn} team` shows your teams",
+    Step.FOLLOW_CONTINUATION: "to come along, type `{pkn} team join {circle} --yes`",
+    Step.CONTINUE_CIRCLE: "`{pkn} team continue {circle}` makes you its admin",
+    Step.JOIN_CIRCLE: "`{pkn} team join {circle}` does that",
+    Step.ADD_MEMBER: "`{pkn} team add {circle} PERSON --past` adds a person",
+    Step.ANSWER_RETURN: "`{pkn} team show {circle}` has the commands that agree or decline",
+    Step.LIST_INVITATIONS: "`{pkn} invite list` shows your invitations",
+    Step.LIST_JOINS: "`{pkn} join` shows those that are waiting",
+    Step.LIST_DEVICES: "`{pkn} device list` shows your machines",
     Step.INVITE_DEVICE: "make one on your other machine: `pkn device invite`",
     Step.JOIN_DEVICE: "on the new machine, type `pkn up --join INVITATION`",
-    Step.LIST_PEERS: "`pkn peers` shows the devices that this machine knows",
-    Step.CONNECT: "`pkn connect HOST:{port}` connects to a machine by its address",
+    Step.LIST_PEERS: "`{pkn} peers` shows the devices that this machine knows",
+    Step.CONNECT: "`{pkn} connect HOST:{port}` connects to a machine by its address",
     Step.CONNECT_FROM_THERE: "run `pkn connect THIS-HOST:{port}` on the other machine",
     Step.SHOW_IDENTITY: "`pkn id` on that machine shows both",
-    Step.LIST_WATCHES: "`pkn watch list` shows your watches and saved questions",
-    Step.REMOVE_WATCH: "`pkn watch remove {name}` removes the old one",
-    Step.SAVE_WATCH: "`pkn watch WORDS --save NAME` saves a question",
-    Step.LIST_FOLDERS: "`pkn follow` shows the followed folders",
-    Step.UNFOLLOW: "`pkn unfollow {folder}` ends that",
-    Step.LIST_FEEDS: "`pkn feed list` shows your feeds with their numbers",
-    Step.START: "start it with `pkn up`",
-    Step.CHOOSE_NAME: "choose one with `pkn up --name NAME`",
-    Step.STOP: "`pkn down` stops it",
-    Step.RECOVER: "`pkn up --recover` asks for your 24 recovery words",
-    Step.CHANGE_SETTING: "`pkn config set {setting} {value}` changes that",
-    Step.SHOW_LOG: "`pkn log` shows more; with the setting log_level = debug it shows where",
-    Step.REVIEW: "`pkn status --review` shows what waits, and resumes sharing",
-    Step.REPAIR: "run `{pkn} --home {home} repair --yes`; it keeps the damaged files, too",
+    Step.LIST_WATCHES: "`{pkn} watch list` shows your watches and saved questions",
+    Step.REMOVE_WATCH: "`{pkn} watch remove {name}` removes the old one",
+    Step.SAVE_WATCH: "`{pkn} watch WORDS --save NAME` saves a question",
+    Step.LIST_FOLDERS: "`{pkn} follow` shows the followed folders",
+    Step.UNFOLLOW: "`{pkn} unfollow {folder}` ends that",
+    Step.LIST_FEEDS: "`{pkn} feed list` shows your feeds with their numbers",
+    Step.START: "start it with `{pkn} up`",
+    Step.CHOOSE_NAME: "choose one with `{pkn} up --name NAME`",
+    Step.STOP: "`{pkn} down` stops it",
+    Step.RECOVER: "`{pkn} up --recover` asks for your 24 recovery words",
+    Step.CHANGE_SETTING: "`{pkn} config set {setting} {value}` changes that",
+    Step.SHOW_LOG: "`{pkn} log` shows more; with the setting log_level = debug it shows where",
+    Step.REVIEW: "`{pkn} status --review` shows what waits, and resumes sharing",
+    Step.REPAIR: "run `{installed} --home {home} repair --yes`; it keeps the damaged files, too",
 }
 
 _PLAIN = frozenset((str, int, float, bool, type(None)))
@@ -98,8 +101,8 @@ def _command(next_step: NextStep) -> str:
     if next_step.step is Step.FILTER_ITEMS:
         facts = {"filters": " ".join(_options(next_step.facts))}
     if next_step.step is Step.REPAIR:
-        facts["pkn"] = _program()
-    return WORDS[next_step.step].format_map(facts)
+        facts["installed"] = _program()
+    return WORDS[next_step.step].format(**facts, pkn=PROGRAM.get())
 
 
 def _options(filters: Mapping[str, str]) -> Iterator[str]:

@@ -103,6 +103,7 @@ class StatusReport:
             author_secret_on_disk=await self._identity.secret_on_disk(),
             own_bytes=used.own,
             held_bytes=used.others,
+            index_bytes=used.indexes,
             max_disk_bytes=self._config.config.disk_ceiling(self._env.home),
             pid=os.getpid(),
             fetching=fetching_of(self._sync.progress()),

@@ -51,6 +51,8 @@ class ErrorCode(StrEnum):
     INTERNAL = "internal"  # a fault of pknd; the message carries the id under which it was logged
 
 
+PROGRAM_HEADER = "Pkn-Program"
+"""In any request: how the user calls `pkn`, percent-encoded. Commands in advice begin with it."""
 PROBLEMS_HEADER = "Pkn-Problems"
 """In any reply: what the user has to know whatever they asked for, percent-encoded and joined by spaces."""
 

@@ -108,6 +108,8 @@ class Status:
     meaning: MeaningState | None = None
     to_read: int = 0
     """The number of requests to read that wait for the user."""
+    index_bytes: int = 0
+    """The part of `held_bytes` that the database's tables and indexes take."""
 
 
 @dataclass(frozen=True, slots=True)

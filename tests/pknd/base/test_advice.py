@@ -54,7 +54,7 @@ def steps_in(tree: ast.Module) -> Iterator[tuple[Step, frozenset[str] | None]]:
 
 
 def placeholders(step: Step) -> frozenset[str]:
-    return frozenset(name for _, name, _, _ in Formatter().parse(WORDS[step]) if name) - {"pkn"}
+    return frozenset(name for _, name, _, _ in Formatter().parse(WORDS[step]) if name) - {"pkn", "installed"}
 
 
 def parsed(command: str) -> click.Context:

@@ -6,17 +6,17 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from functools import partial
 from pathlib import Path
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from aiohttp import web
 
-from pkn_protocol.control.errors import PROBLEMS_HEADER, ErrorBody, ErrorCode
+from pkn_protocol.control.errors import PROBLEMS_HEADER, PROGRAM_HEADER, ErrorBody, ErrorCode
 from pkn_protocol.control.socket_rules import UnsafeSocket
 from pkn_protocol.control.status import LogLevel
 from pkn_system import system
 from pkn_system.interface import ControlListener
 from pknd.base import log
-from pknd.base.advice import in_words
+from pknd.base.advice import PROGRAM, in_words
 from pknd.base.errors import DomainError
 from pknd.faces.control.acts import Acts
 from pknd.faces.control.bindings import bind_all
@@ -123,4 +123,5 @@ async def own_user_only(request: web.Request, handler: Handler) -> web.StreamRes
         response.force_close()
         return response
     request[_ADMITTED] = True
+    PROGRAM.set(unquote(request.headers.get(PROGRAM_HEADER, "pkn")))
     return await handler(request)

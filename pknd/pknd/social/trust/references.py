@@ -54,12 +54,16 @@ def find_person(db: sqlite3.Connection, view: PeopleView, typed: str) -> AuthorI
             )
     if (member := find_member(view, text)) is not None:
         return member
-    claimed = [author for author, name in view.names.items() if name.casefold() == text.casefold()]
-    if claimed:
+    # Tables show a claimed name behind a tilde, and people type first names.
+    wanted = text.removeprefix("~").casefold()
+    names = {author: name.casefold() for author, name in view.names.items()}
+    claimed = [author for author, name in names.items() if name == wanted]
+    if claimed := claimed or [author for author, name in names.items() if wanted in name.split()]:
+        key = short_key(claimed[0]) if len(claimed) == 1 else "KEY"
         raise DomainError(
             ErrorCode.NO_SUCH_PERSON,
             f"{typed!r} is only a name that somebody claims",
-            Notice("use their key", NextStep(Step.NAME_PERSON)),
+            Notice("use their key", NextStep(Step.NAME_PERSON, {"person": key})),
             tuple(_candidate(view, author) for author in claimed[:10]),
         )
     if len(start) < _LEAST_CHARS and (start != text or any(_begins(key, start) for key in everybody)):

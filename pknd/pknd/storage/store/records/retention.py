@@ -20,10 +20,11 @@ BEYOND_HORIZON = 4
 
 @value_class
 class Usage:
-    """Bytes on disk for the user's records and blocks, and for the rest including indexes."""
+    """Bytes on disk for the user's records and blocks, for the rest, and for the indexes in that rest."""
 
     own: int
     others: int
+    indexes: int
 
 
 @value_class
@@ -41,7 +42,9 @@ def usage(db: sqlite3.Connection, me: AuthorId) -> Usage:
     """Measure disk usage, excluding files that are referenced in place."""
     own = bytes_of(db, me)
     files = db.execute("SELECT coalesce(sum(size), 0) FROM block WHERE place = 1").fetchone()[0]
-    return Usage(own, max(0, database_bytes(db) + files - own))
+    stored = db.execute("SELECT coalesce(sum(bytes), 0) FROM author_total").fetchone()[0]
+    whole = database_bytes(db) + files
+    return Usage(own, max(0, whole - own), max(0, whole - stored))
 
 
 def database_bytes(db: sqlite3.Connection) -> int:
