@@ -9,6 +9,7 @@ from pathlib import Path
 
 import click
 import pytest
+from click.shell_completion import ShellComplete
 
 from pkn_cli.root import pkn
 from pkn_protocol.control.circles import Circles
@@ -58,6 +59,13 @@ def test_no_message_says_circle() -> None:
 def test_help_says_circle_only_as_another_name() -> None:
     text = "\n".join(_helps(pkn)).replace("--team, --circle", "").replace("(alias: circle)", "")
     assert [line for line in text.splitlines() if CIRCLE.search(line)] == []
+
+
+@pytest.mark.parametrize("line", ["team", "team show", "circle show", "invite --team", "list --circle"])
+def test_both_words_are_completed(line: str) -> None:
+    *before, last = line.split()
+    found = ShellComplete(pkn, {}, "pkn", "").get_completions(before, last[:-1])
+    assert [one.value for one in found] == [last]
 
 
 @pytest.mark.parametrize("word", ["team", "circle"])
