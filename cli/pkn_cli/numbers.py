@@ -14,6 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TextIO
 
+from pkn_cli.context import App
 from pkn_cli.failures import Failure
 from pkn_cli.output.terminal import is_terminal
 from pkn_cli.saving import replace_file
@@ -26,8 +27,8 @@ _FOLDER = "lists"
 _KEPT_SECONDS = 7 * 86_400
 _ITEM, _PERSON = "item", "person"
 _CALLED = {_ITEM: "an item", _PERSON: "a person"}
-_LISTER = {_ITEM: "pkn list", _PERSON: "pkn who WORDS"}
-_SHOWS = {_ITEM: "pkn show", _PERSON: "pkn people"}
+_LISTER = {_ITEM: "list", _PERSON: "who WORDS"}
+_SHOWS = {_ITEM: "show", _PERSON: "people"}
 
 
 def is_number(typed: str) -> bool:
@@ -94,7 +95,7 @@ def _numbered(home: Path, typed: str, kind: str) -> str:
         raise Failure(
             "no-list",
             f"there is no line {typed}: this terminal has shown no list yet",
-            f"to get one: {_LISTER[kind]}",
+            f"to get one: {App.typed(_LISTER[kind])}",
         ) from None
     if int(typed) > len(ids):
         lines = count(len(ids), "line")
@@ -103,7 +104,7 @@ def _numbered(home: Path, typed: str, kind: str) -> str:
         raise Failure(
             "no-such-line",
             f"line {typed} of the last list is {_CALLED[listed]}, not {_CALLED[kind]}",
-            f"to see it: {_SHOWS[listed]} {typed}",
+            f"to see it: {App.typed(_SHOWS[listed])} {typed}",
         )
     return ids[int(typed) - 1]
 

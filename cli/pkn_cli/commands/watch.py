@@ -11,7 +11,7 @@ import click
 from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import ago, count, moment
 from pkn_cli.output.foreign import harmless
@@ -114,7 +114,7 @@ def watch_for(
         if words or tags or ready or (kind, since, name) != (None, None, None):
             raise click.UsageError("--page, --folder and --team take no words, filters, --save or --ready")
         begun = app.answer(BEGIN_WATCHING, _wanted(item, folder, circle, author))
-        app.say(f"watching {_called(begun)}; pkn news shows its changes")
+        app.say(f"watching {_called(begun)}; {typed()} news shows its changes")
         return
     request = WatchRequest(
         query=" ".join(words),
@@ -129,7 +129,7 @@ def watch_for(
         raise click.UsageError("--save and --ready cannot be used together")
     if name is not None:
         saved = app.answer(SAVE_WATCH.of(name), request)
-        app.say(f"{harmless(saved.name)} is saved; pkn news shows its matches")
+        app.say(f"{harmless(saved.name)} is saved; {typed()} news shows its matches")
         return
     _print_matches(app, request, ready=ready)
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING
 
+from pkn_cli.context import typed
 from pkn_cli.output.amounts import moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
@@ -53,10 +54,12 @@ def standing_lines(item: ItemDetail) -> Iterator[str]:
         if approval.text.is_current:
             yield f"approved {said}" + (f" · {item_ref(approval.id)}" if approval.by.own else "")
         else:
-            difference = f"; for the difference: pkn diff {ref} --approved" if approval.text.numbers else ""
+            difference = (
+                f"; for the difference: {typed()} diff {ref} --approved" if approval.text.numbers else ""
+            )
             yield f"not the approved text: {approval.text.words} was approved {said}{difference}"
     if (own := standing.own) and not own.text.is_current:
-        changes = f"; for the changes: pkn diff {ref} --signed" if own.text.numbers else ""
+        changes = f"; for the changes: {typed()} diff {ref} --signed" if own.text.numbers else ""
         yield f"you {'signed' if own.mark == READ else 'confirmed'} another text, {own.text.words}{changes}"
     elif own and own.mark == READ:
         yield f"you signed it as read, {moment(own.time)} · {item_ref(own.id)}"
@@ -64,11 +67,11 @@ def standing_lines(item: ItemDetail) -> Iterator[str]:
         if one.waits or one.manages:
             yield _request_words(one, "this" if one.text.is_current or one.waits else one.text.words)
         if one.manages:
-            yield f"{one.signed} of {one.asked} signed; for the names: pkn history {ref} --signed"
+            yield f"{one.signed} of {one.asked} signed; for the names: {typed()} history {ref} --signed"
     if any(one.waits for one in standing.requests) and item.id in item.heads:
         # The reference names this very version, in case somebody edits meanwhile.
         exact = ref if len(item.shown) > 1 else f"{ref}@1" if item.id == item.item else item_ref(item.id)
-        yield f"when you have read it: pkn comment {exact} --read"
+        yield f"when you have read it: {typed()} comment {exact} --read"
 
 
 def print_to_read(app: App, requests: Sequence[ReadRequest]) -> None:
