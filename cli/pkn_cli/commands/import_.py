@@ -160,6 +160,7 @@ def import_paths(
             return
         if planned.imported or planned.feeds or planned.moved or planned.continued:
             show_plan(app, planned, absolute, pages=request.pages)
+            _few(app, [f"{short_path(one.path)}: {one.note}" for one in planned.notes])
             _say_account(app, planned, pages=request.pages)
             ask(planned)
             yes = any(one.widened for one in planned.left)
