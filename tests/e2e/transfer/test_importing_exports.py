@@ -52,7 +52,7 @@ def test_several_programs_at_once(ann: InsideNode, tmp_path: Path) -> None:
     assert {(one["name"], one["entries"]) for one in done["exports"]} == {
         ("Evernote export", 2),
         ("Joplin export", 4),
-        ("Notion export", 2),
+        ("Notion export", 3),
         ("Obsidian vault", 2),
         ("Browser bookmarks", 3),
         ("Pinboard export", 2),
@@ -62,7 +62,7 @@ def test_several_programs_at_once(ann: InsideNode, tmp_path: Path) -> None:
     assert f"{tmp_path}/all.jex/Travel/Norway/Clip.md" in {one["path"] for one in planned["files"]}
     items = _items(ann)
     # Pinboard's `shared: no` holds, whatever was asked for.
-    assert {title for title, one in items.items() if one["audience"] == "private"} == {"Pin", "Tasks.csv"}
+    assert {title for title, one in items.items() if one["audience"] == "private"} == {"Pin"}
     assert items["Clip"]["tags"] == ["Travel/Norway"]
     assert items["Deep note"]["tags"] == ["idea", "areas/work"]
     assert (items["A page"]["kind"], items["Onion's soup"]["kind"]) == ("file", "bookmark")

@@ -16,6 +16,7 @@ from pkn_system import system
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.formats import recognise
+from pknd.formats.capture.exports.notion_markup import with_callouts
 from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.syntax.html_markdown import markdown_of_html, markdown_of_xhtml
 from tests.support import foreign_exports as made
@@ -233,13 +234,48 @@ def test_notion(tmp_path: Path) -> None:
     made.write_notion(tmp_path / "html.zip", html=True)
     markdown, html = texts(tmp_path / "markdown.zip"), texts(tmp_path / "html.zip")
     begin = (
-        "# Plans\n\nCreated: March 5, 2024 10:00 AM\nTags: a, b\n\n- [x] Paint\n\n"
+        '---\ncreated: "March 5, 2024 10:00 AM"\ntags: "a, b"\n---\n# Plans\n\n| Property | Value |\n'
+        "| --- | --- |\n| Created | March 5, 2024 10:00 AM |\n| Tags | a, b |\n\n- [x] Paint\n\n"
         "See [Sub page](Plans/Sub%20page.md)\n"
     )
     assert markdown["Plans.md"] == f"{begin}\n![pic](Plans/pic.png)\n"
     assert html["Plans.md"] == begin
-    assert set(markdown) == set(html) == {"Plans.md", "Plans/Sub page.md"}
+    assert set(markdown) - {"Tasks.md"} == set(html) == {"Plans.md", "Plans/Sub page.md"}
     assert (tmp_path / "markdown.zip-unfolded/Tasks.csv").read_text() == "Name,Done\nx,Yes\ny,No\n"
+
+
+def test_a_database_of_notion_leads_to_its_rows_and_spares_private_ones(tmp_path: Path) -> None:
+    table, view, hall, shed, pay = (sign * 32 for sign in "abcde")
+    rows = "\ufeffName,Status,Needs\nPaint,Done,\nPaint,Open,a|*b*\nPay,Private,qq\n"
+    files = {
+        f"Tasks {table}.csv": rows,
+        f"View {view}.csv": rows,
+        f"Tasks/Paint {hall}.md": f"# Paint\r\n\r\nStatus: Open\r\nNeeds: A, (b) (Paint%20{shed}.md), "
+        f"C (https://www.notion.so/C-{shed}?pvs=21)\r\n\r\nNote: dry.",
+        f"Tasks/Paint {shed}.md": "# Paint\n\nNeeds: one\n\ntwo\nStatus: Done\n",
+        f"Tasks/Pay {pay}.md": "# Pay\n\nStatus: Private\nNeeds: qq\n",
+    }
+    made.write_zip(tmp_path / "a.zip", files)
+    found = texts(tmp_path / "a.zip")
+    for name in ("Tasks.md", "View.md"):
+        assert found[name].splitlines()[4:] == [
+            "| [Paint](Tasks/Paint%202.md) | Done |  |",
+            r"| [Paint](Tasks/Paint.md) | Open | a\|\*b\* |",
+        ]
+    assert "| Needs | [A, (b)](Paint%202.md), [C](Paint%202.md) |\n\nNote: dry." in found["Tasks/Paint.md"]
+    assert "| Needs | one<br>two |\n| Status | Done |" in found["Tasks/Paint 2.md"]
+    assert found["Tasks/Pay.md"].startswith('---\nstatus: "Private"')
+
+
+def test_callouts_of_notion() -> None:
+    code = "```html\n<aside>\n\n\n</aside>\n```"
+    for source, text in (
+        ("<aside>\n💡 **Mind**\n\n</aside>\nEnd", "> [!note] 💡\n>\n> **Mind**\n\nEnd"),
+        ('- a\n  <aside>\n  <img src="i.svg" />\n\n  b\n  </aside>', "- a\n  > [!note]\n  >\n  > b\n"),
+        ("<aside>\n<aside>\na\n</aside>\nb\n</aside>", "> [!note]\n>\n> > [!note]\n> >\n> > a\n>\n> b\n"),
+        (code, code),
+    ):
+        assert with_callouts(source) == text
 
 
 def test_html_becomes_markdown() -> None:
@@ -336,7 +372,7 @@ def test_a_workspace_of_notion_in_parts(tmp_path: Path) -> None:
     made.write_zip(tmp_path / "1", {page: f"[Sails]({table.replace(' ', '%20')}.csv)"})
     made.write_zip(tmp_path / "2", {f"{table}.csv": "a", f"{table}_all.csv": "a\nb"})
     made.write_zip(tmp_path / "a.zip", {f"Export-x-Part-{n}.zip": (tmp_path / n).read_bytes() for n in "12"})
-    assert texts(tmp_path / "a.zip") == {"Boats.md": "[Sails](Sails.csv)"}
+    assert texts(tmp_path / "a.zip")["Boats.md"] == "[Sails](Sails.md)"
 
 
 def test_keep_in_another_language(tmp_path: Path) -> None:

@@ -5,31 +5,52 @@ The id that Notion adds to each file name identifies the page, and is removed fr
 
 from __future__ import annotations
 
+import csv
+import io
 import re
 from collections.abc import Generator
 from contextlib import ExitStack
+from functools import partial
+from itertools import islice
 from pathlib import Path, PurePosixPath
 from posixpath import dirname, join, normpath
 from unicodedata import normalize
 from urllib.parse import unquote
-from zipfile import ZipInfo
+from zipfile import ZipFile, ZipInfo
 
+from pknd.formats.capture.exports.notion_markup import (
+    ID,
+    linked_value,
+    page_in_html,
+    table_head,
+    table_row,
+    with_callouts,
+    with_property_table,
+)
 from pknd.formats.capture.exports.unfolding import Unfolding, href, key_of
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import copy_entry, open_zip, read_entry, visible_files
-from pknd.formats.capture.syntax.html_markdown import (
-    Element,
-    markdown_of_element,
-    markdown_of_html,
-    parsed_html,
-)
+from pknd.formats.capture.fields.audience import PRIVATE
+from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.formats.capture.omissions import OmissionKind
+from pknd.formats.capture.syntax.html_documents import document_text
 
-_ID = re.compile(r"[ -]?([0-9a-f]{32})(?=(?:_all)?(?:\.\w{1,5})?$)")
 _EXPORT = re.compile(
     r"(?:[0-9a-f-]{36}_)?Export(?:Block)?-[0-9a-f-]{36}(?:-Part-\d+)?|Private & Shared", re.IGNORECASE
 )
 _LINK = re.compile(r"\]\(<?([^()\s<>]*(?:\([^()\s]*\)[^()\s<>]*)*)>?\)")
 _PAGE = re.compile(r"https?://(?:[\w-]+\.)?notion\.(?:so|site|com)/\S*?([0-9a-f]{32})(?:[?#]\S*)?$")
+_VALUE = re.compile(r"(?m)\| ([^|\n]{1,100}) \|$")
+_TABLE_BYTES = 4 * 1024 * 1024
+"""So much of a database is read for its page."""
+_MOST_ROWS, _TABLE_CHARS = 1000, 200_000
+"""A page with a longer table is too slow to edit."""
+_PRIVATE_ROWS = OmissionKind(
+    "row of a database", "rows of databases", "left out of the table, because the row's page may be private"
+)
+_LONG_TABLES = OmissionKind(
+    "long database", "long databases", "shown with the first rows; the CSV file has all"
+)
 _PAGES = (".md", ".html")
 _PART = re.compile(r"(?:ExportBlock-[^/]+|Export-[^/]+-Part-\d+|Export-[0-9a-f-]{36})\.zip$")
 
@@ -51,95 +72,196 @@ def unfold_notion(path: Path, out: Unfolding) -> Generator[int, None, None]:
             for entry in visible_files(archive)
             if _is_wanted(entry.filename)
         }
+        yield from _Workspace(entries, out).write()
+
+
+class _Workspace:
+    """Writer of an export's files, which it knows by their names in the zip."""
+
+    def __init__(self, entries: dict[str, tuple[ZipFile, ZipInfo]], out: Unfolding) -> None:
         # A database has one table as it was shown, and one with all rows. Links name the first.
         views = {
             name: whole for name in entries if (whole := f"{name.removesuffix('.csv')}_all.csv") in entries
         }
-        paths = {name: _place(name, out) for name in entries if name not in views}
-        paths |= {name: paths[whole] for name, whole in views.items() if whole in paths}
-        pages = {found[1]: path for name, path in paths.items() if (found := _ID.search(name))}
-        for name, (archive, entry) in entries.items():
-            if name in views:
-                continue
-            if name.lower().endswith(_PAGES):
-                text = read_entry(archive, entry, out.name).decode("utf-8", "replace")
-                text = _page_in_html(text) if name.lower().endswith(".html") else text
-                out.write(paths[name], _key(entry), _relinked(text, name, paths, pages).encode())
-                out.notes += 1
-                yield out.notes
-            else:
-                with out.create(paths[name], _key(entry)) as file:
+        self._entries = {name: entry for name, entry in entries.items() if name not in views}
+        self._out = out
+        self._paths: dict[str, str] = {}
+        self._folders: dict[str, str] = {}
+        """By each name that a page's folder may have, the path of that page without its suffix."""
+        self._databases: dict[str, str] = {}
+        """The path of each table's page."""
+        self._columns: dict[str, list[str]] = {}
+        self._titles: dict[str, dict[str, list[str]]] = {}
+        """The paths of the written pages, by folder and title."""
+        self._values: dict[str, set[str]] = {}
+        """The short values of each row's properties, by the path of its page."""
+        self._private: set[str] = set()
+        for name in sorted(self._entries, key=lambda name: (name.count("/"), name.endswith(".csv"))):
+            self._place(name)
+        self._targets = self._paths | self._databases
+        self._by_id = {found[1]: path for name, path in self._targets.items() if (found := ID.search(name))}
+
+    def write(self) -> Generator[int, None, None]:
+        out, fronts = self._out, dict.fromkeys(self._databases.values(), "")
+        for name, (archive, entry) in self._entries.items():
+            if not name.lower().endswith(_PAGES):
+                with out.create(self._paths[name], _key(entry)) as file:
                     copy_entry(archive, entry, file, out)
+            elif self._paths[name] in fronts:
+                fronts[self._paths[name]] = name
+            else:
+                yield self._write(self._paths[name], _key(entry), self._page(name))
+        for name, path in self._databases.items():
+            if page := fronts[path]:
+                key, text = _key(self._entries[page][1]), self._page(page)
+            else:
+                key, text = key_of(_key(self._entries[name][1]), "page"), f"# {document_text(_title(name))}"
+            # An HTML export has the table in the page already.
+            table = self._table(name, has_rows=not page.endswith(".html"))
+            yield self._write(path, key, f"{text.rstrip()}\n\n{table}")
+
+    def _write(self, path: str, key: str, text: str) -> int:
+        self._out.write(path, key, text.encode())
+        self._out.notes += 1
+        return self._out.notes
+
+    def _place(self, name: str) -> None:
+        folder, suffix = self._folder(dirname(name)), PurePosixPath(name).suffix
+        place = partial(self._out.place, folder.split("/"), _title(name))
+        path = self._paths[name] = place(".md" if suffix == ".html" else suffix)
+        if (found := ID.search(name)) is None:
+            return
+        plain, whole = name[: found.start()], name[: found.end()]
+        if suffix == ".csv" and (rows := self._rows(name)):
+            path = self._paths.get(f"{whole}.md") or self._paths.get(f"{whole}.html") or place(".md")
+            self._databases[name], self._columns[path.removesuffix(".md")] = path, rows[0]
+        # Newer exports give a folder no id, or only the ends of it for a namesake.
+        for inner in (
+            (whole, f"{plain} {found[1][:4]}-{found[1][-4:]}", plain) if path.endswith(".md") else ()
+        ):
+            self._folders.setdefault(inner, path.removesuffix(".md"))
+
+    def _folder(self, name: str) -> str:
+        parts: list[str] = []
+        while name and name not in self._folders:
+            name, _, last = name.rpartition("/")
+            parts += [] if _EXPORT.fullmatch(last) else [ID.sub("", last)]
+        return join(self._folders.get(name, ""), *reversed(parts))
+
+    def _rows(self, name: str) -> list[list[str]]:
+        """Read the first rows of a database. One that cannot be read has none, and stays a file."""
+        archive, entry = self._entries[name]
+        with archive.open(entry) as file:
+            text = file.read(_TABLE_BYTES).decode("utf-8-sig", "replace")
+        try:
+            return list(islice(filter(None, csv.reader(io.StringIO(text, newline=""))), _MOST_ROWS + 2))
+        except csv.Error:
+            return []
+
+    def _page(self, name: str) -> str:
+        path, data = self._paths[name], read_entry(*self._entries[name], self._out.name)
+        text = data.decode("utf-8-sig", "replace").replace("\r\n", "\n")
+        columns = self._columns.get(dirname(path), [])[1:]
+        if name.lower().endswith(".html"):
+            text, columns = page_in_html(text)
+        title = text.partition("\n\n")[0][2:] if text.startswith("# ") else _title(name)
+        text = with_callouts(with_property_table(text, set(columns), partial(self._knows, name)))
+        if dirname(path) in self._columns:
+            self._titles.setdefault(dirname(path), {}).setdefault(_plain(title), []).append(path)
+            self._values[path] = set(_VALUE.findall(text)[: len(columns) + 2])
+            if capture_markdown(text, fallback_title=title, is_typed=False).audience == PRIVATE:
+                self._private.add(path)
+        return self._relinked(text, name)
+
+    def _table(self, name: str, *, has_rows: bool) -> str:
+        """Write a database as a table that leads to the pages of its rows, and to its file."""
+        path, (columns, *rows) = self._databases[name], self._rows(name)
+        pages = self._pages_of(path.removesuffix(".md"), columns)
+        has_private = not self._private.isdisjoint(page for namesakes in pages.values() for page in namesakes)
+        text = table_head([*map(document_text, columns)]) if has_rows else ""
+        for number, (title, *values) in enumerate(rows if has_rows else ()):
+            namesakes = pages.get(_plain(title), [])
+            # A row without a page may be the private one, with its title spelled otherwise.
+            if has_private and not (namesakes and self._private.isdisjoint(namesakes)):
+                self._out.omissions.add(_PRIVATE_ROWS, title)
+                continue
+            first = document_text(title).strip() or "Untitled"
+            if namesakes:
+                first = f"[{first}]({href(self._likeliest(namesakes, values), path)})"
+            cells = (linked_value(one, partial(self._knows, name), document_text) for one in values)
+            row = table_row([first, *(self._relinked(one, name) for one in cells)])
+            if number == _MOST_ROWS or len(text) + len(row) > _TABLE_CHARS:
+                self._out.omissions.add(_LONG_TABLES, _title(name))
+                text += "\n*The table shows only the first rows.*\n"
+                break
+            text += row
+        if not has_private:
+            return f"{text}\n[All rows as CSV]({href(self._paths[name], path)})\n"
+        self._out.private[self._paths[name]] = "its database has a private page"
+        return text
+
+    def _pages_of(self, folder: str, columns: list[str]) -> dict[str, list[str]]:
+        """Find the pages of a table's rows by title. A linked view shows those of another database."""
+        if folder in self._titles:
+            return self._titles[folder]
+        found: dict[str, list[str]] = {}
+        for other, pages in self._titles.items():
+            for title, paths in pages.items() if set(columns) <= set(self._columns[other]) else ():
+                found.setdefault(title, []).extend(paths)
+        return found
+
+    def _likeliest(self, namesakes: list[str], values: list[str]) -> str:
+        """Choose the page that has most of a row's values, since a row does not name its page."""
+        if len(namesakes) == 1:
+            return namesakes[0]
+        cells = {"<br>".join(one.splitlines()) for one in values}
+        best = max(namesakes, key=lambda path: len(cells & self._values[path]))
+        # An equal row gets the next one.
+        namesakes.remove(best)
+        namesakes.append(best)
+        return best
+
+    def _knows(self, name: str, target: str) -> bool:
+        return self._target(name, target) is not None
+
+    def _target(self, name: str, target: str) -> str | None:
+        """Find the path that a link in the file `name` means."""
+        if "://" in target:
+            return self._by_id.get(page[1]) if (page := _PAGE.match(target)) else None
+        plain = normalize("NFC", unquote(target.partition("#")[0]))
+        # The addresses in a table begin at the exported page.
+        folders = map(str, PurePosixPath(name).parents) if name in self._databases else [dirname(name)]
+        found = next(filter(None, (self._targets.get(normpath(join(one, plain))) for one in folders)), None)
+        # The page may lie in another part, or Notion may have shortened its name.
+        return found or (self._by_id.get(page[1]) if (page := ID.search(plain)) else None)
+
+    def _relinked(self, text: str, name: str) -> str:
+        """Lead the links of a page to the unpacked files."""
+
+        def replaced(link: re.Match[str]) -> str:
+            found = self._target(name, link[1])
+            return link[0] if found is None else f"]({href(found, self._paths[name])})"
+
+        return _LINK.sub(replaced, text)
 
 
 def _is_wanted(name: str) -> bool:
     return PurePosixPath(name).name != "index.html" and not _PART.search(name)
 
 
-def _place(name: str, out: Unfolding) -> str:
-    *folders, last = PurePosixPath(name).parts
-    plain = [_ID.sub("", folder) for folder in folders if not _EXPORT.fullmatch(folder)]
-    file = PurePosixPath(_ID.sub("", last).replace("_all.csv", ".csv"))
-    suffix = ".md" if file.suffix == ".html" else file.suffix
-    return out.place(plain, file.stem or "Untitled", suffix)
+def _title(name: str) -> str:
+    return PurePosixPath(ID.sub("", PurePosixPath(name).name).replace("_all.csv", ".csv")).stem or "Untitled"
+
+
+def _plain(title: str) -> str:
+    """Spell a title as both a table and a heading have it."""
+    return " ".join(re.sub(r"[*_`~@\\]", "", title).split()) or "Untitled"
 
 
 def _key(entry: ZipInfo) -> str:
-    if found := _ID.search(entry.filename):
+    if found := ID.search(entry.filename):
         return found[1]
     if entry.filename.lower().endswith(_PAGES) or re.search("[0-9a-f]{32}/", entry.filename):
         return key_of(entry.orig_filename)
     # Without the id of a page in its path, another export has another image.png in the same place.
     return key_of(entry.orig_filename, str(entry.CRC))
-
-
-def _relinked(text: str, name: str, paths: dict[str, str], pages: dict[str, str]) -> str:
-    """Rewrite the links in a Notion page's Markdown to point at the unpacked files.
-
-    `name` is the page's name in the zip. `paths` maps such names to new paths, and `pages` maps Notion's
-    page ids to new paths.
-    """
-
-    def replaced(link: re.Match[str]) -> str:
-        target = link[1]
-        if (page := _PAGE.match(target)) is not None:
-            found = pages.get(page[1])
-        elif "://" in target:
-            return link[0]
-        else:
-            plain = normalize("NFC", unquote(target.partition("#")[0]))
-            found = paths.get(normpath(join(dirname(name), plain)))
-            if found is None and (page := _ID.search(plain)) is not None:
-                # The page lies in another part, or Notion has shortened its name.
-                found = pages.get(page[1])
-        return link[0] if found is None else f"]({href(found, paths[name])})"
-
-    return _LINK.sub(replaced, text)
-
-
-def _page_in_html(source: str) -> str:
-    """Convert a Notion page from HTML to Markdown."""
-    root = parsed_html(source)
-    body = None if root is None else _first(root, "div", "page-body")
-    if root is None or body is None:
-        return markdown_of_html(source)
-    title = _first(root, "h1", "page-title")
-    lines = []
-    for row in root.iter("tr"):
-        if "property-row" in (row.get("class") or ""):
-            cells = [_words(cell) for cell in row if cell.tag in ("th", "td")]
-            if len(cells) == 2 and all(cells):
-                lines.append(f"{cells[0]}: {cells[1]}")
-    parts = ("" if title is None else f"# {_words(title)}", "\n".join(lines), markdown_of_element(body))
-    return "\n\n".join(part for part in parts if part) + "\n"
-
-
-def _first(root: Element, tag: str, kind: str) -> Element | None:
-    return next((one for one in root.iter(tag) if kind in (one.get("class") or "").split()), None)
-
-
-def _words(element: Element) -> str:
-    """Extract the plain text from an HTML element of a Notion page."""
-    values = [one for one in element.iter("span") if "selected-value" in (one.get("class") or "")]
-    texts = ["".join(one.itertext()) for one in values or [element]]
-    return ", ".join(" ".join(text.split()) for text in texts).removeprefix("@")

@@ -1,0 +1,178 @@
+"""Notion's properties, relations and callouts, as Markdown tables, links and callouts."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Collection, Iterable, Sequence
+from urllib.parse import unquote
+
+from pknd.formats.capture.fields.front_matter import read_front_matter
+from pknd.formats.capture.syntax.html_markdown import (
+    CONTROLS,
+    Element,
+    literal,
+    markdown_of_element,
+    markdown_of_html,
+    parsed_html,
+)
+
+ID = re.compile(r"[ -]?([0-9a-f]{32})(?=(?:_all)?(?:\.\w{1,5})?$)")
+Knows = Callable[[str], bool]
+"""Tells whether an address leads to a file of the export."""
+_RELATION = re.compile(r" \((\S{0,2000}?[0-9a-f]{32}(?:\.(?:md|csv|html)|\?[\w=&]*)?)\)(?:, |$)")
+"""The address behind the title of a related page."""
+_PROPERTY = re.compile(r"(?![-+*>#|] |\d+\. |[!\[<`*\s])([^:]{1,60}): (.*)")
+_ICON = re.compile(r"<img [^<>]*> *|([^\w\s\0-\u203b]+|ℹ\ufe0f?)(?: +|$)")
+_FENCE = re.compile(r"`{3,}(?!.*`)")
+_MOST_LEVELS = 20
+"""Of callouts within callouts. Each level lengthens every line."""
+_FIELD_CHARS = 1000
+"""Of a property in the front matter, which has a limit."""
+
+
+def table_row(cells: Iterable[str]) -> str:
+    return "| " + " | ".join("<br>".join(one.replace("|", "\\|").splitlines()) for one in cells) + " |\n"
+
+
+def table_head(names: Sequence[str]) -> str:
+    return table_row(names) + table_row(["---"] * len(names))
+
+
+def linked_value(value: str, knows: Knows, escape: Callable[[str], str] = str) -> str:
+    """Write the value of a property, with links for its relations and files."""
+    *parts, rest = _RELATION.split(value)
+    if parts:
+        links = (_link(title, target) for title, target in zip(parts[::2], parts[1::2], strict=True))
+        return ", ".join(filter(None, (*links, escape(rest))))
+    # Files have only an address, and so have the relations of older exports.
+    return ", ".join(
+        _link(ID.sub("", unquote(one.rpartition("/")[2])).removesuffix(".md"), one)
+        if "." in one and " " not in one and knows(one)
+        else "\n".join(map(escape, one.splitlines()))
+        for one in value.split(", ")
+    )
+
+
+def _link(title: str, target: str) -> str:
+    return f"[{literal(title) or 'Untitled'}]({target.replace('(', '%28').replace(')', '%29')})"
+
+
+def with_property_table(text: str, columns: Collection[str], knows: Knows) -> str:
+    """Turn the properties below a page's title into a table. `columns` are those of its database."""
+    title, *paragraphs = text.split("\n\n")
+    values: dict[str, list[str]] = {}
+    used = 0
+    odd = [one for one in columns if ": " in one]
+
+    def column_of(line: str) -> str | None:
+        name = next((one for one in odd if line.startswith(f"{one}: ")), line.partition(": ")[0])
+        return name if name != line and name in columns and name not in values else None
+
+    for paragraph in paragraphs if title.startswith("# ") else ():
+        lines = paragraph.strip("\n").split("\n")
+        # A page that is exported by itself comes without its database.
+        is_listing = not used and len(lines) > 1 and all(map(_PROPERTY.fullmatch, lines))
+        # A value may have an empty line, and the other properties follow its last one.
+        goes_on = used and lines[0][:1].isalnum() and column_of(lines[-1]) and len(lines) > 1
+        if not (is_listing or goes_on or (not used and column_of(lines[0]))):
+            break
+        used += 1
+        for line in lines:
+            if name := column_of(line) or (line.partition(": ")[0] if is_listing else None):
+                values.setdefault(name, []).append(line[len(name) + 2 :])
+            else:
+                next(reversed(values.values())).append(line)
+    if not values:
+        return text
+    rows = (
+        table_row((literal(name), linked_value("\n".join(lines), knows))) for name, lines in values.items()
+    )
+    table = table_head(("Property", "Value")) + "".join(rows)
+    return f"{_front_matter(text)}{title}\n\n{table}\n" + "\n\n".join(paragraphs[used:])
+
+
+def _front_matter(text: str) -> str:
+    """Restate the properties as fields. They give a page its tags and date, or keep it private."""
+    front = read_front_matter(text)
+    fields = {one.name: str(one.value)[:_FIELD_CHARS] for one in front.entries if one.value}
+    if front.unread:
+        fields["private"] = "true"
+    lines = (f"{name}: {json.dumps(value, ensure_ascii=False)}\n" for name, value in fields.items())
+    return f"---\n{''.join(lines)}---\n" if fields else ""
+
+
+def with_callouts(text: str) -> str:
+    """Turn each `<aside>` into a callout, with its icon as the title."""
+    if "</aside>" not in text:
+        return text
+    lines: list[str] = []
+    opened = [("", "")]  # For each level, its indentation and the marks that replace it.
+    # A Markdown parser takes the beginning of an aside for HTML, and misses a fence there.
+    fence, is_first = "", False
+    for written in text.split("\n"):
+        indent, marks = opened[-1]
+        line = written.removeprefix(indent)
+        if is_first and (icon := _ICON.match(line)):
+            lines[-2] = f"{lines[-2]} {icon[1] or ''}".rstrip()
+            line = line[icon.end() :]
+        bare, is_first = line.strip(), False
+        if fence:
+            fence = "" if bare.startswith(fence) and not bare.strip("`") else fence
+        elif code := _FENCE.match(bare):
+            fence = code[0]
+        elif bare == "<aside>" and len(opened) <= _MOST_LEVELS:
+            more, is_first = line[: line.index("<")], True
+            opened.append((indent + more, f"{marks}{more}> "))
+            lines += (f"{marks}{more}> [!note]", f"{marks}{more}>")
+            continue
+        elif bare == "</aside>" and len(opened) > 1:
+            if lines[-1] == opened.pop()[1].rstrip():
+                lines.pop()
+            line, marks = "", opened[-1][1]
+        if line.strip() or fence:
+            lines.append(marks + line)
+        elif lines[-1:] != [marks.rstrip()]:
+            lines.append(marks.rstrip())
+    return "\n".join(lines)
+
+
+def page_in_html(source: str) -> tuple[str, list[str]]:
+    """Write a page of an HTML export as Notion's Markdown has it. Also return the names of its properties."""
+    root = parsed_html(source)
+    if root is None or not (bodies := _all(root, "div", "page-body")):
+        return markdown_of_html(source), []
+    for icon in _all(root, "img", "icon"):
+        icon.clear(keep_tail=True)
+    for callout in _all(root, "figure", "callout"):
+        head = callout.makeelement("p")
+        head.text = "[!note]"
+        if len(callout) > 1 and (icons := _all(callout[0], "span", "icon")):
+            head.text += f" {CONTROLS.sub('', _words(icons[0]))}"
+            icons[0].clear(keep_tail=True)
+        callout.tag = "blockquote"
+        callout.insert(0, head)
+    values = [(_words(row[0]), _value(row[1])) for row in _all(root, "tr", "property-row") if len(row) == 2]
+    parts = (
+        *(f"# {_words(title)}" for title in _all(root, "h1", "page-title")[:1]),
+        "\n".join(f"{name}: {value}" for name, value in values if value),
+        *map(markdown_of_element, _all(root, "p", "page-description")),
+        markdown_of_element(bodies[0]),
+    )
+    return "\n\n".join(filter(None, parts)) + "\n", [name for name, _ in values]
+
+
+def _all(root: Element, tag: str, kind: str) -> list[Element]:
+    return [one for one in root.iter(tag) if kind in (one.get("class") or "").split()]
+
+
+def _value(cell: Element) -> str:
+    if _all(cell, "div", "checkbox"):
+        return "Yes" if _all(cell, "div", "checkbox-on") else "No"
+    if any(link.get("href") != link.text for link in cell.iter("a")):
+        return " ".join(markdown_of_element(cell).split())
+    return ", ".join(map(_words, _all(cell, "span", "selected-value") or [cell])).removeprefix("@")
+
+
+def _words(element: Element) -> str:
+    return " ".join("".join(element.itertext()).split())
