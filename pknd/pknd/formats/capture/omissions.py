@@ -23,6 +23,14 @@ class OmissionKind:
     cure: str = ""  # Advice for the user, such as "share each with `pkn edit`".
 
 
+LOST_WORDS = OmissionKind(
+    "page that lacks some words",
+    "pages that lack some words",
+    "imported without them",
+    "compare each with its original",
+)
+
+
 @dataclass(slots=True)
 class Omissions:
     _found: dict[OmissionKind, Counter[str]] = field(default_factory=dict)

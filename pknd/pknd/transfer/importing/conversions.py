@@ -22,8 +22,8 @@ from pknd.formats.capture.exports.unfolding import key_of
 from pknd.formats.capture.exports.unread import is_kept_private, with_archive_private
 from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.files.reading import capture_file, file_name, shown
-from pknd.formats.capture.omissions import OmissionKind, Omissions
-from pknd.formats.media.lost_words import lost_words_warning
+from pknd.formats.capture.omissions import LOST_WORDS, OmissionKind, Omissions
+from pknd.formats.capture.syntax.lost_words import lost_words_warning
 from pknd.formats.media.pages.converter import PICTURE_CURE, Page, PageConverter, page_name, syntax_of
 from pknd.formats.media.pages.dokuwiki import Access, data_folder, is_machinery
 from pknd.formats.media.pages.pandoc import NoPandoc
@@ -55,12 +55,6 @@ _LOST_PICTURES = OmissionKind(
     "pictures that a page cannot show",
     "left in the attached original, as are all charts and EMF drawings",
     PICTURE_CURE,
-)
-_LOST_WORDS = OmissionKind(
-    "page that lacks words of its file",
-    "pages that lack words of their files",
-    "imported without them",
-    "compare each with its file",
 )
 
 
@@ -149,7 +143,7 @@ class Conversions:
         omissions.add(_LOST_PICTURES, file_name(path), page.losses.pictures)
         if page.losses.words:
             self._warnings[path] = lost_words_warning(page.losses.words)
-            omissions.add(_LOST_WORDS, file_name(path))
+            omissions.add(LOST_WORDS, file_name(path))
         for name in page.losses.unconverted:
             omissions.add(_TEMPLATES, name)
 

@@ -11,8 +11,8 @@ import pytest
 from PIL import Image
 
 from pknd.formats.capture.files.reading import capture_file
+from pknd.formats.capture.syntax.lost_words import lost_words
 from pknd.formats.media.documents.word import SIMPLER
-from pknd.formats.media.lost_words import lost_words
 from pknd.formats.media.pages import pandoc
 from pknd.formats.media.pages.converter import Page, PageConverter, syntax_of
 from pknd.formats.media.reader import MediaReader

@@ -32,8 +32,9 @@ from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import copy_entry, open_zip, read_entry, visible_files
 from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.omissions import OmissionKind
+from pknd.formats.capture.omissions import LOST_WORDS, OmissionKind
 from pknd.formats.capture.syntax.html_documents import document_text
+from pknd.formats.capture.syntax.lost_words import lost_words
 
 _EXPORT = re.compile(
     r"(?:[0-9a-f-]{36}_)?Export(?:Block)?-[0-9a-f-]{36}(?:-Part-\d+)?|Private & Shared", re.IGNORECASE
@@ -163,7 +164,9 @@ class _Workspace:
         text = data.decode("utf-8-sig", "replace").replace("\r\n", "\n")
         columns = self._columns.get(dirname(path), [])[1:]
         if name.lower().endswith(".html"):
-            text, columns = page_in_html(text)
+            text, columns, expected = page_in_html(text)
+            if lost_words(expected, text):
+                self._out.omissions.add(LOST_WORDS, _title(name))
         title = text.partition("\n\n")[0][2:] if text.startswith("# ") else _title(name)
         text = with_callouts(with_property_table(text, set(columns), partial(self._knows, name)))
         if dirname(path) in self._columns:

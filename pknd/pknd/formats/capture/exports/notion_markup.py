@@ -16,6 +16,7 @@ from pknd.formats.capture.syntax.html_markdown import (
     markdown_of_html,
     parsed_html,
 )
+from pknd.formats.capture.syntax.lost_words import shown_text
 
 ID = re.compile(r"[ -]?([0-9a-f]{32})(?=(?:_all)?(?:\.\w{1,5})?$)")
 Knows = Callable[[str], bool]
@@ -137,11 +138,15 @@ def with_callouts(text: str) -> str:
     return "\n".join(lines)
 
 
-def page_in_html(source: str) -> tuple[str, list[str]]:
-    """Write a page of an HTML export as Notion's Markdown has it. Also return the names of its properties."""
+def page_in_html(source: str) -> tuple[str, list[str], str]:
+    """Write a page of an HTML export as Notion's Markdown has it.
+
+    Also return the names of its properties, and the text that its body showed.
+    """
     root = parsed_html(source)
     if root is None or not (bodies := _all(root, "div", "page-body")):
-        return markdown_of_html(source), []
+        return markdown_of_html(source), [], ""
+    expected = shown_text(bodies[0])
     for icon in _all(root, "img", "icon"):
         icon.clear(keep_tail=True)
     for callout in _all(root, "figure", "callout"):
@@ -159,7 +164,7 @@ def page_in_html(source: str) -> tuple[str, list[str]]:
         *map(markdown_of_element, _all(root, "p", "page-description")),
         markdown_of_element(bodies[0]),
     )
-    return "\n\n".join(filter(None, parts)) + "\n", [name for name, _ in values]
+    return "\n\n".join(filter(None, parts)) + "\n", [name for name, _ in values], expected
 
 
 def _all(root: Element, tag: str, kind: str) -> list[Element]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import BinaryIO
 
 from pkn_protocol.file_formats import FileFormat, suffix_of
+from pknd.formats.capture.syntax.lost_words import lost_words
 from pknd.formats.media.documents.blocks import element, finished
 from pknd.formats.media.documents.extraction import Extraction, Unreadable, whole
 from pknd.formats.media.documents.package import Package
@@ -12,7 +13,6 @@ from pknd.formats.media.documents.pictures import named_picture
 from pknd.formats.media.documents.rtf import rtf_picture
 from pknd.formats.media.documents.word import SIMPLER
 from pknd.formats.media.facts import PICTURE_TYPES, Facts, Hidden, Problem
-from pknd.formats.media.lost_words import lost_words
 
 _MOST_PICTURES = 1000
 

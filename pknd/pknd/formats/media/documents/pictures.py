@@ -55,7 +55,7 @@ def named_picture(name: str, read_part: Callable[[str], bytes]) -> bytes:
     crop, _, part = name[1:].rpartition("/")[0].partition("/")
     unit, *edges = crop.split()
     picture: Image.Image = Image.open(io.BytesIO(read_part(part)))
-    scale = picture.size
+    scale: tuple[float, ...] = picture.size
     if unit == INCHES:
         # LibreOffice crops a photo as it stands upright, and Word as it is stored.
         picture = ImageOps.exif_transpose(picture)

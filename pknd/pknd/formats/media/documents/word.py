@@ -13,6 +13,7 @@ from typing import BinaryIO
 
 from lxml import etree
 
+from pknd.formats.capture.syntax.lost_words import lost_words
 from pknd.formats.media.documents.blocks import BULLET, MOST_SPAN, Element, element, entry_mark, paragraphs
 from pknd.formats.media.documents.extraction import Extraction
 from pknd.formats.media.documents.formulas import linear
@@ -33,7 +34,6 @@ from pknd.formats.media.documents.package import Package, attribute, integer, is
 from pknd.formats.media.documents.word_layout import sibling, word_layout
 from pknd.formats.media.documents.word_styles import Numbers, Styles, value
 from pknd.formats.media.facts import Hidden, Problem
-from pknd.formats.media.lost_words import lost_words
 
 _NOTES = ("footnotes", "endnotes")
 _BESIDE = ("diagramData", "chart", "comments", "header", "footer")

@@ -21,12 +21,12 @@ from pknd.formats.capture.syntax.encodings import decode_html
 from pknd.formats.capture.syntax.html_documents import document_text, markdown_of_document
 from pknd.formats.capture.syntax.html_markdown import Element, parsed_html
 from pknd.formats.capture.syntax.links import links_of
+from pknd.formats.capture.syntax.lost_words import lost_words, lost_words_warning, shown_text
 from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.media.facts import PICTURE_TYPES
-from pknd.formats.media.lost_words import lost_words, lost_words_warning
 from pknd.formats.media.pages import asciidoc, dokuwiki, mediawiki, sphinx
 from pknd.formats.media.pages.labels import labels_below, project_of
-from pknd.formats.media.pages.losses import lost_by_pandoc, shown_text
+from pknd.formats.media.pages.losses import lost_by_pandoc
 from pknd.formats.media.pages.pandoc import Pandoc
 from pknd.formats.media.pages.tidying import as_markdown, with_footnotes
 from pknd.formats.media.reader import MediaReader

@@ -7,11 +7,32 @@ from collections import Counter
 from itertools import islice
 from unicodedata import normalize
 
+from pknd.formats.capture.syntax.html_documents import is_hidden
+from pknd.formats.capture.syntax.html_markdown import UNSEEN, Element, tag_name
+
+_PLAYERS = ("video", "audio")
+"""Their text is for browsers that cannot play them."""
 _WORD = re.compile(r"[^\W\d_]+|\d+")
 _SEARCHED_CHARS = 100_000_000
 """Limit on the characters that one comparison searches, which takes under a second."""
 _MOST_WORDS, _WORD_CHARS = 8, 30
 """So much lets the user find the place."""
+
+
+def shown_text(root: Element) -> str:
+    """Gather the text that a browser shows of an HTML document, wherever it stands."""
+    from lxml import etree
+
+    parts, walk = [], etree.iterwalk(root, events=("start", "end", "comment", "pi"))
+    for event, element in walk:
+        if event != "start":
+            parts.append(element.tail)
+        elif (name := tag_name(element)) in UNSEEN or name in _PLAYERS or is_hidden(element):
+            walk.skip_subtree()
+        else:
+            is_filled_in = name == "input" and element.get("type", "text") == "text"
+            parts.append(element.get("value") if is_filled_in else element.text)
+    return " ".join(filter(None, parts))
 
 
 def words_in(text: str) -> list[str]:
