@@ -455,9 +455,8 @@ def _hidden_parts(survey: Survey, number: int, publisher: Publisher) -> list[Fil
         warnings = publisher.described(survey.captured(number)).warnings
     except DomainError as error:
         warnings = (error.line(),)
-    return [
-        FileNote(shown(survey.path(number)), one) for one in warnings if one not in survey.files[number].notes
-    ]
+    path = shown(survey.unfolded.conversions.on_disk(survey.path(number)))
+    return [FileNote(path, one) for one in warnings if one not in survey.files[number].notes]
 
 
 def _with_place(survey: Survey, new: dict[int, Plan]) -> int:

@@ -115,6 +115,7 @@ async def test_the_plan_tells_of_cropped_pictures_and_of_all_that_a_page_lacks(t
     async with wiki(tmp_path, "Ann") as (ann,):
         plan = await imported(ann, folder, audience=CIRCLE, pages=True, dry_run=True)
         assert "cropped from pictures" in str(plan["notes"]) and '"Ida"' in str(plan["notes"])
+        assert {Path(one["path"]).name for one in plan["notes"]} == {"form.html", "guide.docx"}
         account = plan["account"]
         assert (account["pictures"], account["dead_pictures"]) == (1, 1)
         assert sorted(one["names"][0] for one in account["omissions"]) == ["form.html", "guide.docx"]
