@@ -64,6 +64,7 @@ def test_a_guide_says_team(guide):
 def test_the_steps_in_the_browser_name_real_buttons(guide):
     templates = (ROOT / "pknd/pknd/faces/web/templates").rglob("*.html")
     shown = "".join(path.read_text("utf-8") for path in templates)
-    labels = re.findall(r"\*\*(.+?)\*\*", prose_of(guide))
+    without_code = re.sub(r"```.*?```", "", prose_of(guide), flags=re.DOTALL)
+    labels = re.findall(r"\*\*(.+?)\*\*", without_code)
     assert labels
     assert [label for label in labels if not re.search(rf">{re.escape(label)} ?<", shown)] == []
