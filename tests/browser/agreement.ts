@@ -1,5 +1,7 @@
 // Prints seeded texts with the editor's reading of them, for `test_editor_source.py` to compare with the daemon's.
+// The arguments are the number of texts, and any Markdown files to read as well.
 
+import { readFileSync } from "node:fs";
 import { commentSpans } from "../../pknd/browser/editor/markdown/comments.ts";
 import { open, parse } from "../../pknd/browser/editor/markdown/index.ts";
 import { pick, seeded } from "./edits.ts";
@@ -20,6 +22,9 @@ const DIALECT = [
   '{% hint style="info" %}\nA\n{% endhint %}\n\n??? tip "B"\n    C\n\n=== "D"\n    E',
   "[[1]](https://example.org) [[a|b]] ==c== d==e== [f](g h.md) ![i](j.png =10x20)",
   "\n+++\na = 1\n+++\n\nB",
+  "ssh <user>@<host>, cp <source> <path to file>\n\n<server>\n*a*\n</server>\n\n<?xml *b* ?>",
+  "**注意：**不要 これは**「重要」**です **스크립트(js)**는 ~~旧。~~新",
+  "https://a.org/__init__.py https://a.org/b\\_c _www.a.org/d_ https://a.org/?$top=a&$skip=b ida_berg@a.org",
 ];
 const count = Number(process.argv[2]);
 
@@ -36,5 +41,6 @@ const commented = Array.from({ length: 10 * count }, (_, seed) => {
   return [text, commentSpans(text).map((span) => text.slice(...span).trim())];
 });
 
-const written = [PAGE, ...DIALECT].map((text) => [text, outline(parse(text))]);
+const files = process.argv.slice(3).map((path) => readFileSync(path, "utf8"));
+const written = [PAGE, ...DIALECT, ...files].map((text) => [text, outline(parse(text))]);
 console.log(JSON.stringify({ edited: [...written, ...edited], commented }));

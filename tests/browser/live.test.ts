@@ -3,13 +3,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { joinBackward, splitBlock, toggleMark, wrapIn } from "prosemirror-commands";
-import { closeHistory, history, undo } from "prosemirror-history";
+import { closeHistory, history, redo, undo } from "prosemirror-history";
 import type { Node } from "prosemirror-model";
 import { type Command, EditorState, TextSelection, type Transaction } from "prosemirror-state";
-import { addColumnAfter, addRowAfter, tableEditing } from "prosemirror-tables";
+import { addColumnAfter, addRowAfter, goToNextCell, tableEditing } from "prosemirror-tables";
 import type { Batch } from "../../pknd/browser/editor/live/batches.ts";
 import { Binding } from "../../pknd/browser/editor/live/binding.ts";
 import { Line, type Update } from "../../pknd/browser/editor/live/line.ts";
+import { sparingUndo } from "../../pknd/browser/editor/live/undo.ts";
 import { open, parse, type Source, schema } from "../../pknd/browser/editor/markdown/index.ts";
 
 const ROUNDS = Number(process.argv[2] ?? 3);
@@ -36,7 +37,7 @@ class Tab {
   ) {
     this.source = open(own);
     this.line = new Line(parse(shared), { title: "", tags: "" });
-    const plugins = [this.binding.plugin, history(), tableEditing()];
+    const plugins = [this.binding.plugin, sparingUndo, history(), tableEditing()];
     this.state = EditorState.create({ doc: this.source.doc, plugins });
     this.binding.onTyped = assert.ifError;
     this.line.receive(0, host.batches, host.head);
@@ -113,6 +114,37 @@ test("two people's words at one place stay whole, and undo takes back only one's
   ann.run(undo);
   settle(ann, ben);
   assert.equal(ben.text(), TEXT.replace("end", "end abab"));
+});
+
+test("undo spares the words that a colleague typed into what it takes back", () => {
+  const blocks = ["|Who|\n|-|\n|bread|", "- bread\n- jam", "```\nbread\njam\n```", "> bread"].map((text) =>
+    parse(text).child(0),
+  );
+  for (const pasted of [...blocks, schema.text(" bread and jam")]) {
+    const [ann, ben] = pair();
+    ann.at("end.").put(pasted);
+    settle(ann, ben);
+    ben.at("bread").type(" cheese", () => settle(ann, ben));
+    const whole = ben.text();
+    ann.at("chee").type("ZZ");
+    ann.run(undo);
+    for (const command of [undo, redo, undo]) {
+      ann.run(command);
+      settle(ann, ben);
+      if (command === redo) assert.equal(ben.text(), whole);
+      else assert.match(ben.text(), /The end\.\s+cheese\n$/);
+    }
+  }
+  for (const command of [addRowAfter, addColumnAfter]) {
+    const [ann, ben] = pair();
+    ann.at("right").run(command);
+    settle(ann, ben);
+    ben.at("right").run(goToNextCell(1));
+    ben.type("cheese", () => settle(ann, ben));
+    ann.run(undo);
+    settle(ann, ben);
+    assert.equal(ben.text(), TEXT.replace("The end", "cheese\n\nThe end"));
+  }
 });
 
 test("words outlive the deletion of their paragraph, whichever is numbered first", () => {

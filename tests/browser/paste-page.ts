@@ -1,9 +1,10 @@
 // An editor with nothing but the paste plugin, for the tests that need a browser's clipboard events.
 
+import { history } from "prosemirror-history";
 import { AllSelection, EditorState, Selection } from "prosemirror-state";
 import { EditorView } from "prosemirror-view";
-import { open } from "../../pknd/browser/editor/markdown/index.ts";
-import { markdownOfClipboard, pastePlugin } from "../../pknd/browser/editor/paste/index.ts";
+import { missingIn, open } from "../../pknd/browser/editor/markdown/index.ts";
+import { markdownOfClipboard, pastePlugin, undoOrUnformat } from "../../pknd/browser/editor/paste/index.ts";
 
 function clipboard(formats: Record<string, string>): DataTransfer {
   const data = new DataTransfer();
@@ -16,7 +17,7 @@ function withEditor<T>(text: string, act: (view: EditorView, source: ReturnType<
   const state = EditorState.create({
     doc: source.doc,
     selection: Selection.atEnd(source.doc),
-    plugins: [pastePlugin()],
+    plugins: [pastePlugin(), history()],
   });
   const view = new EditorView(document.body, { state });
   try {
@@ -32,12 +33,18 @@ function send(view: EditorView, type: string, clipboardData: DataTransfer): void
 
 Object.assign(window, {
   /** Paste at the end of a text, and return what is saved. */
-  pasted: (formats: Record<string, string>, text = "") =>
+  pasted: (formats: Record<string, string>, text = "", undos = 0) =>
     withEditor(text, (view, source) => {
       send(view, "paste", clipboard(formats));
+      for (let left = undos; left--; ) undoOrUnformat(view.state, view.dispatch, view);
       view.state.doc.check();
       const saved = source.save(view.state.doc);
       return saved.difference ? `differs: ${JSON.stringify(saved)}` : saved.text;
+    }),
+  pastedAsItIs: (text: string) =>
+    withEditor("", (view, source) => {
+      view.pasteText(text);
+      return source.save(view.state.doc).text;
     }),
   /** Copy a whole text, and return the clipboard's formats. */
   copied: (text: string) =>
@@ -47,5 +54,12 @@ Object.assign(window, {
       send(view, "copy", data);
       return Object.fromEntries(data.types.map((type) => [type, data.getData(type)]));
     }),
+  /** Return a page's text as the browser lays it out, and what the check before publishing misses in it. */
+  seen(text: string, innerHTML: string) {
+    const { content } = Object.assign(document.createElement("template"), { innerHTML });
+    document.body.replaceChildren(content.cloneNode(true));
+    // biome-ignore lint/performance/useDomNodeTextContent: the layout is what readers see
+    return [document.body.innerText, missingIn(content, open(text).doc).map(({ words }) => words)];
+  },
   pastedInForm: (formats: Record<string, string>) => markdownOfClipboard(clipboard(formats)),
 });

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import json
+import random
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from playwright.sync_api import Browser, Page
 
-from pknd.formats.capture.syntax.comments import comments_in
+from pknd.formats.capture.syntax.comments import comments_in, without_comments
+from pknd.formats.html.rendering import markdown_html
+from pknd.formats.html.texts import cleaned
 from tests.browser.readings import HAS_PACKAGES, bundled, disagreement, run_node
 from tests.support.chromium import chromium as chromium
 
@@ -115,6 +119,12 @@ PASTES = [
     ({"text/plain": 'A\tB\r\n"x\n""y"""\t\r\n'}, '| A | B |\n| --- | --- |\n| x<br>"y" |  |\n'),
     ({"text/plain": "## A\n\n* **b** [[c]]\n"}, "## A\n\n- **b** [[c]]\n"),
     ({"text/plain": "Ida Berg\nMain Street 1"}, "Ida Berg\\\nMain Street 1\n"),
+    ({"text/plain": "**Run** it:\n2*3*4 __main__.py"}, "**Run** it:\\\n2\\*3\\*4 \\_\\_main\\_\\_.py\n"),
+    ({"text/plain": "# Port\na:\n  - b: 1\n"}, "```\n# Port\na:\n  - b: 1\n```\n"),
+    ({"text/plain": "Pay\n #private\n  Ida"}, "Pay\\\n\xa0#private\\\n&nbsp;\xa0Ida\n"),
+    ({"text/plain": "Hire *her %%or not%%"}, "Hire \\*her %%or not%%\n"),
+    ({"text/html": "<div style='white-space:pre'>a:\n  b</div>"}, "a:\\\n&nbsp;\xa0b\n"),
+    ({"text/html": "<div>a:</div><div>&nbsp; b</div>"}, "a:\n\n&nbsp;\xa0b\n"),
 ]
 
 
@@ -134,7 +144,7 @@ def tab(chromium: Browser) -> Iterator[Page]:
 def test_pasting_keeps_the_structure_and_copying_keeps_comments_private(tab: Page) -> None:
     for formats, expected in PASTES:
         assert tab.evaluate("formats => pasted(formats)", formats) == expected
-    assert tab.evaluate("() => pasted({'text/plain': ' and *b*'}, '- a')") == "- a and *b*"
+    assert tab.evaluate("() => pasted({'text/plain': ' and **b**'}, '- a')") == "- a and **b**"
     for entries in ({"text/html": "<ul><li>b<li>c</ul>"}, {"text/plain": "* b\n* c"}):
         assert tab.evaluate("formats => pasted(formats, '- a\\n-\\n')", entries) == "- a\n- b\n- c\n"
     assert tab.evaluate("() => pasted({'text/plain': ' + 49 30'}, 'Call')") == "Call + 49 30"
@@ -154,3 +164,75 @@ def test_pasting_keeps_the_structure_and_copying_keeps_comments_private(tab: Pag
     in_form = "formats => pastedInForm(formats)"
     assert tab.evaluate(in_form, {"text/plain": "A\tB\n1\t2"}) == "| A | B |\n| --- | --- |\n| 1 | 2 |"
     assert tab.evaluate(in_form, {"text/html": "<p>*a*</p>", "text/plain": "*a*"}) is None
+
+
+def test_one_undo_makes_pasted_markdown_plain(tab: Page) -> None:
+    paste = "undos => pasted({'text/plain': ' **b** %%c%%'}, 'a', undos)"
+    assert [tab.evaluate(paste, undos) for undos in range(3)] == ["a **b** %%c%%", r"a \*\*b\*\* %%c%%", "a"]
+
+
+def test_blocks_that_are_pasted_into_a_cell_become_its_lines(tab: Page) -> None:
+    for formats, cell in [
+        ({"text/html": "<ul><li>b<li>c</ul>"}, "a<br>• b<br>• c"),
+        ({"text/html": "<h1>b</h1><table><tr><td>c<td>d</table>"}, "a<br>b<br>c · d"),
+        ({"text/plain": "b:\n  c | d"}, "a<br>`b:`<br>`\xa0\xa0c \\| d`"),
+        ({"text/plain": "b\n\nc"}, "ab<br><br>c"),
+        (tab.evaluate("copied('> b\\n\\n- [x] c')"), "a<br>b<br>• ☑ c"),
+    ]:
+        assert tab.evaluate("one => pasted(one, '|A|\\n|-|\\n|a|')", formats) == f"|A|\n|-|\n|{cell}|"
+
+
+PLAIN_LINES = r"""
+rm -r build/*/tmp/* && python shop/__main__.py
+def area(*args, **kwargs): return 2*3*4 ** 2
+ssh <user>@<host> "echo $HOME/$a $b$ `date`" \
+<server port="1"><name>a &amp; b</name></server>
+if [[ -f a ]]; then handlers[0](event); fi
+for %%i in (a) do echo %%i
+copy \\server\share\_new\*.* C:\Temp\
+2026-03-01 12:00:01 [WARN] ==> ~~retry~~ :key: a==b==c ^id
+Get https://example.org/_a_/b*c*?d=1&copy=2 from ida_berg@example.org
+On Monday, Ida <ida@example.org> wrote:
+> Is it *really* due on the
+3. May, or in the week after that one, as you said?
+[1]: https://example.org
+#include <stdio.h>
+=======
+--
++ added
+注意：_不要_ שלום 🙂
+""".strip().splitlines()
+SIGNS = [
+    *"\\*_`~=$%&<>[](){}#+-|!:;.^@\"' ",
+    *["<b>", "</b>", "<!--", "-->", "%%", "**", "$$", "&lt;", ":::", "1.", "a", "b"],
+    "  ",
+    "\n",
+]
+
+
+def _lines(text: str) -> list[str]:
+    """Spaces at the end of a line do not show, and a tab is the spaces that it spans."""
+    return [line.expandtabs(4).rstrip() for line in re.split("\r?\n", text.replace("\xa0", " ").rstrip())]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("count", [150, pytest.param(3000, marks=pytest.mark.long)])
+def test_pasted_plain_text_reaches_readers_with_all_its_signs_and_lines(tab: Page, count: int) -> None:
+    wrong = []
+    for seed in range(count):
+        chance = random.Random(seed)
+        if seed % 2:
+            margins = chance.choice([[""], ["", "", "  ", "    ", "\t"]])
+            ends = chance.choice([["\r\n"], ["\n", "\n", "\n\n", "\n\n\n"]])
+            lines = chance.sample(PLAIN_LINES, chance.randint(1, 7))
+            text = "".join(chance.choice(margins) + line + chance.choice(ends) for line in lines)
+            saved = tab.evaluate("text => pasted({'text/plain': text})", text)
+        else:
+            # Random signs may be clear Markdown, so these are pasted as with Shift.
+            text = "".join(chance.choices(SIGNS, k=chance.randint(3, 30))).strip()
+            saved = tab.evaluate("text => pastedAsItIs(text)", text)
+        page = cleaned(markdown_html(without_comments(saved)), lambda _: None)
+        seen, missing = tab.evaluate("both => seen(...both)", [saved, str(page)])
+        if _lines(seen) != _lines(text) or missing:
+            wrong.append((seed, text, saved, seen))
+    assert wrong == []

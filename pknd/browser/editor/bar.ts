@@ -1,6 +1,6 @@
 // The format bar. It floats at a selection or link. On a narrow screen it stays above the keyboard.
 
-import { redo, undo } from "prosemirror-history";
+import { redo } from "prosemirror-history";
 import type { MarkType } from "prosemirror-model";
 import { liftListItem, sinkListItem } from "prosemirror-schema-list";
 import { type Command, type EditorState, NodeSelection, Plugin, type PluginView } from "prosemirror-state";
@@ -14,6 +14,7 @@ import type { Host } from "./host.ts";
 import { MARKS } from "./keys.ts";
 import { markdownOf, schema } from "./markdown/index.ts";
 import type { Choice, Menu } from "./menu.ts";
+import { undoOrUnformat } from "./paste/index.ts";
 
 const { nodes } = schema;
 const NARROW = matchMedia("(width < 60rem)");
@@ -231,7 +232,7 @@ class Bar implements PluginView {
         ),
         isShown: (state) => state.selection instanceof NodeSelection,
       },
-      { button: button("Undo", undo, icon("undo")), isShown: () => NARROW.matches },
+      { button: button("Undo", undoOrUnformat, icon("undo")), isShown: () => NARROW.matches },
       { button: button("Redo", redo, icon("redo")), isShown: (state) => NARROW.matches && redo(state) },
       {
         button: opener("Move or delete", () => choices.blockChoices(view.state), icon("more")),

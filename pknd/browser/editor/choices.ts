@@ -6,6 +6,7 @@ import { deleteColumn, deleteRow, deleteTable, isInTable, selectedRect } from "p
 import type { EditorView } from "prosemirror-view";
 import * as blocks from "./blocks.ts";
 import { askForAtom, editLink } from "./dialogs.ts";
+import { keyName, MOVING_KEYS } from "./dom.ts";
 import type { Host } from "./host.ts";
 import { schema } from "./markdown/index.ts";
 import type { Choice } from "./menu.ts";
@@ -211,8 +212,8 @@ export function tableChoices({ state, dom }: EditorView, axis?: tables.Axis): En
 
 export function blockChoices(state: EditorState): Entry[] {
   return possible(state, [
-    entry("Move up", "up", blocks.moveBlock(-1), { hint: "Ctrl+Shift+↑" }),
-    entry("Move down", "down", blocks.moveBlock(1), { hint: "Ctrl+Shift+↓" }),
+    entry("Move up", "up", blocks.moveBlock(-1), { hint: keyName(`${MOVING_KEYS}-↑`) }),
+    entry("Move down", "down", blocks.moveBlock(1), { hint: keyName(`${MOVING_KEYS}-↓`) }),
     entry("Duplicate", "copy", blocks.duplicateBlock),
     entry("Delete", "trash", blocks.deleteBlock),
   ]);

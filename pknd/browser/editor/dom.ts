@@ -3,6 +3,10 @@
 const SVG = "http://www.w3.org/2000/svg";
 const GAP_PX = 6;
 const APPLE = /Mac|iPhone|iPad/.test(navigator.platform);
+/** ⌘⇧3 takes a screenshot on a Mac. Elsewhere Ctrl+Alt is AltGr, which types signs. */
+export const HEADING_KEYS = APPLE ? "Mod-Alt" : "Mod-Shift";
+/** With an arrow, each system's other pair selects a paragraph. */
+export const MOVING_KEYS = APPLE ? "Ctrl-Shift" : "Alt-Shift";
 
 /** Icons that the page's sprite lacks. */
 const PATHS: Record<string, string> = {

@@ -17,7 +17,8 @@ import type { Host } from "./host.ts";
 import { keys } from "./keys.ts";
 import { Binding, REMOTE } from "./live/binding.ts";
 import { cursors } from "./live/cursors.ts";
-import { open, parse, type Source, schema } from "./markdown/index.ts";
+import { sparingUndo } from "./live/undo.ts";
+import { missingIn, open, parse, type Source, schema } from "./markdown/index.ts";
 import { Menu } from "./menu.ts";
 import { pastePlugin } from "./paste/index.ts";
 import { pointer } from "./pointer.ts";
@@ -33,6 +34,7 @@ const COVERED_PX = { top: 72, bottom: 72, left: 8, right: 8 };
 function stateOf(doc: Node, menu: Menu, host: Host, binding: Binding): EditorState {
   const plugins = [
     binding.plugin,
+    sparingUndo,
     cursors,
     menu.plugin,
     completion(menu, host),
@@ -119,13 +121,24 @@ export class Editor {
 
   /** Read the Markdown back. If it differs from what is shown, put the caret there and return its words. */
   difference(): string | null {
-    const { doc, tr } = this.view.state;
     const { difference } = this.saved();
-    if (!difference) return null;
-    this.view.dispatch(
-      tr.setSelection(Selection.near(doc.resolve(Math.min(difference.pos, doc.content.size)))),
-    );
-    return difference.seen;
+    if (difference) this.pointAt(difference.pos);
+    return difference?.seen ?? null;
+  }
+
+  private pointAt(pos: number): void {
+    const { doc, tr } = this.view.state;
+    this.view.dispatch(tr.setSelection(Selection.near(doc.resolve(Math.min(pos, doc.content.size)))));
+  }
+
+  /** Ask the daemon for the readers' page. Return the first words that it lacks, unless `published` lost them too. */
+  async unread(published: string): Promise<string | null> {
+    const missing = async (text: string, doc: Node) => missingIn((await this.host.render([text]))[0], doc);
+    const now = await missing(this.saved().text, this.view.state.doc);
+    const before = now.length ? await missing(published, parse(published)) : [];
+    const first = now.find(({ words }) => !before.some((one) => one.words === words));
+    if (first) this.pointAt(first.pos);
+    return first?.words ?? null;
   }
 
   /** Replace what is shown by what its Markdown says, as a step that can be undone. */

@@ -9,7 +9,7 @@ import {
   setBlockType,
   toggleMark,
 } from "prosemirror-commands";
-import { redo, undo } from "prosemirror-history";
+import { redo } from "prosemirror-history";
 import { undoInputRule } from "prosemirror-inputrules";
 import { keymap } from "prosemirror-keymap";
 import { liftListItem, sinkListItem, splitListItem } from "prosemirror-schema-list";
@@ -26,8 +26,10 @@ import {
   unwrapCallout,
 } from "./blocks.ts";
 import { editLink, editSelected } from "./dialogs.ts";
+import { HEADING_KEYS, MOVING_KEYS } from "./dom.ts";
 import type { Host } from "./host.ts";
 import { schema } from "./markdown/index.ts";
+import { undoOrUnformat } from "./paste/index.ts";
 import { cellBelow, deleteSelectedTable, move, nextCell } from "./tables.ts";
 
 const { nodes, marks } = schema;
@@ -146,6 +148,13 @@ const indentCode: Command = (state, dispatch) => {
   return true;
 };
 
+/** The same key leads back to text, since Windows may keep Ctrl+Shift+0 for itself. */
+function toggleHeading(level: number): Command {
+  return (state, dispatch) =>
+    setBlockType(nodes.heading, { level })(state, dispatch) ||
+    (state.selection.$from.parent.type === nodes.heading && setBlockType(nodes.paragraph)(state, dispatch));
+}
+
 export function keys(host: Host): Plugin[] {
   // After Escape, Tab leaves the text also from a table or from code.
   let hasEscaped = false;
@@ -159,10 +168,8 @@ export function keys(host: Host): Plugin[] {
   };
   const own = keymap({
     ...Object.fromEntries(MARKS.map((one) => [one.key, one.command])),
-    ...Object.fromEntries(
-      [1, 2, 3].map((n) => [`Mod-Shift-${n}`, setBlockType(nodes.heading, { level: n + 1 })]),
-    ),
-    "Mod-Shift-0": toText,
+    ...Object.fromEntries([1, 2, 3].map((n) => [`${HEADING_KEYS}-${n}`, toggleHeading(n + 1)])),
+    [`${HEADING_KEYS}-0`]: toText,
     "Mod-Shift-7": toggleList("numbers"),
     "Mod-Shift-8": toggleList("list"),
     "Mod-Shift-l": toggleList("tasks"),
@@ -171,15 +178,15 @@ export function keys(host: Host): Plugin[] {
     "Mod-k": editLink(host),
     // Browsers would underline, which Markdown cannot.
     "Mod-u": toggleMark(marks.tag, { name: "u" }),
-    "Mod-z": undo,
+    "Mod-z": undoOrUnformat,
     "Mod-Shift-z": redo,
     "Mod-y": redo,
     "Mod-Enter": () => {
       host.submit();
       return true;
     },
-    "Ctrl-Shift-ArrowUp": moving(-1),
-    "Ctrl-Shift-ArrowDown": moving(1),
+    [`${MOVING_KEYS}-ArrowUp`]: moving(-1),
+    [`${MOVING_KEYS}-ArrowDown`]: moving(1),
     Enter: enter,
     "Shift-Enter": lineBreak,
     Backspace: chainCommands(undoInputRule, deleteSelectedTable, unformat, besideSource(-1)),

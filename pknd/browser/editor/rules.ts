@@ -114,6 +114,7 @@ export const shortcuts = inputRules({
     parsedRule(/!?\[\[[^[\]]+\]\]$/),
     parsedRule(/!?\[[^[\]]+\]\([^()\s]+\)$/),
     parsedRule(/(?<![^\s(])\$[^\s\d$](?:[^$]*[^\s$])?\$$/),
-    parsedRule(/%%.+%%$|<!--.*-->$/),
+    // The second `%%` of `for %%i in (a) do echo %%i` closes no comment.
+    parsedRule(/%%(?![a-z] +in +\()(?!(?:~[a-z]*)?[a-z]\b(?<=%%[a-z] +in +\(.*)).+%%$|<!--.*-->$/i),
   ],
 });

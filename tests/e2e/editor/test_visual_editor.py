@@ -336,3 +336,52 @@ def test_a_click_at_the_edge_of_the_window_stays_in_its_cell(chromium: Browser, 
             for key in ("B", "Tab", "F"):
                 page.keyboard.press(key)
             expect(cells).to_have_text(["B", "F"])
+
+
+@pytest.mark.slow
+def test_done_asks_when_the_readers_page_would_lack_words(chromium: Browser, tmp_path: Path) -> None:
+    anna = InsideNode("Anna", tmp_path)
+    with running(anna):
+        rules = anna.publish("# Rules")
+        item = anna.publish(f"# Oven\n\nSee <pkn:{rules}> :tada:\n\n<p>Raw</p>\n\nWear gloves.\n")
+        with writer(chromium, anna, f"items/{item}/edit") as page:
+            address = page.url
+            visual(page).locator(".drawn p").click()
+            page.keyboard.insert_text('<style media="all">')
+            page.get_by_role("button", name="Done").click()
+            expect(page.locator("[data-read-back]")).to_contain_text("“Wear gloves.” would look different")
+            assert "<style" in published(page, anna, "Publish anyway")["text"]
+
+            # The next writer is not asked about it.
+            go(page, address)
+            caret_behind(page, "See")
+            page.keyboard.type(" also")
+            assert "See also" in published(page, anna, "Done")["text"]
+
+
+@pytest.mark.slow
+def test_the_editor_copes_with_the_ways_of_safari(chromium: Browser, tmp_path: Path) -> None:
+    anna = InsideNode("Anna", tmp_path)
+    with running(anna), writer(chromium, anna, "write?to=private") as page:
+        page.add_init_script(
+            "CSS.supports = () => false; Object.defineProperty(navigator, 'platform', { value: 'MacIntel' })"
+        )
+        page.reload()
+        expect(visual(page)).to_be_visible()
+        title = page.get_by_label("Title")
+        title.evaluate("field => field.style.fieldSizing = 'fixed'")
+        title.fill("A long title " * 9)
+        assert title.evaluate("field => field.scrollHeight - field.clientHeight") <= 1
+        title.dispatch_event("keydown", {"key": "Enter", "keyCode": 229})
+        expect(title).to_be_focused()
+
+        make = "bytes => URL.createObjectURL(new Blob([new Uint8Array(bytes)], { type: 'image/png' }))"
+        blob = page.evaluate(make, list(photo("PNG")))
+        paste(visual(page), "Plan", f'<p><img src="{blob}"></p><p>Plan</p>')
+        expect(visual(page).locator("img[src^=blob]")).to_be_visible()
+        select(page, "Plan")
+        for key in ("Meta+Alt+1", "Control+Shift+ArrowUp"):
+            page.keyboard.press(key)
+        made = published(page, anna, "Keep it for myself")
+        assert made["text"].startswith("## Plan\n\n![")
+        assert [one["name"] for one in made["linked"]] == ["picture.png"]

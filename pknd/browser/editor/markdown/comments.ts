@@ -22,6 +22,9 @@ const LINE_MARGIN = new RegExp(`^${MARGIN}`);
 const BLANK_LINE = r`\n[ \t\r>]*(?=\n)`;
 const BLOCK_END = r`${BLANK_LINE}|\n[ \t>]*(?:${BULLET}|#+ |<!--|%%|\x60{3}|~~~)`;
 const AMOUNT = /(?:\d|%(?:\(\w+\))?[\d.]*[dfgis])$/;
+// `for %%i in (*) do echo %%~ni` is a loop of a Windows batch file.
+const LOOP = /\bfor(?: +\/\w(?: +(?:"[^"\n]*"|[^\s"/]\S*))?){0,2} +$/i;
+const NO_VARIABLE = "%%(?!(?:~[a-z]*)?[a-z](?![a-z]))";
 const ALPHANUMERIC = /[\p{L}\p{N}]/u;
 const MOST_READINGS = 8;
 const NEAR_CHARS = 80;
@@ -52,6 +55,7 @@ const endOf = (found: RegExpExecArray) => found.index + found[0].length;
 /** Port of `_Scanner` in the daemon's `comments.py`, which explains the rules. A test compares the two. */
 class Scanner {
   private budget: number;
+  private loopEnd = 0;
   private readonly places = new Map<string, number[]>();
 
   constructor(private readonly text: string) {
@@ -82,6 +86,7 @@ class Scanner {
   }
 
   private percentsEnd(begin: number): number | null {
+    if (this.isInLoop(begin)) return null;
     const [text, inside, size] = [this.text, begin + 2, this.text.length];
     const end = this.next(PERCENTS, inside);
     const endsLine = search(/[ \t\r]*(?:\n|$)/y, text, end + 2) !== null;
@@ -101,6 +106,15 @@ class Scanner {
     const isAmount = /\d/.test(text[end - 1]) && !this.beginsLine(begin);
     const isEnd = endsLine || (!" \n`".includes(text[end - 1]) && !ALPHANUMERIC.test(text[end + 2]));
     return isEnd && isPaired && !isAmount ? end + 2 : null;
+  }
+
+  private isInLoop(at: number): boolean {
+    const { text } = this;
+    if (search(/%%[a-z] +in +\(/iy, text, at) && LOOP.test(text.slice(Math.max(0, at - NEAR_CHARS), at))) {
+      const end = this.next(BLANK_LINE, at);
+      this.loopEnd = this.next(NO_VARIABLE, at, "gi") >= end ? end : 0;
+    }
+    return at < this.loopEnd;
   }
 
   private closing(from: number, limit: number): number | null {
@@ -188,7 +202,11 @@ class Scanner {
 /** Find where each hidden comment begins and ends. An empty one hides nothing. */
 export function commentSpans(text: string): [number, number][] {
   if (!text.includes("%%") && !text.includes("<!--")) return [];
-  return [...new Scanner(text).comments()].filter((span) => /[^<!>% \t\r\n-]/.test(text.slice(...span)));
+  const start = Number(text[0] === "\ufeff");
+  const found = new Scanner(text.slice(start).replace(/\r(?!\n)/g, "\n")).comments();
+  return Array.from(found, ([begin, end]): [number, number] => [begin + start, end + start]).filter((span) =>
+    /[^<!>% \t\r\n-]/.test(text.slice(...span)),
+  );
 }
 
 /** Return a comment without its marks. */

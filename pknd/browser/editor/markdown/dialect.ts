@@ -5,12 +5,14 @@ import { blockRules } from "./block-rules.ts";
 import type { Masks } from "./comments.ts";
 import { inlineRules } from "./inline-rules.ts";
 import { lightTokens } from "./light-tokens.ts";
+import { proseRules } from "./prose.ts";
 
 /** Two for each level of a list. The parser drops all that follows a deeper place. */
 export const MOST_NESTING = 120;
 
 export const markdown = MarkdownIt("commonmark", { html: true, maxNesting: MOST_NESTING })
   .enable(["table", "strikethrough"])
+  .use(proseRules)
   .use(blockRules)
   .use(inlineRules)
   .use(lightTokens);
@@ -19,4 +21,8 @@ export const markdown = MarkdownIt("commonmark", { html: true, maxNesting: MOST_
 export interface Context {
   masks: Masks;
   references: NonNullable<Env["references"]>;
+  /** The elements that have an end tag. */
+  closed: ReadonlySet<string>;
+  /** Pasted Markdown keeps its line breaks, and the signs within its words. */
+  isPasted?: boolean;
 }

@@ -12,6 +12,7 @@ import { Writer } from "./write.ts";
 import type { Writing } from "./write-leaves.ts";
 
 export { commentsIn, type Difference } from "./check.ts";
+export { missingIn, SHORT_NAMES } from "./rendered.ts";
 export { isSafeAddress, schema, toneOf } from "./schema.ts";
 export { sourceOf } from "./write-leaves.ts";
 
@@ -58,12 +59,12 @@ export class Source {
   }
 
   private written(doc: Node, afresh: ReadonlySet<Node>): string {
-    const { root, masks } = this.reading;
+    const { root, masks, closed } = this.reading;
     const definitions = definitionsIn(doc);
     const areNew = definitions !== definitionsIn(this.doc);
     if (this.writing?.definitions !== definitions) {
       const { references } = areNew ? read(definitions) : this.reading;
-      this.writing = { definitions, masks, references, spelled: new WeakMap() };
+      this.writing = { definitions, masks, references, closed, spelled: new WeakMap() };
     }
     const writer = new Writer(this.pairing, this.writing, areNew, afresh);
     return this.textOf(writer.content({ node: doc, origin: root, donors: [] }));
@@ -115,7 +116,7 @@ export class Source {
 
 export const open = (text: string): Source => new Source(text);
 
-export const parse = (text: string): Node => read(text).root.node;
+export const parse = (text: string, isPasted = false): Node => read(text, { isPasted }).root.node;
 
 /** Spell a document, blocks or inline content afresh, without a final newline. */
 export function markdownOf(content: Node | Fragment): string {

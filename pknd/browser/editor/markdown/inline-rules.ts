@@ -16,7 +16,10 @@ const FOOTNOTE = /\[\^[^\]\s]+\]|\^\[(?:[^[\]]|\[[^[\]]*\])*\]/y;
 const ANCHOR =
   /\{:? ?(?:#|id=["']?)[\w.:-]+[^{}]*\}$|(?<!\S)\{:? ?(?:\.[\w-]|(?:style|class|title|data-[\w-]+)=")[^{}\n]{0,200}\}$|(?:(?<!\S)|(?<=\]\]))\^[A-Za-z0-9-]+$/y;
 const ATTRIBUTES = /(?<=[)\]*_`])\{:? ?(?:[.#][\w-]|[\w-]+=|data-)[^{}\n]{0,200}\}/y;
-const ADDRESS = /(?<=(?:^|[\s*_~(])https?):\/\/[\p{L}\p{N}][^\s<\u2e00]*/uy;
+const ADDRESS_SO_FAR = /(?:https?:\/\/|\bwww\.)[^\s<>()[\]`]*$/;
+const INNER_SIGNS = /(?:_+|\*|\$)(?=[./=&-]?[A-Za-z0-9])/y;
+/** How far before a sign its address may begin. */
+const NEAR_CHARS = 500;
 /** Destinations that CommonMark refuses: a file's name with spaces, a template's tag, a picture's size. */
 const LOOSE_DESTINATION =
   /(?:(\{[{%][^()\n]{1,400}[%}]\}[^\s()]*)|([^<>:()"\n]+\.[a-zA-Z]\w{1,7}(?:#[^<>()"\n]*)?))(?: +=\d*%?x\d*%?)?(?= *\)| +")/y;
@@ -68,23 +71,13 @@ const kept: Rule = (state, silent) => {
   return take(state, silent, "html_inline", found);
 };
 
-/** Return a bare address without the punctuation behind it, by GitHub's rules. */
-export function trimmedAddress(address: string): string {
-  const opened = address.split("(").length;
-  let [end, closed] = [address.length, address.split(")").length];
-  while (/[?!.,:*_~'";[\]]/.test(address[end - 1]) || (address[end - 1] === ")" && closed-- > opened)) end--;
-  return address.slice(0, end);
-}
-
-/** Keep a bare address as text. The daemon links it, and reads neither emphasis nor escapes in it. */
-const address: Rule = (state, silent) => {
-  if (silent || state.linkLevel || state.src[state.pos] !== ":") return false;
-  ADDRESS.lastIndex = state.pos;
-  const found = ADDRESS.exec(state.src.slice(0, state.posMax));
-  if (!found) return false;
-  const text = trimmedAddress(found[0]);
-  state.pending += text;
-  state.pos += text.length;
+/** Read the underscores of `https://example.org/__init__.py` as text. Only the daemon links bare addresses. */
+const innerSigns: Rule = (state, silent) => {
+  const [signs] = match(INNER_SIGNS, state) ?? [];
+  if (!signs || !ADDRESS_SO_FAR.test(state.src.slice(Math.max(0, state.pos - NEAR_CHARS), state.pos)))
+    return false;
+  if (!silent) state.pending += signs;
+  state.pos += signs.length;
   return true;
 };
 
@@ -112,7 +105,7 @@ export function inlineRules(markdown: MarkdownIt): void {
   ruler.before("link", "wiki_link", wikiLink);
   ruler.before("emphasis", "marked", marked);
   ruler.after("image", "kept", kept);
-  ruler.push("address", address);
+  ruler.after("text", "inner_signs", innerSigns);
   ruler.before("escape", "backslash", backslash);
   for (const { name, fn } of ruler.__rules__)
     if (!["text", "emphasis", "strikethrough"].includes(name)) ruler.at(name, placed(fn));

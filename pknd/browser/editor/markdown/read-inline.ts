@@ -48,9 +48,14 @@ const plainText = (tokens: Token[]): string =>
     .map((one) => (one.children ? plainText(one.children) : one.tag === "br" ? " " : one.content))
     .join("");
 
-export function readPieces(source: string, { masks, references }: Context): Piece[] {
+export function readPieces(source: string, { masks, references, closed, isPasted }: Context): Piece[] {
   const tokens: Token[] = [];
-  markdown.inline.parse(source.replaceAll("\0", "\ufffd"), markdown, { references }, tokens);
+  markdown.inline.parse(
+    source.replaceAll("\0", "\ufffd"),
+    markdown,
+    { references, closed, isPasted },
+    tokens,
+  );
   if (source.includes("</")) pairTags(tokens);
   const pieces: Piece[] = [];
   const opened: { span: Span; tag: string; count: number }[] = [];
@@ -104,7 +109,7 @@ export function readPieces(source: string, { masks, references }: Context): Piec
         add(schema.text(content, marks), spelling);
         break;
       case "softbreak":
-        add(schema.text(" ", marks), spelling);
+        add(isPasted ? schema.node("hard_break").mark(marks) : schema.text(" ", marks), spelling);
         break;
       case "hardbreak":
         atom("hard_break", null, spelling);

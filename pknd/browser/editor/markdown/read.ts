@@ -6,6 +6,7 @@ import { BEGIN, type CalloutHead, END } from "./block-rules.ts";
 import { expandTabs, Masks } from "./comments.ts";
 import { type Context, MOST_NESTING, markdown } from "./dialect.ts";
 import { BOX, Origin } from "./origin.ts";
+import { closedElements } from "./prose.ts";
 import { readInline } from "./read-inline.ts";
 import { schema } from "./schema.ts";
 
@@ -186,8 +187,8 @@ class Builder {
   }
 }
 
-/** Read a text. `known` are the definitions of links, if the text is a part of another. */
-export function read(text: string, known: Context["references"] = {}): Reading {
+/** Read a text. `known` is the context of the whole, if the text is a part of another. */
+export function read(text: string, known: Partial<Context> = {}): Reading {
   const head = text.startsWith("\ufeff") ? "\ufeff" : "";
   const masks = new Masks();
   const masked = masks.mask(text).slice(head.length);
@@ -199,7 +200,9 @@ export function read(text: string, known: Context["references"] = {}): Reading {
   if (!lines.at(-1)) lines.pop();
 
   const tokens: Token[] = [];
-  const context = { masks, references: Object.assign(Object.create(null), known) };
+  const references = Object.assign(Object.create(null), known.references);
+  const closed = new Set([...closedElements(masked), ...(known.closed ?? [])]);
+  const context = { masks, references, closed, isPasted: known.isPasted };
   markdown.block.parse(`${lines.join("\n").replaceAll("\0", "\ufffd")}\n`, markdown, context, tokens);
   const root = new Origin("doc", 0, lines.length, null, lines.map(expanded));
   const builder = new Builder(tokens, lines, context);

@@ -5,7 +5,7 @@ import { asHtml, OPEN } from "./comments.ts";
 import { type Context, markdown } from "./dialect.ts";
 import { matches } from "./diff.ts";
 import { ALPHANUMERIC, needsEscape, signsOf, spellAtom } from "./escapes.ts";
-import { trimmedAddress } from "./inline-rules.ts";
+import { EAST_ASIAN } from "./prose.ts";
 import { type Piece, readPieces, type Span } from "./read-inline.ts";
 import { schema, writtenMarks } from "./schema.ts";
 
@@ -99,13 +99,30 @@ function inherit(units: Unit[], old: Unit[], isSameBlock: boolean): void {
   }
 }
 
+/** Take the indentation from the end of some white space, and spell it so that readers get it. */
+function takeIndent(run: Unit[]): Unit[] {
+  const spaces = run.slice(run.findLastIndex((unit) => isBreak(unit) || isWrap(unit)) + 1);
+  // One space is mostly the rest of a split line.
+  const isNew = spaces.length > 1 && spaces.every(({ spelling }) => spelling === undefined);
+  if (!isNew && spaces.every(({ key }) => key === " " || key === "\t")) return [];
+  return run.splice(-spaces.length).map((unit, at) => {
+    const sign = unit.key.replace(/[ \t]/, "\u00a0");
+    const entity = sign === "\u00a0" ? "&nbsp;" : `&#${sign.charCodeAt(0)};`;
+    return unit.spelling?.[0] === "&" ? unit : { ...unit, spelling: at ? sign : entity };
+  });
+}
+
 /** Drop the spaces and breaks that Markdown would drop or misread. */
 function trimmed(units: Unit[]): Unit[] {
   const kept: Unit[] = [];
   for (let at = 0, end = 0; at < units.length; at = Math.max(end, at + 1)) {
     for (end = at; end < units.length && (isSpace(units[end]) || isBreak(units[end])); ) end++;
     const run = units.slice(at, end);
-    if (!run.length) kept.push(units[at]);
+    const beginsLine = (!at || run.some(isBreak)) && end < units.length && !isComment(units[end]);
+    const indent = beginsLine ? takeIndent(run) : [];
+    // A tag such as `#private`, or a mention, counts only behind a space.
+    if (indent.length === 1 && "#@".includes(units[end].key)) indent[0].spelling = at ? "\u00a0" : "&nbsp; ";
+    if (at === end) kept.push(units[at]);
     else if (!at || end === units.length)
       kept.push(...run.filter(({ spelling }) => /^[&<]/.test(spelling ?? "")));
     else if (run.some(isBreak)) {
@@ -113,6 +130,7 @@ function trimmed(units: Unit[]): Unit[] {
         run.every((unit) => isSpace(unit) || unit.spelling?.[0] === "<") && run.filter(isWrap).length < 2;
       kept.push(...(isPlain ? run : run.filter(isBreak)));
     } else kept.push(...(run.some(isWrap) ? run.filter(isWrap).slice(0, 1) : run));
+    kept.push(...indent);
   }
   return kept;
 }
@@ -147,7 +165,8 @@ class Speller {
   private unescaped(unit: Unit, at: number): string {
     const { masks } = this.context;
     const { afresh, html } = this.attempt;
-    const fits = !afresh && !(this.isOneLine && unit.spelling?.includes("\n"));
+    const fits =
+      (!afresh || (isSpace(unit) && !isWrap(unit))) && !(this.isOneLine && unit.spelling?.includes("\n"));
     const old = fits ? unit.spelling : undefined;
     if (isComment(unit)) {
       const { text } = unit.node.attrs;
@@ -156,27 +175,15 @@ class Speller {
     if (!isBreak(unit)) return old ?? masks.guard(unit.isCharacter ? unit.key : spellAtom(unit.node));
     // Two spaces make no break on an empty line, and a backslash makes none at the end.
     if (old && html !== "all" && !(old[0] === " " && at && isBreak(this.units[at - 1]))) return old;
-    return this.isOneLine || html !== "none" || this.units.slice(at).every(isBlank) ? "<br>" : "\\\n";
-  }
-
-  /** Find the units of bare addresses. A backslash there would become a part of the address. */
-  private addresses(): Set<number> {
-    const isBare = (unit: Unit) => unit.isCharacter && !unit.marks.some(({ type }) => type.name === "link");
-    const plain = this.units.map((unit) => (isBare(unit) ? unit.key[0] : " ")).join("");
-    const inside = new Set<number>();
-    for (const found of plain.matchAll(/(?<![^\s*_~(])https?:\/\/[\p{L}\p{N}][^\s<]*/gu))
-      for (let at = trimmedAddress(found[0]).length; at--; ) inside.add(found.index + at);
-    return inside;
+    const isAtEnd = this.units.findLastIndex((one) => !isBlank(one)) < at;
+    return this.isOneLine || html !== "none" || isAtEnd ? "<br>" : "\\\n";
   }
 
   private escaped(opening: string[], closing: string[]): string[] {
     const { units, texts, attempt } = this;
-    const addresses = this.addresses();
     const framed = texts.map((text, at) => opening[at] + text + closing[at]);
     return texts.map((text, at) => {
       if (!units[at].isCharacter || text.length > 1 || ALPHANUMERIC.test(text)) return text;
-      if (addresses.has(at) && !attempt.afresh) return text;
-      if (addresses.has(at) && text === ":") return "\\:";
       if (units[at].spelling !== undefined && attempt.escaped !== "all") return text;
       const before = framed.slice(Math.max(0, at - NEAR_UNITS), at).join("") + opening[at];
       const after = closing[at] + framed.slice(at + 1, at + NEAR_UNITS).join("");
@@ -229,7 +236,8 @@ class Speller {
       return [open, this.context.masks.guard(close)];
     }
     if (html === "all" || (html === "new" && !old)) return signsOf(mark, true);
-    if (old?.open[0] === "<") return [old.open, old.close];
+    const isEastAsian = /^[*~]/.test(old?.open ?? "") && EAST_ASIAN.test(text);
+    if (old && (old.open[0] === "<" || isEastAsian)) return [old.open, old.close];
     const isLetter = (sign = "") => ALPHANUMERIC.test(sign);
     const [joinsBefore, joinsAfter] = [
       isLetter(this.texts[from - 1]?.slice(-1)),

@@ -103,7 +103,7 @@ export function writeText(
   context: Writing,
 ): Line[] {
   const wanted = schema.nodes.doc.create(null, node);
-  const reads = (offer: string) => !differenceOf(wanted, read(offer, context.references).root.node);
+  const reads = (offer: string) => !differenceOf(wanted, read(offer, context).root.node);
   const text = remembered(node, [origin?.from, earlier], context, () =>
     firstSound(framedSpellings(node, origin, earlier, context), context, reads),
   );

@@ -4,6 +4,7 @@ import { Mark, type Node } from "prosemirror-model";
 import { isSafeAddress, schema } from "../markdown/index.ts";
 import { Pasted, picturesIn, type Style } from "./inert.ts";
 import { type Entry, entryOfMarker, withLists } from "./lists.ts";
+import { withFixedSpaces } from "./plain.ts";
 import { tableOf } from "./tables.ts";
 
 const names = (list: string) => new Set(list.split(" "));
@@ -117,12 +118,17 @@ class Collector {
     for (const [index, line] of lines.entries()) {
       if (index) this.add(schema.node("hard_break"), format);
       const last = this.line.at(-1);
-      const isAfterSpace = !last || last.type === schema.nodes.hard_break || last.text?.endsWith(" ");
-      // Word processors fill gaps with spaces that do not break. One between two words is meant.
-      const words = line
-        .replace(/[\u200b\ufeff]/g, "")
-        .replace(/[ \t\r\n\u00a0]{2,}|[\t\r\n]|^\u00a0|\u00a0$/g, " ");
-      const text = isAfterSpace ? words.trimStart() : words;
+      const beginsLine = !last || last.type === schema.nodes.hard_break;
+      const isAfterSpace = beginsLine || last.text?.endsWith(" ");
+      let text = line.replace(/[\u200b\ufeff]/g, "");
+      if (format.keepsLines) text = withFixedSpaces(text, isAfterSpace);
+      else {
+        // Spaces that do not break are meant, but for a lone one beside a tag, and the gap in a numbered heading.
+        text = text
+          .replace(format.heading ? /\s{2,}|[\t\r\n]/g : /[ \t\r\n]+/g, " ")
+          .replace(/^\u00a0(?!\s)|(?<!\s)\u00a0$/g, " ");
+        if (isAfterSpace) text = text.replace(/^ /, "");
+      }
       if (text) this.add(schema.text(text), format);
     }
   }
@@ -131,7 +137,7 @@ class Collector {
     const { line, heading } = this;
     const isBlank = (node?: Node) => node?.type === schema.nodes.hard_break || node?.text?.trim() === "";
     while (isBlank(line.at(-1))) line.pop();
-    while (isBlank(line[0])) line.shift();
+    while (line[0]?.type === schema.nodes.hard_break) line.shift();
     const last = line.pop();
     if (!last) return;
     line.push(last.text ? schema.text(last.text.trimEnd(), last.marks) : last);

@@ -1,11 +1,16 @@
 // Pasting into the editor, and copying from it.
 
+import { closeHistory, undo } from "prosemirror-history";
 import { DOMSerializer, Fragment, type Node, type ResolvedPos, Slice } from "prosemirror-model";
-import { Plugin } from "prosemirror-state";
+import { type Command, Plugin, PluginKey, type Transaction } from "prosemirror-state";
+import { cellAround } from "prosemirror-tables";
+import { changesOf } from "../live/changes.ts";
 import { markdownOf, schema } from "../markdown/index.ts";
 import { holdBackComments, withComments } from "./hidden.ts";
 import { blocksOfHtml } from "./html.ts";
-import { blocksOfText, isPlain, tableOfText } from "./text.ts";
+import { hasComments, plainBlocks } from "./plain.ts";
+import { forCell } from "./tables.ts";
+import { formattedBlocks, isPlain, tableOfText } from "./text.ts";
 
 /** The attribute by which the editor knows its own HTML. That needs no conversion. */
 const OWN = "data-pkn-copy";
@@ -26,16 +31,19 @@ class Copier extends DOMSerializer {
 const editedLanguage = (data: DataTransfer | null) =>
   /"mode":"([\w+#-]+)"/.exec(data?.getData("vscode-editor-data") ?? "")?.[1];
 
-function blocksOf(html: string, data: DataTransfer | null, $place: ResolvedPos): readonly Node[] {
-  const [language, text] = [editedLanguage(data), data?.getData("text/plain") ?? ""];
-  if (!language || !text) return blocksOfHtml(html, data?.getData("text/rtf"));
-  if (language === "markdown" || language === "plaintext") return blocksOfText(text, $place);
-  const code = schema.text(text.replace(/\r\n?/g, "\n"));
-  return [
-    text.includes("\n")
-      ? schema.node("code_block", { language }, code)
-      : schema.node("paragraph", null, code),
-  ];
+/** Safari gives the pictures of a pasted document as addresses that only this page can read. */
+const BLOB = /(?<=\ssrc=")blob:[^"]+/g;
+
+async function withBlobsRead(html: string): Promise<string> {
+  const read = async (address: string) => {
+    const reader = new FileReader();
+    reader.readAsDataURL(await (await fetch(address)).blob());
+    await new Promise((done) => reader.addEventListener("loadend", done));
+    return `${reader.result}`;
+  };
+  // A picture that cannot be read leaves a note in the text.
+  const pictures = await Promise.all((html.match(BLOB) ?? []).map((one) => read(one).catch(() => "")));
+  return html.replace(BLOB, () => pictures.shift() ?? "");
 }
 
 /** Paragraphs at the ends join the text around the cursor. Any other block stays whole. */
@@ -61,41 +69,110 @@ function copiedText(slice: Slice): string {
   return markdownOf(content);
 }
 
+/** The writer's last change, if it was a text that got formats by pasting. */
+type Formatted = { text: string; from: number; to: number } | null;
+const formattedKey = new PluginKey<Formatted>();
+
+function mapped(last: Formatted, tr: Transaction): Formatted {
+  if (!last || !tr.docChanged) return last;
+  const [from, to] = [tr.mapping.map(last.from), tr.mapping.map(last.to, -1)];
+  const isElsewhere =
+    tr.getMeta("addToHistory") === false &&
+    changesOf(tr.steps).every((one) => one.to <= from || one.from >= to);
+  return isElsewhere || tr.getMeta("appendedTransaction") ? { ...last, from, to } : null;
+}
+
+/** Undo. Right after a paste that guessed formats, only these go. */
+export const undoOrUnformat: Command = (state, dispatch, view) => {
+  const last = formattedKey.getState(state);
+  if (!undo(state, dispatch)) return false;
+  if (last && dispatch && view) {
+    const { $from } = view.state.selection;
+    // Colleagues see the result at once, so it must not bare a comment.
+    const slice = sliceOf(plainBlocks(last.text, $from, true));
+    dispatch(view.state.tr.replaceSelection(cellAround($from) ? forCell(slice) : slice).scrollIntoView());
+  }
+  return true;
+};
+
 /** Convert what is pasted or dropped. Pictures stay `data:` addresses, for the editor to attach. */
 export function pastePlugin(): Plugin {
   // ProseMirror hands over only the HTML, and Word's pictures are elsewhere on the clipboard.
   let data: DataTransfer | null = null;
+  let $drop: ResolvedPos | null = null;
   let isParsed = false;
+  let formatted = "";
   const plain = DOMSerializer.fromSchema(schema);
-  return new Plugin({
+
+  function blocksOfText(pasted: string, $place: ResolvedPos, asItIs = false): readonly Node[] {
+    const text = pasted.replace(/^\ufeff/, "").replace(/\r\n?|[\v\f\x85\u2028\u2029]/g, "\n");
+    const language = editedLanguage(data) ?? "plaintext";
+    if (asItIs) return plainBlocks(text, $place, false);
+    if (language !== "markdown" && language !== "plaintext")
+      return text.includes("\n")
+        ? [schema.node("code_block", { language }, schema.text(text))]
+        : plainBlocks(text, $place, false);
+    const blocks = formattedBlocks(text, $place, language === "markdown");
+    if (blocks && !isPlain(blocks)) formatted = text;
+    return blocks ?? plainBlocks(text, $place, hasComments(text));
+  }
+
+  return new Plugin<Formatted>({
+    key: formattedKey,
+    state: {
+      init: () => null,
+      apply(tr, last) {
+        const [range] = formatted && tr.getMeta("paste") ? changesOf(tr.steps) : [];
+        return range ? { ...range, text: formatted } : mapped(last, tr);
+      },
+    },
     props: {
       handleDOMEvents: {
-        paste(_, event) {
-          data = event.clipboardData;
+        paste(view, event) {
+          [data, $drop, formatted] = [event.clipboardData, null, ""];
+          // Undoing a paste must not take the words that were typed just before.
+          view.dispatch(closeHistory(view.state.tr));
+          const html = data?.getData("text/html") ?? "";
+          if (!html.match(BLOB) || view.state.selection.$from.parent.type.spec.code) return;
+          event.preventDefault();
+          withBlobsRead(html).then((whole) => view.pasteHTML(whole));
         },
-        drop(_, event) {
-          data = event.dataTransfer;
+        drop(view, event) {
+          const place = view.posAtCoords({ left: event.clientX, top: event.clientY });
+          [data, $drop] = [event.dataTransfer, place && view.state.doc.resolve(place.pos)];
+        },
+        // Undo from the browser's menu.
+        beforeinput(view, event) {
+          if (event.inputType === "historyUndo" && undoOrUnformat(view.state, view.dispatch, view))
+            event.preventDefault();
         },
       },
       transformPastedHTML(html, { state }) {
         if (isOwn(html)) return withComments(html);
-        const { content, openStart, openEnd } = sliceOf(blocksOf(html, data, state.selection.$from));
+        const text = editedLanguage(data) && data?.getData("text/plain");
+        const { content, openStart, openEnd } = sliceOf(
+          text
+            ? blocksOfText(text, $drop ?? state.selection.$from)
+            : blocksOfHtml(html, data?.getData("text/rtf")),
+        );
         const holder = document.createElement("div");
         holder.append(plain.serializeFragment(content));
         holder.firstElementChild?.setAttribute("data-pm-slice", `${openStart} ${openEnd} []`);
         return holder.innerHTML;
       },
-      // With Shift held, ProseMirror pastes the text as it is.
+      // `asItIs` says that Shift is held.
       clipboardTextParser(text, $place, asItIs) {
-        isParsed = !asItIs;
-        return (asItIs ? null : sliceOf(blocksOfText(text, $place))) as Slice;
+        isParsed = true;
+        return sliceOf(blocksOfText(text, $place, asItIs));
       },
       // ProseMirror would pour a text's first and last block into the line at the cursor.
-      transformPasted(slice, { state: { selection } }) {
+      transformPasted(slice, { state: { selection }, dragging }) {
         const { content, openStart } = slice;
         const whole = isParsed ? sliceOf(content.content) : slice;
         const isList = (isParsed || !openStart) && content.firstChild?.type.name.endsWith("_list");
         isParsed = false;
+        // A whole block that is dragged onto a table lands beside it.
+        if (cellAround($drop ?? selection.$from) && !(dragging && !openStart)) return forCell(whole);
         // Entries that are pasted into a list join it.
         const joins = isList && selection.$from.node(-1)?.type === schema.nodes.list_item;
         return joins ? new Slice(content, Slice.maxOpen(content, false).openStart, whole.openEnd) : whole;

@@ -1,7 +1,8 @@
 // Pasted tables as Markdown can hold them: a header, no merged cells, and only lines of text in a cell.
 
-import type { Node } from "prosemirror-model";
+import { Fragment, type Node, Slice } from "prosemirror-model";
 import { schema } from "../markdown/index.ts";
+import { withFixedSpaces } from "./plain.ts";
 
 export interface Cell {
   blocks: Node[];
@@ -15,10 +16,14 @@ const paragraph = (content: readonly Node[]) => schema.node("paragraph", null, c
 /** Flatten a block into paragraphs. Entries keep a sign, and the rows of an inner table become lines. */
 function linesOf(block: Node): Node[] {
   const { name } = block.type;
-  if (block.type.spec.code)
+  if (block.type.spec.code) {
+    const comments = block.children.filter(({ isText }) => !isText);
+    const code = (line: string) => (line ? [schema.text(withFixedSpaces(line), [schema.mark("code")])] : []);
     return block.textContent
       .split("\n")
-      .map((line) => paragraph(line ? [schema.text(line, [schema.mark("code")])] : []));
+      .map((line, at) => paragraph([...code(line), ...(at ? [] : comments)]));
+  }
+  if (block.isLeaf) return [paragraph([schema.text("---")])];
   if (block.isTextblock) return [paragraph(block.children)];
   if (name === "table_row") {
     const lines = block.children.flatMap(linesOf).filter((line) => line.childCount);
@@ -28,8 +33,23 @@ function linesOf(block: Node): Node[] {
   return block.children.flatMap((item, index) => {
     const [first, ...others] = linesOf(item);
     const sign = name === "ordered_list" ? `${block.attrs.order + index}. ` : "• ";
-    return [paragraph([schema.text(sign), ...(first?.children ?? [])]), ...others];
+    const box = item.attrs.checked === null ? "" : item.attrs.checked ? "☑ " : "☐ ";
+    const behind = (margin: string, line?: Node) =>
+      paragraph([schema.text(margin), ...(line?.children ?? [])]);
+    return [behind(sign + box, first), ...others.map((line) => behind("\u00a0\u00a0", line))];
   });
+}
+
+/** Make lines of the blocks that are pasted into a cell. Cells stay, and fill those of the table. */
+export function forCell(slice: Slice): Slice {
+  let blocks = slice.content.content;
+  for (let depth = Math.min(slice.openStart, slice.openEnd); depth && blocks.length === 1; depth--)
+    if (!blocks[0].isTextblock) blocks = blocks[0].children;
+  const role = blocks[0]?.type.spec.tableRole;
+  if (!blocks[0]?.isBlock || (role && (role !== "table" || blocks.length === 1))) return slice;
+  if (blocks[0].type === schema.nodes.list_item) blocks = slice.content.content;
+  const joins = slice.openStart > 0 && blocks[0].isTextblock;
+  return new Slice(Fragment.from(blocks.flatMap(linesOf)), Number(joins), Math.min(slice.openEnd, 1));
 }
 
 /** Make a table. A merged cell's value stands in its first place, and its other places stay empty. */

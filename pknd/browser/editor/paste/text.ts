@@ -1,20 +1,13 @@
-// Pasted text as blocks: cells of a spreadsheet, Markdown, or plain lines.
+// Pasted text as blocks, where it is more than plain lines: cells of a spreadsheet, or Markdown.
 
 import type { Node, ResolvedPos } from "prosemirror-model";
 import { parse, schema } from "../markdown/index.ts";
+import { isMarkdown } from "./evidence.ts";
+import { paragraphOf, withoutEdges } from "./plain.ts";
 import { type Cell, tableOf } from "./tables.ts";
 
 /** Spreadsheets put quotes around a cell with a line break or a tab. */
 const CELL = /(?:"((?=(?:[^"]|"")*?[\n\t])(?:[^"]|"")*)"|([^\t\n]*))(\t|\n|$)/gy;
-
-function paragraphOf(text: string): Node {
-  const lines = text.split("\n").map((line) => (line ? [schema.text(line)] : []));
-  return schema.node(
-    "paragraph",
-    null,
-    lines.flatMap((line, at) => (at ? [schema.node("hard_break"), ...line] : line)),
-  );
-}
 
 /** Read lines with equally many tabs as a table. Indented code and lists with a tab behind the sign are none. */
 export function tableOfText(text: string): Node[] | null {
@@ -40,20 +33,22 @@ export const isPlain = (blocks: readonly Node[]) =>
       ),
   );
 
-export function blocksOfText(pasted: string, $place: ResolvedPos): readonly Node[] {
-  const text = pasted.replace(/\r\n?/g, "\n");
-  const blocks = tableOfText(text) ?? parse(text).children;
+/** Return null for plain text. `isStated` says that the clipboard calls it Markdown. */
+export function formattedBlocks(
+  pasted: string,
+  $place: ResolvedPos,
+  isStated: boolean,
+): readonly Node[] | null {
+  const text = withoutEdges(pasted);
+  const blocks =
+    tableOfText(pasted) ?? (isStated || isMarkdown(text.trimStart()) ? parse(text, true).children : null);
+  if (!blocks || (isPlain(blocks) && !isStated)) return null;
   const [first] = blocks;
-  const isPhrase = !text.trim().includes("\n");
+  const isPhrase = !text.includes("\n");
   // Within a line, "+ 49" and "3. May" begin no list.
-  const isWords =
-    isPhrase && ($place.parentOffset ? first.type.name !== "paragraph" : first.type.name === "code_block");
-  // A text without Markdown keeps its lines, as an address needs. Words keep the spaces around them.
-  if (isPlain(blocks) || isWords)
-    return text
-      .replace(/^\n+|\n+$/g, "")
-      .split(/\n\s*\n/)
-      .map(paragraphOf);
+  if (isPhrase && ($place.parentOffset ? first.type.name !== "paragraph" : first.type.name === "code_block"))
+    return null;
+  // Words keep the spaces around them.
   if (isPhrase && first.type === schema.nodes.paragraph) {
     const space = (pattern: RegExp) => (pattern.test(text) ? [schema.text(" ")] : []);
     return [schema.node("paragraph", null, [...space(/^ /), ...first.children, ...space(/ $/)])];

@@ -50,7 +50,7 @@ _POLICY = "; ".join(
         "style-src 'self'",
         "img-src 'self' blob: data:",
         "media-src 'self'",
-        "connect-src 'self'",
+        "connect-src 'self' blob:",
         "form-action 'self'",
         "frame-ancestors 'none'",
         "base-uri 'none'",

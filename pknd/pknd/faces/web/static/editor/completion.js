@@ -1,5 +1,5 @@
 // Titles after [[ and people after @, in every textarea[data-complete]. Ctrl+Enter sends its form.
-import { element, inCodeBlock, lineStart, replace } from "./tools.js";
+import { composes, element, inCodeBlock, lineStart, replace } from "./tools.js";
 
 const SOURCES = { titles: /\[\[([^[\]|]{0,100})$/, people: /(?<![\p{L}\p{N}/`])@((?:[^\s@]{1,40}(?: [^\s@]{1,40})?)?)$/u };
 const popup = element("ul", { id: "completions", className: "menu", role: "listbox", ariaLabel: "Completions" });
@@ -108,7 +108,7 @@ document.addEventListener("compositionend", offer);
 document.addEventListener("focusout", close);
 document.addEventListener("mousedown", (event) => (popup.contains(event.target) ? event.preventDefault() : close()));
 document.addEventListener("keydown", (event) => {
-  if (!event.target.matches("textarea[data-complete]") || event.isComposing) return;
+  if (!event.target.matches("textarea[data-complete]") || composes(event)) return;
   if (open && !same(open.now, typed(event.target))) close(); // the cursor has moved
   if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) event.target.form.requestSubmit();
   else if (["Escape", "ArrowLeft", "ArrowRight", "Home", "End"].includes(event.key)) return close();

@@ -1,5 +1,5 @@
 // The toolbar, its shortcuts, and lists that continue. The keys are GitHub's.
-import { inCodeBlock, lineStart, replace } from "./tools.js";
+import { composes, inCodeBlock, lineStart, replace } from "./tools.js";
 
 const APPLE = /Mac|iPhone|iPad/.test(navigator.platform);
 const ADDRESS = /^(https?:\/\/|pkn:)\S+$/;
@@ -138,7 +138,7 @@ export function formatting(field, toolbar) {
   });
 
   field.addEventListener("keydown", (event) => {
-    if (event.defaultPrevented || event.isComposing) return;
+    if (event.defaultPrevented || composes(event)) return;
     const button = buttons.find((one) => one.dataset.key === shortcut(event));
     const inText = () => !(event.ctrlKey || event.metaKey || event.altKey || inCodeBlock(field.value, field.selectionStart));
     button?.click();

@@ -5,7 +5,7 @@ import { formatting } from "./formatting.js";
 import { preview, warnings } from "./preview.js";
 import { readers } from "./readers.js";
 import { switching } from "./switching.js";
-import { showState } from "./tools.js";
+import { composes, showState } from "./tools.js";
 
 const form = document.querySelector("[data-editor]");
 const { text, title } = form.elements;
@@ -22,11 +22,21 @@ restored.catch((error) => (reportError(error), "draft")).then((opening) => switc
 
 for (const button of form.querySelectorAll("[data-attach]")) button.addEventListener("click", () => attachments.input.click());
 title?.addEventListener("keydown", (event) => {
-  if (event.key !== "Enter" || event.isComposing) return;
+  if (event.key !== "Enter" || composes(event)) return;
   event.preventDefault();
   if (event.ctrlKey || event.metaKey) form.requestSubmit();
   else (attachments.visual ?? text).focus();
 });
+
+// Before Safari 26.2 a field does not grow with its text.
+if (title && !CSS.supports("field-sizing", "content")) {
+  const fit = () => {
+    title.style.height = "auto";
+    title.style.height = `${title.scrollHeight}px`;
+  };
+  for (const type of ["input", "switched"]) form.addEventListener(type, fit);
+  addEventListener("resize", fit);
+}
 
 // A double click must not publish twice.
 const DOUBLE_CLICK_MS = 3000;

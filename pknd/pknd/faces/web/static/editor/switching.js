@@ -11,6 +11,7 @@ import { action, element, inCodeBlock, part, replace, showState } from "./tools.
 const CHOICE = "editor";
 const PAUSE_MS = 500;
 const LONGEST_MS = 5000; // of typing without a pause
+const COMPARE_MS = 5000; // longer than the renderer may take for a usual page
 const EXCERPT_CHARS = 60;
 const NAMED_MARK = /^(<{7}|>{7}) (.*)$/gm;
 
@@ -26,6 +27,7 @@ function remembered(mode = "") {
 // The visual editor in its form. `module` is the built script.
 export class Visual {
   timer = 0;
+  isComparing = false;
   changedAt = 0; // of the first change that the textarea lacks
 
   /** @param {typeof Built} module @param {Form} form @param {Attachments} attachments */
@@ -96,23 +98,42 @@ export class Visual {
     if (this.changedAt) return false; // `flush` has failed, and has said so
     const words = this.editor.difference();
     if (words === null) return true;
+    const advice = "cannot be saved as you see it. Change it, or look at what readers would get.";
+    this.refuse(words, advice, "Show it as it would be saved", () => this.editor.showAsSaved());
+    return false;
+  }
+
+  // Call `publish` if the daemon's page has the words that the writer sees. If not, say where it differs.
+  async compare(/** @type {() => void} */ publish) {
+    if (this.isComparing) return;
+    this.isComparing = true;
+    showState("Sending…");
+    // Without an answer the form is sent, and its own answer says what is wrong.
+    const words = await Promise.race([
+      this.editor.unread(this.field.defaultValue).catch(() => null),
+      new Promise((done) => setTimeout(done, COMPARE_MS, null)),
+    ]);
+    this.isComparing = false;
+    const advice = "would look different to readers. Change it, or switch to Markdown for a preview.";
+    if (words === null) publish();
+    else this.refuse(words, advice, "Publish anyway", publish);
+  }
+
+  /** @param {string} words @param {string} advice @param {string} label @param {() => void} act */
+  refuse(words, advice, label, act) {
     const place = words
       ? `The part that begins with “${words.slice(0, EXCERPT_CHARS)}”`
       : "A part of the text";
-    const show = () => {
+    const choose = () => {
       this.alert.replaceChildren();
-      this.editor.showAsSaved();
+      act();
     };
-    this.alert.append(
-      element(
-        "p",
-        {},
-        element("b", {}, "Nothing was published. "),
-        `${place} cannot be saved as you see it. Change it, or look at what readers would get.`,
-      ),
-      Object.assign(action("Show it as it would be saved", show), { className: "button" }),
+    this.alert.replaceChildren(
+      element("p", {}, element("b", {}, "Nothing was published. "), `${place} ${advice}`),
+      Object.assign(action(label, choose), { className: "button" }),
     );
-    return false;
+    // The state in the top bar is the draft's again.
+    this.field.dispatchEvent(new Event("input", { bubbles: true }));
   }
 
   focus() {
@@ -192,23 +213,34 @@ export async function switching(form, attachments, opening) {
   for (const type of ["beforeunload", "pagehide", "visibilitychange", "focusout"])
     addEventListener(type, flush, true);
   addEventListener("beforeunload", (event) => attachments.visual?.changedAt && event.preventDefault());
-  form.addEventListener(
-    "submit",
-    (event) => {
-      flush();
-      if (attachments.visual?.readsBack() !== false) {
-        // A form ignores a request from within its own event.
-        if (together?.returns())
-          choose("visual")
-            .then(() => entered)
-            .then(() => setTimeout(() => form.requestSubmit()));
-        else if (together?.mayPublish() !== false) return;
-      }
-      event.preventDefault();
-      event.stopImmediatePropagation();
-    },
-    true,
-  );
+  // Once for each Done, since colleagues may type on while the daemon renders.
+  let isCompared = false;
+  let compared = text.defaultValue;
+  function maySend(/** @type {SubmitEvent} */ { submitter }) {
+    const again = () => {
+      isCompared = true;
+      compared = text.value;
+      // A form ignores a request from within its own event.
+      setTimeout(() => form.requestSubmit(submitter));
+    };
+    const wasCompared = isCompared || together?.isPrepared;
+    isCompared = false;
+    flush();
+    if (attachments.visual?.readsBack() === false) return false;
+    if (attachments.visual && !wasCompared && text.value !== compared) attachments.visual.compare(again);
+    else if (together?.returns())
+      choose("visual")
+        .then(() => entered)
+        .then(again);
+    else return together?.mayPublish() !== false;
+    return false;
+  }
+  const hold = (/** @type {SubmitEvent} */ event) => {
+    if (maySend(event)) return;
+    event.preventDefault();
+    event.stopImmediatePropagation();
+  };
+  form.addEventListener("submit", hold, true);
   text.addEventListener("input", () => attachments.visual?.follow());
   // The text may begin with a heading that repeats the title.
   title?.addEventListener("input", () => {

@@ -1,6 +1,6 @@
 // Writing together: the form's part. It connects the visual editor to the daemon's shared draft of a page.
 // A text that was written apart, in an earlier draft or as Markdown, stays apart until its writer brings it in.
-import { connect, namesOf, showFaces, watchWriters } from "../workplace/writers.js";
+import { connect, daemonIsBack, namesOf, showFaces, watchWriters } from "../workplace/writers.js";
 import { discard } from "./autosave.js";
 import { newId } from "./drafts.js";
 import { action, element, part, showState } from "./tools.js";
@@ -134,9 +134,8 @@ export class Together {
         this.trouble = "The connection to pkn is lost. Your typing reaches the others when it is back.";
       this.others = [];
       this.show();
-      setTimeout(
+      daemonIsBack(RETRY_MS).then(
         () => session === this.session && this.connect(session, closed, resumes || Boolean(session.draft)),
-        RETRY_MS,
       );
     };
   }

@@ -34,6 +34,9 @@ export function replace(field, start, end, text, from = start + text.length, to 
   field.setSelectionRange(from, to);
 }
 
+// Safari ends a composition before the key that confirms it, and marks that key only by this code.
+export const composes = (event) => event.isComposing || event.keyCode === 229;
+
 export const lineStart = (text, at) => (at ? text.lastIndexOf("\n", at - 1) + 1 : 0);
 
 export function inCodeBlock(text, at) {

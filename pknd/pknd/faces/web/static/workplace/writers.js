@@ -8,6 +8,12 @@ const MOST_FACES = 5;
 /** A WebSocket takes none of the six connections that a browser opens to a host. @param {string} path */
 export const connect = (path) => new WebSocket(location.origin.replace(/^http/, "ws") + path);
 
+/** Wait until the daemon answers. Firefox delays a WebSocket by up to a minute after others have failed. */
+export async function daemonIsBack(/** @type {number} */ pauseMs) {
+  do await new Promise((done) => setTimeout(done, pauseMs));
+  while (!(await fetch(import.meta.url, { method: "HEAD", cache: "no-store" }).catch(() => null)));
+}
+
 /** @param {Writer[]} writers */
 export const namesOf = (writers) => new Intl.ListFormat("en-GB").format(writers.map((one) => one.name));
 
@@ -15,20 +21,21 @@ export const namesOf = (writers) => new Intl.ListFormat("en-GB").format(writers.
 export function watchWriters(item, show) {
   /** @type {WebSocket} */
   let socket;
-  let timer = 0;
+  let isClosed = false;
   const listen = () => {
+    if (isClosed) return;
     socket = connect(`/items/${item}/writers`);
     socket.onmessage = ({ data }) => show(JSON.parse(data));
     socket.onclose = () => {
       show([]);
-      timer = window.setTimeout(listen, RETRY_MS);
+      daemonIsBack(RETRY_MS).then(listen);
     };
   };
   // A page that is left at once needs no connection.
-  timer = window.setTimeout(listen);
+  setTimeout(listen);
   return {
     close() {
-      clearTimeout(timer);
+      isClosed = true;
       if (!socket) return;
       socket.onclose = socket.onmessage = null;
       // Browsers complain of a socket that is closed before it is open.
