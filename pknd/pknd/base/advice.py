@@ -35,6 +35,7 @@ WORDS: Mapping[Step, str] = {
     Step.PUBLISH_ANYWAY: "keep it to yourself with --to private, or publish it all the same with --yes",
     Step.CHOOSE_READERS: "to share it, repeat the whole command with --to AUDIENCE",
     Step.CHANGE_READERS: "`{pkn} edit {item} --to AUDIENCE` changes who reads it",
+    Step.MAKE_PRIVATE: "`pkn edit {item} --to private` takes it back",
     Step.CONFIRM: "to do it anyway, repeat the command with --yes",
     Step.CONFIRM_READERS: "to confirm, repeat the command with --yes",
     Step.EDIT_AS_FILE: "`{pkn} edit {item} --kind file FILE` replaces the text with the file",

@@ -71,7 +71,8 @@ class StatusReport:
         # The damage is told by itself, and a check could fail on it.
         if self._env.store.is_damaged:
             return ()
-        return tuple([one for check, slow in self._checks if thorough or not slow for one in await check()])
+        found = [one for check, slow in self._checks if thorough or not slow for one in await check()]
+        return tuple(dict.fromkeys(found))
 
     async def _disputes(self) -> list[Alert]:
         view, now = self._people.view, self._env.now()

@@ -10,6 +10,7 @@ from pknd.base.version import VERSION
 from pknd.formats.http_client.client import HttpClient
 from pknd.formats.media.reader import MediaReader
 from pknd.library.audience_changes.kept_words import KeptWords
+from pknd.library.audience_changes.misread import MisreadItems
 from pknd.library.audience_changes.repeats import RepeatedAudienceChanges
 from pknd.library.audience_changes.service import ItemReaders
 from pknd.library.contents.previews import Media
@@ -114,12 +115,14 @@ class LibraryWing:
         self.sign_offs = SignOffs(env, publisher, items.contents, network.clocks.warning)
         self.readers = ItemReaders(env, publisher, items)
         self.repeated_audience_changes = repeated = RepeatedAudienceChanges(env, self.readers)
+        self.misread = MisreadItems(env, people)
         sync.received.add(self._fetch_shared)
         storage.config_changed.add(meaning.configured, self._rename)
         self.loops: dict[str, Loop] = {
             "pass on": self.remark_relay.run,
             "edits": partial(self.editing.accepting.run, sync),
             "audience changes": partial(repeated.run, network.caught_up_with_devices),
+            "misread": self.misread.run,
             "joins": partial(Joins(env, publisher).run, sync),
             "kept words": partial(KeptWords(env, publisher).run, sync),
             "texts": TextReader(env, self.index_media, found_out=people.refresh).run,

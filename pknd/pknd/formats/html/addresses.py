@@ -13,6 +13,7 @@ from markdown_it.rules_inline import StateInline
 from markdown_it.token import Token
 
 from pknd.formats.capture.syntax.at_signs import SPACELESS
+from pknd.formats.capture.syntax.extensions import ADDRESS_SIGNS, is_in_address
 
 _LETTER = rf"[^\W{SPACELESS}]"
 # The library says where an address ends. Its own search would link `setup.py`, take the `Mail:` before a name
@@ -26,10 +27,6 @@ _STOP = r"\s\u2018-\u201f«»\u3001-\u3003\u3008-\u301f\uff01-\uff0f\uff1a-\uff1
 _REST = re.compile(rf"(?>(?!(?<=[a-z])[{SPACELESS}])[^/{_STOP}]){{0,300}}+(?:/[^{_STOP}]{{0,8000}})?")
 """The most that an address takes. East Asian words and punctuation follow it without a space."""
 _DOMAIN = re.compile(r"\.[^\W\d][\w-]+$")
-_SO_FAR = re.compile(r"(?:https?://|\bwww\.)[^\s<>()\[\]`]*\Z")
-_INNER_SIGNS = re.compile(r"(?:_++|\*|\$)(?=[./=&-]?[A-Za-z0-9])")
-_NEAR_CHARS = 500
-"""How far before a sign its address may begin."""
 _LINKIFY = LinkifyIt()
 
 
@@ -40,8 +37,8 @@ def addresses_plugin(markdown: MarkdownIt) -> None:
 
 def _inner_signs(state: StateInline, silent: bool) -> bool:
     """Read the underscores of `https://example.org/__init__.py` as text."""
-    signs = _INNER_SIGNS.match(state.src, state.pos, state.posMax)
-    if signs is None or not _SO_FAR.search(state.src, max(state.pos - _NEAR_CHARS, 0), state.pos):
+    signs = ADDRESS_SIGNS.match(state.src, state.pos, state.posMax)
+    if signs is None or not is_in_address(state.src, state.pos):
         return False
     if not silent:
         state.pending += signs[0]

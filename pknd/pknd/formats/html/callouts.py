@@ -11,20 +11,14 @@ from markdown_it.rules_core import StateCore
 from markdown_it.token import Token
 from mdit_py_plugins.admon import admon_plugin
 
-_KINDS = {
-    "note": "note info todo abstract summary tldr example quote cite question help faq seealso"
-    " details spoiler",
-    "tip": "tip hint success check done",
-    "warning": "warning important caution attention danger error bug failure fail missing",
-}
-_TONES = {kind: tone for tone, kinds in _KINDS.items() for kind in kinds.split()}
+from pknd.formats.capture.syntax.blocks import FENCE
+from pknd.formats.capture.syntax.extensions import COLONS, DIAGRAM, TONES
+
 _QUOTED = re.compile(r"\[!([\w-]+)(?:\|[^\]\n]*)?\]([+-]?)(.*)\n?")
-_COLONS = re.compile(r":{3,} *\{?(?:\.callout-)?(\w+)\}?(?:\[(.*)\](?:\{.*\})?| +(.*))?")
 _HINT = re.compile(r"""\{% *hint(?: +style=["'](\w+)["'])?[^%]*%\}(.*)""")
 _HINT_END = re.compile(r"\{% *endhint *%\}$")
 _CLASS = re.compile(r"(?:^|\s)\{:? ?\.(?:is-(info|success|warning|danger)|(note|tip|warning|important)) ?\}$")
-_DIAGRAM = re.compile(r":{3,} *mermaid")
-_FENCE = re.compile(r"`{3,}(?!.*`)|~{3,}")
+_FENCE = re.compile(FENCE)
 _FOLDS = {"???": "-", "???+": "+"}
 
 
@@ -37,7 +31,7 @@ def callouts_plugin(markdown: MarkdownIt) -> None:
 
 def _diagram(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     """Read a diagram between `::: mermaid` and `:::`, as Azure DevOps writes it."""
-    if state.is_code_block(line) or not _DIAGRAM.fullmatch(_line(state, line)):
+    if state.is_code_block(line) or not DIAGRAM.fullmatch(_line(state, line)):
         return False
     if (last := _last_line(state, line, end, is_hint=False)) is None:
         return False
@@ -53,7 +47,7 @@ def _fenced(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     text = _line(state, line)
     if hint := _HINT.fullmatch(text):
         kind, title = hint[1] or "info", ""
-    elif (colons := _COLONS.fullmatch(text)) and colons[1].lower() in _TONES:
+    elif (colons := COLONS.fullmatch(text)) and colons[1].lower() in TONES:
         kind, title = colons[1], colons[2] or colons[3] or ""
     else:
         return False
@@ -135,7 +129,7 @@ def _callouts(state: StateCore) -> None:
 
 def _open(token: Token, kind: str, title: str, fold: str) -> list[Token]:
     """Make a token open a callout, and return its title. With `fold` "-" it begins closed, with "+" open."""
-    tone, name = _TONES.get(kind.lower(), "note"), kind.replace("-", " ").capitalize()
+    tone, name = TONES.get(kind.lower(), "note"), kind.replace("-", " ").capitalize()
     token.tag = "details" if fold else "blockquote"
     token.attrs = {"class": f"callout callout-{tone}", **({"open": ""} if fold == "+" else {})}
     # Colour alone would not tell every reader that this is a warning.

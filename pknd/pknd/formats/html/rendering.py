@@ -33,6 +33,7 @@ from pygments.lexers import get_lexer_by_name
 from pygments.util import ClassNotFound
 
 from pknd.base.worker import Pipes
+from pknd.formats.capture.syntax.extensions import DESTINATION, ELEMENT, TAB, VARIABLES, WIKI
 from pknd.formats.capture.syntax.links import with_plain_destinations
 from pknd.formats.capture.syntax.marks import plain_inline
 from pknd.formats.html.addresses import addresses_plugin
@@ -44,8 +45,6 @@ from pknd.formats.html.prose import prose_plugin
 from pknd.formats.html.texts import CODE, WEB, WIDE
 from pknd.formats.html.wordings import as_written
 
-_TAB = re.compile(r'===[!+]{0,2} +"(.*)"')
-_ELEMENT = re.compile(r"""<[a-z]+(?=[^<>]*\smarkdown(?:[\s>]|=["']?(?:1|block|span)))[^<>]*>""")
 _MOST_CODE_CHARS = 100_000
 _MOST_FORMULA_CHARS = 2_000
 _NEAR_END = 300
@@ -54,9 +53,6 @@ _MOST_NESTING = 120
 _HEADING_ID = re.compile(r"\{:? ?(?:#|id=[\"']?)([\w.:-]+)[^{}]*\}$")
 _BLOCK_ID = re.compile(r"(?:(?<!\S)|(?<=\]\]))\^([A-Za-z0-9-]+)$")
 _ATTRIBUTES = re.compile(r"\{:? ?(?:[.#][\w-]|[\w-]+=|data-)[^{}\n]{0,200}\}")
-_WIKI = re.compile(r"(!?)\[\[([^\[\]\n]{1,1000})\]\]")
-_DESTINATION = re.compile(r"\((?:https?://|[#/]|[^\s()]{1,1000}\.[a-z]{2,5}[#)])")
-"""It makes an ordinary link of [[1]], as in web pages clipped from Wikipedia."""
 _WIKI_SIZE = re.compile(r"([0-9]{1,4})(?:x[0-9]{1,4})?")
 _MARKED = re.compile(r"==([^\s=](?:[^=\n]{0,1000}[^\s=])?)==")
 _SHORT_NAMES = re.compile(r"(?<![A-Za-z0-9:])(?::[a-z0-9_+-]{1,60}:)+(?![A-Za-z0-9:])")
@@ -69,10 +65,6 @@ _LINES = re.compile(
 """Environments of several lines, of which latex2mathml makes no table."""
 _LINE_SPACE = re.compile(r"(?<=\\\\)\[-?[\d.]+ ?[a-z]{2}\]")
 """The space below a line, which it would show as text."""
-_VARIABLES = re.compile(
-    r"\$(?:\{\w+\}|[A-Z_][A-Z0-9_]+|[a-z_]\w*(?=/\$)|[a-z_]{3,}(?=[/:]))(?:[^\s$]{0,200}?[/:\\.,;=_-]|(?<=\}))?\$(?=\{\w+\}|[A-Za-z_]\w|(?<=/\$)[a-z])"
-)
-"""`$HOME/$USER`, up to the second dollar sign."""
 _LAST_ATTRIBUTES = re.compile(
     r"(?:(?:^|\n)[ \t]*|(?P<space> +))"
     r"\{:? ?(?:\.[\w-]|(?<= )#\w|(?:style|class|title|data-[\w-]+)=\")[^{}\n]{0,200}\}$"
@@ -83,7 +75,11 @@ _CODE_FORMATTER = HtmlFormatter(nowrap=True, classprefix=CODE)
 
 def markdown_html(text: str, title: str = "", tasks: str = "") -> str:
     """Render a Markdown text; its links are as they were written."""
-    tokens = _MARKDOWN.parse(with_plain_destinations(text.removeprefix("\ufeff")), {"tasks": tasks})
+    source = with_plain_destinations(text.removeprefix("\ufeff"))
+    # The plugin for admonitions reads past a last line that has only the mark of a quotation.
+    tokens = _MARKDOWN.parse(
+        f"{source}\n" if source.rstrip(" \t").endswith(">") else source, {"tasks": tasks}
+    )
     if any(token.level >= _MOST_NESTING - 1 for token in tokens):
         return as_written(text, tasks)
     at = next((number for number, token in enumerate(tokens) if token.type != "front_matter"), 0)
@@ -145,8 +141,8 @@ def _image(
 
 def _wiki_link(state: StateInline, silent: bool) -> bool:
     """`[[Name]]`, `[[Name|shown]]` and `![[picture.png]]`, as programs for notes write them."""
-    found = _WIKI.match(state.src, state.pos)
-    if found is None or _DESTINATION.match(state.src, found.end()):
+    found = WIKI.match(state.src, state.pos)
+    if found is None or DESTINATION.match(state.src, found.end()):
         return False
     if WEB.match(state.env.get("references", {}).get(found[2].upper(), {}).get("href", "")):
         # A citation such as [[1]], whose address the text defines.
@@ -194,7 +190,10 @@ def _marked(state: StateInline, silent: bool) -> bool:
 
 def _variables(state: StateInline, silent: bool) -> bool:
     """Read the dollar signs of shell variables as text."""
-    found = _VARIABLES.match(state.src, state.pos, state.posMax) if state.src[state.pos] == "$" else None
+    if state.pos == 0 and state.src[0] == "$" and state.src[-1].isdigit():
+        # The plugin for formulas would take that digit for the one before the dollar sign.
+        state.src += " "
+    found = VARIABLES.match(state.src, state.pos, state.posMax) if state.src[state.pos] == "$" else None
     if found is not None:
         if not silent:
             state.pending += "$"
@@ -321,8 +320,8 @@ def _formula(content: str, options: dict[str, Any]) -> str:
 def container(state: StateBlock, line: int, end: int, silent: bool) -> bool:
     """Read a site generator's tab or `<figure markdown>`, whose indented Markdown CommonMark would skip."""
     text = state.src[state.bMarks[line] + state.tShift[line] : state.eMarks[line]].rstrip()
-    tab = _TAB.fullmatch(text)
-    if state.is_code_block(line) or not (tab or _ELEMENT.fullmatch(text)):
+    tab = TAB.fullmatch(text)
+    if state.is_code_block(line) or not (tab or ELEMENT.fullmatch(text)):
         return False
     if silent:
         return True

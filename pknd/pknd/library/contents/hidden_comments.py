@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import accumulate
@@ -12,7 +12,7 @@ from pathlib import Path
 
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import Insertion, inserted, read_insertions
-from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.text.matching import LineMatcher, TooDifferent
 from pknd.formats.capture.captured import Captured, CaptureError
@@ -26,6 +26,8 @@ from pknd.formats.capture.syntax.comments import (
     MARKS,
     comment_spans,
     comments_in,
+    former_comment_spans,
+    joined_spans,
     without_comments,
     without_spans,
 )
@@ -33,6 +35,7 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
 from pknd.storage.store.records.hidden import hidden_records
 from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import last_by
 
 _READ_BYTES = 1024 * 1024
@@ -40,18 +43,22 @@ _MOST_BYTES = 128 * 1024 * 1024
 """Size limit for a file with hidden comments. Removing them needs several copies of the file in memory."""
 
 
-def split(data: bytes, media_type: str | None) -> tuple[bytes, list[Insertion]]:
-    """Separate a text's hidden comments, such as `<!-- -->`, from the part that readers get."""
+def split(data: bytes, media_type: str | None, *, as_before: bool = False) -> tuple[bytes, list[Insertion]]:
+    """Separate a text's hidden comments, such as `<!-- -->`, from the part that readers get.
+
+    `as_before` also takes out all that pkn 0.4.0 took for a comment.
+    """
     text = data.decode("utf-8", "surrogateescape")
     shared, found, done = bytearray(), [], 0
-    for begin, end in comment_spans(text, media_type):
+    former = former_comment_spans(text) if as_before else []
+    for begin, end in joined_spans([*comment_spans(text, media_type), *former]):
         shared += text[done:begin].encode("utf-8", "surrogateescape")
         found.append((len(shared), text[begin:end].encode("utf-8", "surrogateescape")))
         done = end
     return (bytes(shared) + text[done:].encode("utf-8", "surrogateescape") if found else data), found
 
 
-def for_others(captured: Captured) -> tuple[Captured, list[Insertion]]:
+def for_others(captured: Captured, *, as_before: bool = False) -> tuple[Captured, list[Insertion]]:
     """Take the hidden comments, such as `<!-- -->`, out of content that is about to be shared. Blocking.
 
     Raises:
@@ -62,14 +69,16 @@ def for_others(captured: Captured) -> tuple[Captured, list[Insertion]]:
     kind = text_type(path.name) if path is not None and captured.text is None else captured.media_type
     if kind not in (MARKDOWN, HTML):
         return captured, []
-    data, found = split(captured.data or b"" if path is None else _read_if_marked(path), kind)
+    data, found = split(
+        captured.data or b"" if path is None else _read_if_marked(path), kind, as_before=as_before
+    )
     if not found:
         return captured, []
     title, excerpt = captured.title, captured.excerpt
     for _, comment in found:
         title = title.replace(comment.decode("utf-8", "replace").strip(), "")
     if excerpt and kind == MARKDOWN:
-        excerpt = _shared_excerpt(captured.text or "", excerpt)
+        excerpt = None if as_before else _shared_excerpt(captured.text or "", excerpt)
     shared = replace(
         captured,
         title=title,
@@ -97,6 +106,22 @@ def _shared_excerpt(text: str, excerpt: str) -> str:
 def insertions_of(db: sqlite3.Connection, record: Record) -> list[Insertion]:
     """List the hidden comments, such as `<!-- -->`, that pkn removed from a text before sharing it."""
     return read_insertions(one.record for one in hidden_records(db, record.item_id, record.id))
+
+
+def former_comments(captured: Captured) -> set[bytes]:
+    """Collect the passages that pkn 0.4.0 hid, and that are no comments today."""
+    text = (captured.text or "") if captured.media_type == MARKDOWN else ""
+    spans = former_comment_spans(text)
+    if not spans:
+        return set()
+    passages = {text[begin:end].strip() for begin, end in spans} - set(comments_in(text))
+    return {passage.encode("utf-8", "replace") for passage in passages}
+
+
+def was_hidden(db: sqlite3.Connection, passages: set[bytes], items: Iterable[Cid], me: AuthorId) -> bool:
+    """Tell whether the user's last version of one of the items hid one of the passages."""
+    own = (held for item in items for held in last_by(db, item, me, state_of(db, item).heads))
+    return any(hidden.strip() in passages for held in own for _, hidden in insertions_of(db, held.record))
 
 
 def as_written(db: sqlite3.Connection, record: Record, text: str) -> str:

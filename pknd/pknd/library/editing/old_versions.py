@@ -42,6 +42,13 @@ _READ_AT_ONCE = 500
 _COPIES = "readers with an older pkn keep them until they update, and saved copies and backups stay"
 
 
+def shared_comments_alert(item: Cid, title: str) -> Alert:
+    step = NextStep(Step.DROP_VERSIONS, {"item": cid_text(item)})
+    return Alert(
+        "hidden-comments", f"{title!r} was shared with its hidden comments", Notice("take them back", step)
+    )
+
+
 class OldVersions:
     def __init__(self, env: Environment, publisher: Publisher, items: ItemService) -> None:
         self._env = env
@@ -117,14 +124,7 @@ class OldVersions:
         )
         for at in range(0, len(rows), _READ_AT_ONCE):
             found |= await store.read(partial(self._with_comments, rows=rows[at : at + _READ_AT_ONCE]))
-        alerts = [
-            Alert(
-                "hidden-comments",
-                f"{title!r} was shared with its hidden comments",
-                Notice("delete them", NextStep(Step.DROP_VERSIONS, {"item": cid_text(item)})),
-            )
-            for item, title in list(found.items())[:_MOST_NAMED]
-        ]
+        alerts = [shared_comments_alert(item, title) for item, title in list(found.items())[:_MOST_NAMED]]
         if more := len(found) - len(alerts):
             alerts.append(Alert("hidden-comments", f"{more} more texts were shared with hidden comments"))
         return alerts

@@ -15,8 +15,9 @@ from pkn_protocol.records.limits import TITLE_BYTES
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.files.reading import stem_of_name
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.formats.capture.syntax.links import links_of
+from pknd.formats.capture.syntax.links import links_of, possible_links
 from pknd.library.links.file_names import Names
+from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.sources.imports import roots_of
 from pknd.storage.store.sources.source_files import sources_below
 
@@ -38,6 +39,19 @@ def hrefs_of(captured: Captured) -> tuple[str, ...]:
     if not found and captured.text and (captured.name or "").lower().endswith(NOTE_SUFFIXES):
         found = links_of(without_comments(captured.text, captured.media_type))
     return local_hrefs(found)
+
+
+def private_hrefs(captured: Captured) -> tuple[str, ...]:
+    """List the links that count as those of a private note, though no reader sees them.
+
+    They stand in hidden comments, or in a text that limits its readers. There a stray backtick must not
+    make a picture a file of its own.
+    """
+    is_note = captured.media_type == "text/markdown" or (captured.name or "").lower().endswith(NOTE_SUFFIXES)
+    if captured.audience in (None, PUBLIC) or not is_note:
+        return captured.hidden_links
+    unseen = set(local_hrefs(possible_links(captured.text or ""))) - set(hrefs_of(captured))
+    return (*captured.hidden_links, *sorted(unseen))
 
 
 def local_hrefs(hrefs: Sequence[str]) -> tuple[str, ...]:

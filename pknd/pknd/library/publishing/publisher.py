@@ -30,7 +30,7 @@ from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.media.reader import MediaReader
-from pknd.library.contents.hidden_comments import for_others
+from pknd.library.contents.hidden_comments import for_others, former_comments, was_hidden
 from pknd.library.contents.media_texts import described, keep_text
 from pknd.library.contents.payloads import FileReference, PlannedPayload, plan_payload, same_payload
 from pknd.library.links.mentions import with_known_mentions, with_mentions
@@ -115,10 +115,14 @@ class Draft:
     writers: tuple[AuthorId, ...] = ()
     shared_draft: bytes | None = None
     """The record's `draft` field. Like `writers`, it is set only for a text typed in a shared draft."""
+    hides_as_before: bool = False
+    """Whether a passage that an earlier release hid from the item's readers stays hidden."""
 
     def parted(self) -> tuple[Captured, Sequence[Insertion]]:
         """Split the content into the part for readers and the private comments in it, such as `<!-- -->`."""
-        return (self.captured, ()) if self.audience == PRIVATE else for_others(self.captured)
+        if self.audience == PRIVATE:
+            return self.captured, ()
+        return for_others(self.captured, as_before=self.hides_as_before)
 
     @property
     def content(self) -> Captured:
@@ -223,6 +227,9 @@ class Publisher:
 
         Raises CaptureError if the file cannot be read, and DomainError if the record would be invalid.
         """
+        if self._would_reveal(draft):
+            draft = replace(draft, hides_as_before=True)
+            [analysed] = analyse_items([wording_of(draft.content, self.default_lang)])
         captured, hidden = draft.parted()
         traces = draft.traces or draft.audience == PRIVATE or self.keep_metadata
         plan = (
@@ -256,6 +263,13 @@ class Publisher:
             extra={ATTACHED: True} if draft.is_attached else {MOVED: True} if draft.is_notice else None,
         )
         return Made(record, wire, plan, draft, analysed.sketch, hidden)
+
+    def _would_reveal(self, draft: Draft) -> bool:
+        """Tell whether readers would get a passage that an earlier release hid from them. Blocking."""
+        items = draft.was if draft.item is None else (draft.item,)
+        if not items or not (passages := former_comments(draft.captured)):
+            return False
+        return self._env.store.read_now(lambda db: was_hidden(db, passages, items, self.people.me))
 
     async def sign(self, drafts: Sequence[RecordDraft]) -> list[Arrival]:
         """Sign records without storing them, so the caller can pass them to `write` with other changes."""

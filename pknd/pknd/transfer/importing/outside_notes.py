@@ -18,9 +18,9 @@ from pknd.formats.capture.files.clutter import NEVER_TAKEN
 from pknd.formats.capture.files.folder import FoundFile
 from pknd.formats.capture.files.reading import capture_file
 from pknd.formats.capture.files.regular_files import open_regular
-from pknd.formats.capture.syntax.links import links_of
+from pknd.formats.capture.syntax.links import possible_links
 from pknd.library.links.file_names import Names
-from pknd.library.links.targets import hrefs_of
+from pknd.library.links.targets import hrefs_of, private_hrefs
 from pknd.library.publishing.attachments import MARKUP
 from pknd.library.sources.carry_over import stored_text
 from pknd.library.sources.files import digest_of
@@ -49,7 +49,7 @@ def shown_before(
         captured, audience = _as_published(db, files, note), audience_of_source(db, note)
         if captured is None or audience is None:
             continue
-        for hrefs, readers in ((hrefs_of(captured), audience), (captured.hidden_links, PRIVATE)):
+        for hrefs, readers in ((hrefs_of(captured), audience), (private_hrefs(captured), PRIVATE)):
             found = {names.find(href, str(note.path)) for href in hrefs}
             yield from ((one, readers) for one in found if one is not None and is_wanted(one, note))
 
@@ -71,7 +71,7 @@ def links_of_left_out(left_out: Iterable[FoundFile], failed: Iterable[Path]) -> 
     ignored = (islice(_files(one.path), _MOST_FILES) for one in left_out if one.ignored is not None)
     for path in chain(failed, chain.from_iterable(ignored)):
         if path.name.lower().endswith(MARKUP):
-            yield from ((path, href) for href in links_of(_text(path)))
+            yield from ((path, href) for href in possible_links(_text(path)))
 
 
 def _files(top: Path) -> Iterator[Path]:

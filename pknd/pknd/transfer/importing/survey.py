@@ -27,7 +27,7 @@ from pknd.library.contents.fingerprints import Fingerprints
 from pknd.library.contents.payloads import keeps_place
 from pknd.library.contents.saved_files import SavedFiles
 from pknd.library.links.file_names import Names
-from pknd.library.links.targets import hrefs_of, named_item, names_of, vault_of, widest
+from pknd.library.links.targets import hrefs_of, named_item, names_of, private_hrefs, vault_of, widest
 from pknd.library.publishing.attachments import MARKUP
 from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.stated_circles import with_circle
@@ -213,8 +213,8 @@ class Survey:
                 waiting += self.sites.brought_by(path, hrefs)
             for kind, name in captured.omissions:
                 self.unfolded.omissions.add(kind, name or path.name)
-            if captured.hidden_links:
-                self._hidden_hrefs[number] = captured.hidden_links
+            if hidden := private_hrefs(captured):
+                self._hidden_hrefs[number] = hidden
             if source is not None:
                 self._taken.add(source.path)
                 self.items[number] = source.item

@@ -38,6 +38,11 @@ from pknd.library.contents.hidden_comments import split
         ("- a\n\n    b %%x%%\n\t- c <!-- x -->", "- a\n\n    b\n\t- c"),
         ("<div>\n    <!-- x -->\n</div>", "<div>\n</div>"),
         ("| a %%x%% | b |", "| a | b |"),
+        ("a|b\n-|-\n` %%x%%|` %%x%%", "a|b\n-|-\n` |`"),
+        ("%%x%%\n- a\nb\n\n    c <!-- x -->", "- a\nb\n\n    c"),
+        ("```\r%%a%%\r```\r%%x%%", "```\r%%a%%\r```\r"),
+        ("good for %%a in (my view) bad%% reason", "good for reason"),
+        ("for %%i in (a) do echo %%i\n\nb %%i think%%", "for %%i in (a) do echo %%i\n\nb"),
     ],
 )
 def test_comments_are_left_out(text: str, shared: str) -> None:
@@ -50,6 +55,7 @@ def test_comments_are_left_out(text: str, shared: str) -> None:
         "100%% sure, and 50%% off",
         "Print %d%% or %.1f%% there",
         "a %% b is the rest\n\nand c %% d too",
+        'FOR /F "tokens=1,2" %%A IN (a) DO (\n  echo %%~nA %%B\n)',
         "Type %% or `%%`.",
         "%%time measures a cell.\n\n%%bash runs one.",
         "`%%a%%` and ``<!-- ` -->``",

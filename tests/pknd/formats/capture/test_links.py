@@ -29,7 +29,7 @@ FORMS = {
     "- ~~~~ python\n  [[a]]\n  ~~~\n  [[b]]\n  ~~~~\n- [[c]]": ["[[c]]"],
     "`[x](a.md)` and ``[[b]] ` [[c]]`` but ` [[d]]": ["[[d]]"],
     "Text.\n\n    [[code]]\n\n- item\n\n    [[not code]]": ["[[not code]]"],
-    "<pre>[x](a.md)</pre> <code>[[b]]</code> [[c]]": ["[[c]]"],
+    "<pre>[x](a.md)</pre> <code>[[b]]</code>\n\n[[c]]": ["[[c]]"],
     "#+begin_src org\n[[file:a.org]]\n#+end_src\n[[file:b.org]]": ["[[file:b.org]]"],
     "---\ncover: img/a.png\nup: '[[MOC]]'\npics:\n  - b.jpg\ntitle: A.\n---\n[x](c.md)": [
         "img/a.png",

@@ -26,7 +26,7 @@ def page(text: str) -> html.HtmlElement:
 )
 def test_words_in_angle_brackets_are_text(text: str) -> None:
     assert page(text).text_content().strip() == text
-    assert page(f"<div>{text}</div>").text_content() == text
+    assert page(f"<div>{text}</div>").text_content().strip() == text
 
 
 def test_html_stays_markup() -> None:

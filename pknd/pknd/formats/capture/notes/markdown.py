@@ -9,10 +9,10 @@ from pknd.formats.capture.fields.front_matter import LINKS_FIELD, FrontMatter, r
 from pknd.formats.capture.fields.parsing import flat
 from pknd.formats.capture.notes.stated_fields import stated
 from pknd.formats.capture.notes.typed_fields import unsaved_fields
-from pknd.formats.capture.syntax.comments import without_comments
-from pknd.formats.capture.syntax.hashtags import hashtags
+from pknd.formats.capture.syntax.comments import comments_in, without_comments
+from pknd.formats.capture.syntax.hashtags import hashtags, possible_hashtags
 from pknd.formats.capture.syntax.headings import heading_of, lower_title
-from pknd.formats.capture.syntax.links import links_of
+from pknd.formats.capture.syntax.links import links_of, possible_links
 
 __all__ = ["capture_markdown", "heading_of"]
 
@@ -27,14 +27,16 @@ def capture_markdown(
     """
     front = read_front_matter(text)
     body = front.body
-    said = stated(front, hashtags(body))
-    readers, links = said.readers, _links(front, text)
-    seen, seen_links = without_comments(body), links
-    if (shared := without_comments(text)) != text:
+    shared = without_comments(text)
+    seen = shared if body == text else without_comments(body)
+    said = stated(front, tags := hashtags(seen), possible_hashtags(body))
+    readers, fields, hidden = said.readers, front, set[str]()
+    if shared != text:
         # A comment may narrow the readers, and says nothing else.
-        fields = read_front_matter(shared)
-        said = stated(fields, hashtags(seen))
-        seen_links = _links(replace(fields, body=seen), shared)
+        fields = replace(read_front_matter(shared), body=seen)
+        said = stated(fields, tags)
+        hidden = {*possible_links("\n".join(comments_in(text))), *_links(front, text)}
+    links = _links(fields, shared)
     heading, unsaved = heading_of(seen), unsaved_fields(text) if is_typed and body != text else ()
     data = body.encode("utf-8")
     return Captured(
@@ -54,8 +56,8 @@ def capture_markdown(
         audience=readers.audience,
         dated=said.dated,
         url=said.url,
-        links=seen_links,
-        hidden_links=tuple(sorted(set(links) - set(seen_links))),
+        links=links,
+        hidden_links=tuple(sorted(hidden - set(links))),
         stated_title=said.title,
         heading=heading or None,
         aliases=said.aliases,

@@ -64,10 +64,13 @@ _NOTHING = Stated(
 """Shared result for the many texts that have neither fields nor tags."""
 
 
-def stated(front: FrontMatter, tags_in_text: Sequence[str] = ()) -> Stated:
-    """Extract title, tags, date, audience and other metadata from a text's front matter and hashtags."""
+def stated(front: FrontMatter, tags_in_text: Sequence[str] = (), possible_tags: Sequence[str] = ()) -> Stated:
+    """Extract title, tags, date, audience and other metadata from a text's front matter and hashtags.
+
+    `possible_tags` only count for the audience.
+    """
     entries = front.entries
-    if not (entries or tags_in_text or front.unread or front.unclosed or front.broken):
+    if not (entries or tags_in_text or possible_tags or front.unread or front.unclosed or front.broken):
         return _NOTHING
     named: dict[str, list[Field]] = {}
     for entry in entries:
@@ -77,7 +80,7 @@ def stated(front: FrontMatter, tags_in_text: Sequence[str] = ()) -> Stated:
         [*(tag for entry in entries for tag in tags_in(entry.name, entry.value)), *tags_in_text]
     )
     warnings += (f"a tag was left out: {problem}" for problem in no_tags)
-    readers = readers_of(entries, tags, unread=front.unread)
+    readers = readers_of(entries, (*tags, *possible_tags), unread=front.unread)
     url = _url(named)
     return Stated(
         title=_title(named),

@@ -16,7 +16,7 @@ from pknd.formats.capture.fields.front_matter import (
 )
 from pknd.formats.capture.notes.markup import read_markup
 from pknd.formats.capture.notes.stated_fields import narrowed, stated, with_stated
-from pknd.formats.capture.syntax.hashtags import hashtags
+from pknd.formats.capture.syntax.hashtags import hashtags, possible_hashtags
 from pknd.formats.capture.syntax.headings import is_placeholder, plain_title
 from pknd.formats.capture.syntax.html import title_and_text
 from pknd.formats.capture.syntax.links import links_of
@@ -58,7 +58,7 @@ def capture_plain(text: str, *, name: str, stem: str) -> Captured:
         return replace(capture_data(text, "text/plain", name=name), kind=ItemKind.NOTE)
     front, heading = read_markup(syntax, read_front_matter(text))
     body = front.body[front.begin :]
-    said = stated(front, hashtags(body) if syntax == "prose" else ())
+    said = stated(front, hashtags(body), possible_hashtags(body)) if syntax == "prose" else stated(front)
     # Front matter stays in the content, since it may be a part of the text.
     captured = with_stated(_text(text, "text/plain", name), said)
     return replace(

@@ -11,17 +11,15 @@ from textwrap import dedent, indent
 from pknd.formats.capture.sites.navigation import TITLED, toctree_pages
 from pknd.formats.capture.sites.source_page import (
     COMPONENT,
-    FENCE,
-    SPAN,
     TEMPLATE,
     SourcePage,
     bold,
     callout,
-    closes,
     destination,
     fenced,
     literal,
 )
+from pknd.formats.capture.syntax.blocks import FENCE
 
 _CALLOUTS = (
     "note",
@@ -60,7 +58,9 @@ _SIGN = re.compile(
 )
 _DIRECTIVE = re.compile(r"([ \t]*)(`{3,}|~{3,}|:{3,}) *\{([a-z][\w:-]*)\}(.*)")
 _OPTION = re.compile(r":([\w-]+):(?: +(.*))?")
-_ROLE = re.compile(rf"\{{(?P<role>[a-z][\w:+-]{{0,40}})\}}{SPAN}")
+_FENCE = re.compile(rf"((?>[ \t>]|[-*+][ \t]|\d{{1,9}}[.)][ \t])*+)({FENCE})")
+_SPAN = r"(?P<ticks>`{1,9}+)(?!`)(?P<code>(?>[^`\n]++|\n(?![ \t]*\n)|`++){1,40}?)(?P=ticks)(?!`)"
+_ROLE = re.compile(rf"\{{(?P<role>[a-z][\w:+-]{{0,40}})\}}{_SPAN}")
 _LABELS = re.compile(r"((?:^[ \t]*\([^()\n]{1,200}\)=[ \t]*(?:\n+|\Z))+)(# [^\n]*\n?)?", re.MULTILINE)
 _COMMENT = re.compile(r"^ {0,3}%(?!%)[^\n]*\n?", re.MULTILINE)
 _BREAK = re.compile(r"^(?:\+\+\+|\^\^\^)(?: [^\n]*)?$", re.MULTILINE)
@@ -82,9 +82,9 @@ def without_directives(text: str, page: SourcePage, level: int = 0) -> str:
     lines, done, at = text.split("\n"), [], 0
     while at < len(lines):
         directive = _DIRECTIVE.fullmatch(lines[at]) if level < _MOST_LEVELS else None
-        opening, end = directive or FENCE.match(lines[at]), at
+        opening, end = directive or _FENCE.match(lines[at]), at
         if opening:
-            end = next((to for to in range(at + 1, len(lines)) if closes(lines[to], opening[2])), len(lines))
+            end = next((to for to in range(at + 1, len(lines)) if _closes(lines[to], opening[2])), len(lines))
         if directive:
             options, body = _options(dedent("\n".join(lines[at + 1 : end])).split("\n"))
             said = _directive(directive[3], directive[4].strip(), options, body, page, level + 1)
@@ -94,6 +94,11 @@ def without_directives(text: str, page: SourcePage, level: int = 0) -> str:
             done += lines[at : end + 1]
         at = end + 1
     return "\n".join(done)
+
+
+def _closes(line: str, fence: str) -> bool:
+    bare = line.strip(" \t>")
+    return bare.startswith(fence) and not bare.strip(fence[0])
 
 
 def without_roles(text: str, page: SourcePage) -> str:

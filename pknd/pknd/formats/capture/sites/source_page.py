@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.sites.site import Site, href_to
+from pknd.formats.capture.syntax.blocks import Kind, Stretch
+from pknd.formats.capture.syntax.code import blanked, code_of
 from pknd.formats.capture.syntax.comments import MARKDOWN, comment_spans
 
 TEMPLATE = OmissionKind(
@@ -22,14 +24,12 @@ COMPONENT = OmissionKind(
 )
 COMMENT = OmissionKind("template comment", "template comments", "left out, as on the site")
 
-FENCE = re.compile(r"((?>[ \t>]|[-*+][ \t]|\d{1,9}[.)][ \t])*+)(`{3,}+(?=[^`]*$)|~{3,})(.*)")
-SPAN = r"(?<![`\\])(?P<ticks>`{1,9}+)(?!`)(?P<code>(?>[^`\n]++|\n(?![ \t]*\n)|`++){1,40}?)(?P=ticks)(?!`)"
-_INLINE = re.compile(
-    rf"(?P<role>\{{[a-z][\w:+-]{{0,40}}\}})?{SPAN}|\$\$(?>[^$]{{1,2000}}+)\$\$|\$(?!\s)[^$\n`]{{0,200}}\{{\{{[^$\n`]{{1,200}}\$"
-)
+_ROLE = re.compile(r"\{[a-z][\w:+-]{0,40}\}\Z")
 _ELEMENT = re.compile(r"<(?:pre|code)[\s>]"), re.compile(r"</(?:pre|code)>")
 _RAW = re.compile(r"\{%-?\s*raw\s*-?%\}"), re.compile(r"\{%-?\s*endraw\s*-?%\}")
-_CONTAINER = re.compile(r"[ \t]|(?:[-*+:]|\d{1,9}[.)]|!!!|\?\?\?\+?|===\S*|\[\^.*\]:) |<|\{%|///|:::")
+_TAG_START = re.compile(r"(?m)^([ \t>]*+)<")
+_SITE_TAGS = ("<", "{%", "{{<", "{{%", "///", ":::")
+_UNINDENTED = re.compile(r"(?m)^\S")
 _MASK = re.compile("\0([0-9]+)\0|(?<![ \t])[ \t]*+\0-([0-9]+)\0")
 """Pattern for masked text's placeholders. The `-N` form is a blank code line, indented like its fence."""
 _SIGNS = re.compile(r"([\\\[\]*_<`|])")
@@ -83,34 +83,41 @@ class SourcePage:
         for begin, end in comment_spans(text, MARKDOWN):
             parts += [text[at:begin], self.mask(text[begin:end])]
             at = end
-        text = "\n".join(self._without_blocks("".join([*parts, text[at:]]), has_indented))
-        text = _INLINE.sub(lambda found: found[0] if found["role"] else self.mask(found[0]), text)
+        text = "".join([*parts, text[at:]])
+        parts, at = [], 0
+        for begin, end, kind in _site_code(text, has_indented=has_indented):
+            if kind is Kind.FENCED and text.endswith(":::", begin, end):
+                # The marks of Azure DevOps around a diagram are translated.
+                begin, end = text.find("\n", begin) + 1, text.rfind("\n", begin, end)
+            is_role = kind is Kind.INLINE_CODE and _ROLE.search(text, max(begin - 50, 0), begin)
+            if at <= begin < end and not is_role:
+                parts += [text[at:begin], self._mask_code(text[begin:end])]
+                at = end
+        text = "".join([*parts, text[at:]])
         text = replace_between(text, *_RAW, lambda _, inner: self.mask(inner))
         return replace_between(text, *_ELEMENT, lambda whole, _: self.mask(whole))
 
-    def _without_blocks(self, text: str, has_indented: bool) -> Iterator[str]:
-        fence, margin, is_blank, is_contained, is_code = "", "", True, False, False
-        for line in text.split("\n"):
-            if fence and not line.strip():
+    def _mask_code(self, code: str) -> str:
+        """Mask code together with its blank lines."""
+        margin, lines = code.removesuffix(code.lstrip(" \t")), []
+        for line in code.split("\n"):
+            if not line.strip():
                 self._masks.append(line)
-                yield f"{margin}\0-{len(self._masks) - 1}\0"
-                continue
-            if fence:
-                is_code = True
-                fence = "" if closes(line, fence) else fence
-            elif opening := FENCE.match(line):
-                fence, margin, is_code = opening[2], line.removesuffix(line.lstrip()), True
-            elif line.startswith(("    ", "\t")):
-                is_code = has_indented and not is_contained and (is_blank or is_code)
-            elif line.strip():
-                is_code, is_contained = False, _CONTAINER.match(line) is not None
-            is_blank = not line.strip()
-            yield self.mask(line) if is_code else line
+            lines.append(self.mask(line) if line.strip() else f"{margin}\0-{len(self._masks) - 1}\0")
+        return "\n".join(lines)
 
 
-def closes(line: str, fence: str) -> bool:
-    bare = line.strip(" \t>")
-    return bare.startswith(fence) and not bare.strip(fence[0])
+def _site_code(text: str, *, has_indented: bool) -> list[Stretch]:
+    """List a page's code. Generators read Markdown also within their tags, where it may be indented."""
+    indented, at, is_in_tag = [], 0, False
+    for code in code_of(text) if has_indented and ("    " in text or "\t" in text) else ():
+        for line in _UNINDENTED.finditer(text, at, at := code.end):
+            is_in_tag = text.startswith(_SITE_TAGS, line.start())
+        if code.kind is Kind.INDENTED and not is_in_tag:
+            indented.append(code)
+    prose = _TAG_START.sub(r"\1x", blanked(text, indented, " "))
+    others = code_of(prose, has_indented=False)
+    return sorted([*indented, *others])
 
 
 def replace_between(

@@ -13,11 +13,12 @@ from pknd.formats.capture.sites.generators import Generator
 from pknd.formats.capture.sites.site import Site, href_to, spaced_name
 from pknd.formats.capture.sites.source_page import SourcePage, literal
 from pknd.formats.capture.sites.sources import Page, joined_path
-from pknd.formats.capture.syntax.code import without_code
+from pknd.formats.capture.syntax.blocks import Kind
+from pknd.formats.capture.syntax.code import blanked, code_of, without_code
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.hashtags import hashtags
 from pknd.formats.capture.syntax.headings import leading_heading
-from pknd.formats.capture.syntax.links import LinkForm, found_links, links_of
+from pknd.formats.capture.syntax.links import LinkForm, found_links, links_of, possible_links
 
 _SIGNS = ("{", ")=", "@site/", "@theme/", "8<")
 """Hints of generator syntax. Without a site or a former address, a `.md` file is converted only with one."""
@@ -67,10 +68,11 @@ class _Translation:
         """Convert the text `written` to plain Markdown. `path` is its file: the page or an included one."""
         page, generator = self.page, self.page.site.generator
         self._files.append(path)
-        text = source = written.replace("\r\n", "\n")
+        text = source = written.replace("\r\n", "\n").replace("\r", "\n")
         is_myst = generator is Generator.SPHINX and page.path.is_relative_to(page.site.docs)
-        is_myst = is_myst or myst.has_myst(_outside_code(text))
-        is_mdx = path.suffix == ".mdx" or generator is Generator.DOCUSAURUS or mdx.has_mdx(without_code(text))
+        is_myst = is_myst or (myst.has_myst(text) and myst.has_myst(_outside_code(text)))
+        is_mdx = path.suffix == ".mdx" or generator is Generator.DOCUSAURUS
+        is_mdx = is_mdx or (mdx.has_mdx(text) and mdx.has_mdx(without_code(text)))
         if is_myst:
             text = myst.without_directives(text, page)
         text = page.without_code(mdx.unwrapped(text) if is_mdx else text, has_indented=not is_mdx)
@@ -121,7 +123,8 @@ class _Translation:
 
 def _outside_code(text: str) -> str:
     """Remove fenced code, but keep each opening line, which may be a MyST directive like ```{note}."""
-    return re.sub(r"^([ \t]*(`{3,}+|~{3,}+)[^\n]*\n).*?(?:^[ \t]*\2|\Z)", r"\1", text, flags=re.M | re.S)
+    blocks = (code for code in code_of(text) if code.kind in (Kind.FENCED, Kind.UNCLOSED))
+    return blanked(text, (code._replace(begin=text.find("\n", *code[:2]) + 1 or code.end) for code in blocks))
 
 
 def _with_text(captured: Captured, old: str, text: str, comments: list[str]) -> Captured:
@@ -137,7 +140,7 @@ def _with_text(captured: Captured, old: str, text: str, comments: list[str]) -> 
     hidden = {
         *captured.hidden_links,
         *new.hidden_links,
-        *(href for one in comments for href in links_of(one)),
+        *(href for one in comments for href in possible_links(one)),
     }
     data = text.encode()
     is_from_heading = not captured.stated_title and captured.heading
@@ -163,7 +166,7 @@ def _titled(captured: Captured, text: str, path: Path, site: Site, label: str) -
         # A heading with the same words has the signs that a file name cannot have.
         title = heading if _letters(heading) == _letters(spaced_name(path)) else ""
     elif site.generator is Generator.WIKI:
-        is_sole = level == 1 and len(re.findall(r"^# |^=+\r?$", without_code(seen), re.MULTILINE)) <= 1
+        is_sole = level == 1 and len(re.findall(r"^# |^=+ *$", without_code(seen), re.MULTILINE)) <= 1
         title = heading if is_sole else ""
     elif level == 1 or (level and site.generator is Generator.GITBOOK):
         # Readers saw both, and told pages that all begin with "Overview" apart by the menu.

@@ -16,15 +16,12 @@ AT_SIGN = rf"@(?<![^\W_{SPACELESS}]@)(?<![\\@=+\[]@)(?<!\w[_-]@)(?=\w)"
 NAME_END = rf"(?<=\S)(?![^\W_{SPACELESS}]|[-_./@]\w)"
 """Pattern for the end of a name. It rules out `@Anna` in `@Annabel` and in the package `@anna/ui`."""
 _SIGN = re.compile(AT_SIGN)
-_ADDRESS = re.compile(r"(?:://|\]\(|\bmailto:|\w\.\w++/)[^\s)>]*")
-_NUMBERED = re.compile(r"\0(\d+)\0")
+_ADDRESS = re.compile(r"(?:://|\]\(|\bmailto:|\w\.\w++/)[^\s)>`]*")
 
 
 def at_signs(text: str) -> list[int]:
     """List the offsets of the `@` signs that may begin a mention such as `@anna`, outside code and URLs."""
-    places = [found.start() for found in islice(_SIGN.finditer(text), MOST_SIGNS)]
-    if not places:
+    if _SIGN.search(text) is None:
         return []
-    # Each sign carries its offset through the removal of code.
-    numbered = _SIGN.sub(lambda found: f"\0{found.start()}\0", text.replace("\0", " "), MOST_SIGNS)
-    return [int(place) for place in _NUMBERED.findall(_ADDRESS.sub("", without_code(numbered, " ")))]
+    prose = _ADDRESS.sub(lambda address: " " * len(address[0]), without_code(text))
+    return [found.start() for found in islice(_SIGN.finditer(prose), MOST_SIGNS)]

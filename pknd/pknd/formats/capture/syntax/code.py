@@ -1,112 +1,140 @@
-"""Removal of code from a text, so that nothing in it counts as a link or a tag."""
+"""The code in a text. Nothing in it counts as a link, a tag, a mention or a site's syntax."""
 
 from __future__ import annotations
 
 import re
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
 
-_FENCE = re.compile(r"^(?:[ \t>]|[-*+][ \t]|\d{1,9}[.)][ \t])*(`{3,}+[^`\n]*$|~{3,})", re.MULTILINE)
-_BACKTICKS = re.compile(r"`+")
-# Elements that show code: a sign to look for first, their beginning and their end.
-_CODE = (
-    ("<", re.compile(r"<pre\b", re.IGNORECASE), re.compile(r"</pre\s*>", re.IGNORECASE)),
-    ("<", re.compile(r"<code\b", re.IGNORECASE), re.compile(r"</code\s*>", re.IGNORECASE)),
-    ("<", re.compile(r"<script\b", re.IGNORECASE), re.compile(r"</script\s*>", re.IGNORECASE)),
-    (
-        "#+",
-        re.compile(r"^[ \t]*#\+begin_(?:src|example)\b", re.IGNORECASE | re.MULTILINE),
-        re.compile(r"^[ \t]*#\+end_(?:src|example)\b", re.IGNORECASE | re.MULTILINE),
-    ),
-    ("{%", re.compile(r"\{%-?\s*(?:highlight|raw)\b"), re.compile(r"\{%-?\s*end(?:highlight|raw)\b")),
-    ("{{", re.compile(r"\{\{[<%]\s*highlight\b"), re.compile(r"\{\{[<%]\s*/\s*highlight\b")),
+from pknd.formats.capture.syntax.blocks import Kind, Stretch, blocks_of, with_line_feeds
+from pknd.formats.capture.syntax.elements import TAG, closed_elements, is_markup
+from pknd.formats.capture.syntax.extensions import ADDRESS_SIGNS, DESTINATION, VARIABLES, WIKI, is_in_address
+
+CODE = (Kind.FENCED, Kind.UNCLOSED, Kind.INDENTED, Kind.FORMULA, Kind.INLINE_CODE)
+_CODE_SIGNS = ("`", "~~~", "    ", "\t", "$", ":::")
+_SIGN = re.compile(r"[\\`$<\[\]]")
+_TICKS = re.compile("`+")
+_AUTOLINK = re.compile(r"<[a-zA-Z][a-zA-Z0-9+.-]{1,31}:[^<>\0- ]*+>")
+_TARGET = re.compile(
+    r"""\(\s*+(?:<[^<>\n]*+>|(?>[^\s()\\]++|\\.|\([^\s()]*+\)){0,99}+)(?:\s++(?:"[^"]*+"|'[^']*+'))?\s*+\)"""
 )
+_FORMULA = re.compile(
+    r"(?<!\d)(?:\$\$(?>[^$\\]++|\\.|\$(?!\$))++\$\$|\$(?!\s)(?>[^$\\]++|\\.)++(?<!\s)\$)(?!\d)", re.DOTALL
+)
+# Code in HTML, Org, Jekyll and Hugo: a sign to look for first, its beginning and its end.
+_Sections = list[tuple[str, re.Pattern[str], re.Pattern[str]]]
+_FOREIGN: _Sections = [
+    ("</", re.compile(r"(?i)<(?:script|style)[\s>]"), re.compile(r"(?i)</(?:script|style)\s*>")),
+    ("#+", re.compile(r"(?i)#\+begin_(?:src|example)\b"), re.compile(r"(?i)#\+end_(?:src|example)\b")),
+    ("{%", re.compile(r"\{%-?\s*highlight\b"), re.compile(r"\{%-?\s*endhighlight\b")),
+    ("{{", re.compile(r"\{\{[<%]\s*highlight\b"), re.compile(r"\{\{[<%]\s*/\s*highlight\b")),
+]
+_ELEMENTS: _Sections = [
+    ("</", re.compile(rf"(?i)<{name}[\s>]"), re.compile(rf"(?i)</{name}\s*>")) for name in ("pre", "code")
+]
 _HTML = re.compile(
-    r"\ufeff?(?:---\r?\n.{0,4000}?\n---)?\s*+(?><!--.*?-->\s*+)*+"
+    r"\ufeff?(?:--- ?\n.{0,4000}?\n---)?\s*+(?><!--.*?-->\s*+)*+"
     r"<(?:(?P<document>!doctype|\?xml|(?:html|head|body|meta|title)[\s>])|[a-z][a-z0-9]*[\s>])",
     re.IGNORECASE | re.DOTALL,
 )
-_ITEM = re.compile(r"[ \t]*(?:[-*+]|\d{1,9}[.)]|\[\^[^\]]*\]:|:|!!!|\?\?\?\+?|===[!+]*(?= +\S))(?:[ \t]|$)")
 
 
-def without_code(body: str, span: str = "") -> str:
-    """Remove all code from a text. Each piece of inline code is replaced with the string `span`."""
-    # Signs are looked for first: most texts have none, and expressions try every character.
-    if "```" in body or "~~~" in body:
-        body = _without_fenced(body)
-    if "`" in body:
-        body = _without_spans(body, span)  # `span` replaces the code, to keep the words around it apart.
+def stretches_of(written: str, *, has_indented: bool = True) -> list[Stretch]:
+    """List all that the renderer does not read as prose, in order. MDX has no indented code."""
+    text, found = with_line_feeds(written), list[Stretch]()
+    closed = closed_elements(text)
     # HTML is indented for its writer's eyes.
-    if ("\n    " in body or "\n\t" in body) and not _is_html(body):
-        body = _without_indented(body)
-    for sign, begin, end in _CODE:
-        if sign in body:
-            body = _without(body, begin, end)
-    return body
+    for block in blocks_of(written, closed, has_indented=has_indented and not _is_html(text)):
+        if block.kind is not Kind.PROSE:
+            found.append(block)
+        elif _SIGN.search(text, block.begin, block.end):
+            found += _within_prose(text, block, closed)
+    return found
 
 
-def _is_html(body: str) -> bool:
+def code_of(text: str, *, has_indented: bool = True) -> list[Stretch]:
+    """List the code and the formulas of a Markdown text, in order."""
+    if not any(sign in text for sign in _CODE_SIGNS):
+        return []
+    return [stretch for stretch in stretches_of(text, has_indented=has_indented) if stretch.kind in CODE]
+
+
+def without_code(text: str, code: Iterable[Stretch] | None = None, *, keeps_elements: bool = False) -> str:
+    """Overwrite a text's `code`, by default all of it. Lines end with line feeds, and offsets stay the same.
+
+    `keeps_elements` spares `<pre>` and `<code>`, in which links work.
+    """
+    text = blanked(with_line_feeds(text), code_of(text) if code is None else code)
+    for sign, begin, end in _FOREIGN if keeps_elements else _FOREIGN + _ELEMENTS:
+        if sign in text:
+            text = blanked(text, _between(text, begin, end))
+    return f" {text[1:]}" if text.startswith("\ufeff") else text
+
+
+def blanked(text: str, stretches: Iterable[Stretch], filler: str = "`") -> str:
+    """Overwrite stretches. Backticks are neither space nor a part of a word."""
+    parts, at = [], 0
+    for begin, end, _ in stretches:
+        parts += [text[at:begin], filler * (end - begin)]
+        at = end
+    return "".join([*parts, text[at:]])
+
+
+def _is_html(text: str) -> bool:
     """Tell whether a text is really HTML, and not just Markdown that begins with an HTML tag."""
-    found = _HTML.match(body)
-    return found is not None and (bool(found["document"]) or body.rstrip().endswith(">"))
+    if (found := _HTML.match(text)) is None:
+        return False
+    is_markdown = any(sign in text for sign in ("](", "[[", "```", "\n# ", "\n## "))
+    return bool(found["document"]) or (text.rstrip().endswith(">") and "</" in text and not is_markdown)
 
 
-def _without(body: str, begin: re.Pattern[str], end: re.Pattern[str]) -> str:
-    """Remove each section of a text that starts with `begin` and ends with `end`."""
-    kept, at = [], 0
-    while (opening := begin.search(body, at)) and (closing := end.search(body, opening.end())):
-        kept.append(body[at : opening.start()])
-        at = closing.end()
-    return "".join([*kept, body[at:]]) if at else body
+def _between(text: str, begin: re.Pattern[str], end: re.Pattern[str]) -> Iterator[Stretch]:
+    at = 0
+    while (opening := begin.search(text, at)) and (closing := end.search(text, opening.end())):
+        yield Stretch(opening.start(), at := closing.end(), Kind.FENCED)
 
 
-def _without_fenced(body: str) -> str:
-    """Remove fenced code. As in Markdown, an open fence reaches to the end of the text."""
-    kept, at = [], 0
-    while opening := _FENCE.search(body, at):
-        kept.append(body[at : opening.start()])
-        fence = opening[1]
-        length = len(fence) - len(fence.lstrip(fence[0]))
-        closing = re.compile(rf"^[ \t>]*{re.escape(fence[0])}{{{length},}}[ \t\r]*$", re.MULTILINE)
-        end = closing.search(body, opening.end())
-        if end is None:
-            return "".join(kept)
-        at = end.end()
-    return "".join([*kept, body[at:]]) if at else body
-
-
-def _without_spans(body: str, span: str) -> str:
-    """Replace each piece of Markdown inline code with the string `span`."""
-    runs = [(match.start(), match.end()) for match in _BACKTICKS.finditer(body)]
-    after: dict[int, int] = {}
-    closing: list[int | None] = [None] * len(runs)
-    for number in range(len(runs) - 1, -1, -1):
-        length = runs[number][1] - runs[number][0]
-        closing[number] = after.get(length)
-        after[length] = number
-    kept, at, number = [], 0, 0
-    while number < len(runs):
-        end = closing[number]
-        # Inline code must end within its paragraph.
-        if end is None or "\n\n" in body[runs[number][1] : min(runs[end][0], runs[number][1] + 10_000)]:
-            number += 1
-            continue
-        kept.append(body[at : runs[number][0]])
-        at, number = runs[end][1], end + 1
-    return span.join([*kept, body[at:]]) if at else body
-
-
-def _without_indented(body: str) -> str:
-    """Remove indented code blocks, which follow a blank line outside a list."""
-    kept = []
-    blank, listed, code = True, False, False
-    for line in body.split("\n"):
-        if not line.strip():
-            blank = True
-        elif line.startswith(("    ", "\t")):
-            code = not listed and (blank or code)
-            blank = False
+def _within_prose(text: str, block: Stretch, closed: frozenset[str]) -> Iterator[Stretch]:
+    """Read a paragraph from left to right, since the first sign decides what the later ones mean."""
+    at, end = block.begin, block.end
+    runs = defaultdict[int, list[int]](list)
+    for run in _TICKS.finditer(text, at, end):
+        runs[len(run[0])].append(run.end())
+    brackets, last_link = list[int](), -1
+    while found := _SIGN.search(text, at, end):
+        sign, (begin, at), kind = found[0], found.span(), None
+        if sign == "\\":
+            at += 1
+            kind = Kind.LITERAL if text.startswith(("[", "]", "<"), begin + 1) else None
+        elif sign == "`" and (ticks := _TICKS.match(text, begin, end)):
+            at, ends = ticks.end(), runs[len(ticks[0])]
+            if (number := bisect_left(ends, at + 1)) < len(ends):
+                at, kind = ends[number], Kind.INLINE_CODE
+        elif sign == "$":
+            if formula := _formula(text, begin, end):
+                at, kind = formula.end(), Kind.FORMULA
+        elif sign == "<":
+            if tag := (TAG if is_markup(text, begin, closed) else _AUTOLINK).match(text, begin, end):
+                at, kind = tag.end(), Kind.HTML
+        elif sign == "[":
+            if (wiki := WIKI.match(text, begin, end)) and not DESTINATION.match(text, wiki.end()):
+                at = wiki.end()
+            else:
+                brackets.append(begin)
         else:
-            listed = _ITEM.match(line) is not None or (listed and line[0] in " \t")
-            blank, code = False, False
-        if not code:
-            kept.append(line)
-    return "\n".join(kept)
+            opening = brackets.pop() if brackets else -1
+            is_picture = opening > 0 and text[opening - 1] == "!"
+            if text.startswith("(", at) and opening <= last_link and not is_picture:
+                # It has no opening bracket, or another link inside.
+                begin, at, kind = at, at + 1, Kind.LITERAL
+            elif target := _TARGET.match(text, at, end):
+                at, last_link = target.end(), last_link if is_picture else opening
+        if kind is not None:
+            yield Stretch(begin, at, kind)
+
+
+def _formula(text: str, at: int, end: int) -> re.Match[str] | None:
+    if (found := _FORMULA.match(text, at, end)) is None or VARIABLES.match(text, at, end):
+        return None
+    return None if ADDRESS_SIGNS.match(text, at) and is_in_address(text, at) else found

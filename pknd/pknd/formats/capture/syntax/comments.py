@@ -1,14 +1,21 @@
 """Detection and removal of hidden comments: `%%…%%` and `<!-- … -->` outside code.
 
 Other people receive a text without these comments. See SPEC, Records, Hidden comments.
+
+A comment is shared as code only if two readings agree. `code.py` has the renderer's. The scanner here sees
+the text as its author may: a backtick or a fence within a comment opens no code behind it. Released versions
+hid what this scanner finds, so it must never find less.
 """
 
 from __future__ import annotations
 
 import re
-from bisect import bisect_left
+from bisect import bisect_left, bisect_right
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import accumulate
+
+from pknd.formats.capture.syntax.code import without_code
 
 MARKDOWN, HTML = "text/markdown", "text/html"
 MARKS = ("%%", "<!--")
@@ -41,6 +48,11 @@ _BLOCK_END = rf"{_BLANK_LINE}|\n[ \t>]*(?:{_BULLET}|#+ |<!--|%%|```|~~~)"
 _LINE_END = re.compile(r"[ \t\r]*(?:\n|\Z)")
 # "100%%" and "%d%%" are percent signs of format strings.
 _AMOUNT = re.compile(r"(?:\d|%(?:\(\w+\))?[\d.]*[dfgis])\Z")
+# `for %%i in (*) do echo %%~ni` is a loop of a Windows batch file.
+_LOOP = re.compile(r"""\bfor(?: +/\w(?: +(?:"[^"\n]*"|[^\s"/]\S*))?){0,2} +\Z""", re.IGNORECASE)
+_LOOP_VARIABLE = re.compile(r"%%[a-z] +in +\(", re.IGNORECASE)
+_NO_VARIABLE = r"(?i)%%(?!(?:~[a-z]*)?[a-z](?![a-z]))"
+_LONE_RETURN = re.compile(r"\r(?!\n)")
 _MOST_READINGS = 8
 """Work limit for finding the ends of comments, in passes over the text. Texts from peers may be hostile."""
 _NEAR_CHARS = 80
@@ -49,14 +61,54 @@ _NEAR_CHARS = 80
 
 def comment_spans(text: str, media_type: str | None) -> list[Span]:
     """Find where each `%%…%%` or `<!-- … -->` comment in a text starts and ends."""
-    # A single character is found many times faster than two.
-    is_marked = ("%" in text and "%%" in text) or ("<" in text and "<!--" in text)
-    if not is_marked or media_type not in (MARKDOWN, HTML):
+    if media_type not in (MARKDOWN, HTML) or not _is_marked(text):
         return []
     if media_type == HTML:
-        found: Iterator[Span] = (one.span() for one in _IN_HTML.finditer(text) if one["comment"])
-    else:
-        found = _Scanner(text).comments()
+        return _spans(text, (one.span() for one in _IN_HTML.finditer(text) if one["comment"]))
+    if text[0] == "\ufeff":
+        return [(begin + 1, end + 1) for begin, end in _in_markdown(text[1:])]
+    return _in_markdown(text)
+
+
+def _in_markdown(text: str) -> list[Span]:
+    text = _LONE_RETURN.sub("\n", text)
+    spans = _spans(text, _Scanner(text).comments())
+    if not _is_marked(rest := without_spans(text, spans)) or not _is_marked(prose := without_code(rest)):
+        return spans
+    found = _Scanner(prose, knows_code=False).comments()
+    # An open mark in doubtful code must not take the rest of the page along.
+    closed = (span for span in found if rest.endswith(("%%", "-->"), span[0] + 2, span[1]))
+    removed = [0, *accumulate(end - begin for begin, end in spans)]
+    cuts = [begin - before for (begin, _), before in zip(spans, removed, strict=False)]
+    more = [
+        (begin + removed[bisect_right(cuts, begin)], end + removed[bisect_left(cuts, end)])
+        for begin, end in _spans(rest, closed)
+    ]
+    return joined_spans([*spans, *more])
+
+
+def former_comment_spans(text: str) -> list[Span]:
+    """Find the comments that pkn 0.4.0 saw in Markdown. It knew no batch loops, and no lone CR."""
+    return _spans(text, _Scanner(text, knows_loops=False).comments()) if _is_marked(text) else []
+
+
+def joined_spans(spans: Iterable[Span]) -> list[Span]:
+    """Sort spans, and join those that overlap."""
+    joined: list[Span] = []
+    for begin, end in sorted(spans):
+        if joined and begin < joined[-1][1]:
+            joined[-1] = (joined[-1][0], max(end, joined[-1][1]))
+        else:
+            joined.append((begin, end))
+    return joined
+
+
+def _is_marked(text: str) -> bool:
+    # A single character is found many times faster than two.
+    return ("%" in text and "%%" in text) or ("<" in text and "<!--" in text)
+
+
+def _spans(text: str, found: Iterable[Span]) -> list[Span]:
     spans: list[Span] = []
     for begin, end in found:
         # An empty comment hides nothing, and keeps two lists apart.
@@ -96,8 +148,9 @@ def _with_space(text: str, begin: int, end: int, least: int) -> Span:
 class _Scanner:
     """Scanner that finds hidden comments in Markdown in one pass, skipping those inside code."""
 
-    def __init__(self, text: str) -> None:
-        self._text = text
+    def __init__(self, text: str, *, knows_code: bool = True, knows_loops: bool = True) -> None:
+        self._text, self._knows_code, self._knows_loops = text, knows_code, knows_loops
+        self._loop_end = 0
         self._budget = _MOST_READINGS * len(text)
         self._places: dict[str, list[int]] = {}
         self._ticks: dict[int, list[int]] = defaultdict(list)
@@ -125,6 +178,8 @@ class _Scanner:
     def _percents_end(self, begin: int) -> int | None:
         text, inside = self._text, begin + 2
         end, size = self._next(_PERCENTS, inside), len(text)
+        if self._knows_loops and self._is_in_loop(begin):
+            return None
         if _AMOUNT.search(text, max(0, begin - _NEAR_CHARS), begin):
             if end >= self._next("\n", begin):
                 return None
@@ -147,6 +202,13 @@ class _Scanner:
         if is_end and is_paired and not is_amount:
             return end + 2
         return None
+
+    def _is_in_loop(self, at: int) -> bool:
+        """Tell whether a `%%` begins a loop's variable. Any other mark in the paragraph rules that out."""
+        if _LOOP_VARIABLE.match(self._text, at) and _LOOP.search(self._text, max(0, at - _NEAR_CHARS), at):
+            end = self._next(_BLANK_LINE, at)
+            self._loop_end = end if self._next(_NO_VARIABLE, at) >= end else 0
+        return at < self._loop_end
 
     def _closing(self, at: int, limit: int) -> int | None:
         """Return the offset of the `%%` that closes a comment, searching from `at` to `limit`, or None."""
@@ -171,11 +233,11 @@ class _Scanner:
     def _code_end(self, token: re.Match[str]) -> int:
         """Return the end offset of the code that `token` opens, or of the token if it opens no code."""
         at = token.end()  # the result if the token opens no code
-        if token["fence"]:
+        if token["fence"] and self._knows_code:
             return self._fence_end(token)
-        if token["indent"]:
+        if token["indent"] and self._knows_code:
             return self._indented_end(token)
-        if token["ticks"]:
+        if token["ticks"] and self._knows_code:
             runs = self._ticks[len(token[0])]
             number = bisect_left(runs, at)
             is_closed = number < len(runs) and runs[number] < self._next(_BLOCK_END, at)

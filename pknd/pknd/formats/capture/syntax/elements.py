@@ -23,6 +23,19 @@ _MARKUP = re.compile(
     rf"<(?:!--|!doctype html|(?P<word>{_WORDS})(?: [a-z ]{{1,80}})?>|/?(?:{_WORDS}|{_OTHERS})(?=[\s>]|/>|$))",
     re.IGNORECASE | re.ASCII,
 )
+BLOCK_TAG = re.compile(
+    "</?(?:address|article|aside|base|blockquote|body|caption|center|col|colgroup|dd|details|dialog|dir"
+    "|div|dl|dt|fieldset|figcaption|figure|footer|form|frame|h1|h2|h3|h4|h5|h6|head|header|hr|html"
+    "|iframe|legend|li|link|main|menu|nav|ol|optgroup|option|p|param|section|summary|table|tbody|td"
+    "|tfoot|th|thead|title|tr|track|ul)"
+    r"(?=\s|/?>|$)",
+    re.IGNORECASE,
+)
+"""Tag that begins an HTML block in CommonMark, whatever follows on its line."""
+TAG = re.compile(
+    r"""<[a-zA-Z][\w-]*+(?>\s++[a-zA-Z_:][\w:.-]*+(?:\s*+=\s*+(?:[^"'=<>`\s]++|'[^']*+'|"[^"]*+"))?)*+\s*+/?>"""
+    r"|</[a-zA-Z][\w-]*+\s*+>"
+)
 _END_TAG = re.compile(rf"</({_WORDS})\s*>", re.IGNORECASE | re.ASCII)
 
 

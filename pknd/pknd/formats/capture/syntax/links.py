@@ -7,30 +7,33 @@ from __future__ import annotations
 
 import html
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from enum import Enum, auto
 from typing import NamedTuple
 
 from pkn_protocol.control.references import ITEM_LINK
-from pknd.formats.capture.syntax.code import without_code
+from pknd.formats.capture.syntax.blocks import Kind, with_line_feeds
+from pknd.formats.capture.syntax.code import CODE, blanked, stretches_of, without_code
+from pknd.formats.capture.syntax.extensions import DESTINATION
 
 _MOST_CHARS = 1000
 """Limit on a link's target, longer than any path that people write."""
 # The target of [shown](target "title"): brackets in it are paired.
 _INLINE = re.compile(
     rf"\]\(\s*+(?:<([^<>\n]{{1,{_MOST_CHARS}}}+)>"
-    rf"|((?>[^()\\\n]|\\.|\((?>[^()\n]|\([^()\n]{{0,99}}+\)){{0,{_MOST_CHARS}}}+\)){{1,{_MOST_CHARS}}}+)\))"
+    rf"|((?>[^()\\\n]|\\.|\((?>[^()\n]|\([^()\n]{{0,99}}+\)){{0,{_MOST_CHARS}}}+\)){{1,{_MOST_CHARS}}}+)"
+    r'(?:\n[\s>]{0,99}+(?:"[^"]{0,999}+" *)?)?\))'
 )
 # What may stand behind a target: a title, or the size of a picture.
 _TITLE = re.compile(r"""(?<!\s)\s++(?:"[^"]*"|'[^']*'|\([^()]*\)|=\d*%?x\d*%?)\s*$""")
 _SIZE = re.compile(r" +=\d*%?x\d*%?(?= *\))")
 _DEFINITION = re.compile(
-    rf"^[ >]{{0,9}}\[(?!\^)[^\[\]\n]{{1,{_MOST_CHARS}}}+\]:[ \t]*+(?:\r?\n[ \t]++)?(?:<([^<>\n]+)>|(\S+))",
+    rf"^[ \t>*+:\d.)-]{{0,80}}+\[(?!\^)((?>[^\[\]\\\n]|\\.){{1,{_MOST_CHARS}}}+)\]:"
+    r"[ \t]*+(?:\n[ \t>]*+)?(?:<([^<>\n]+)>|(\S+))",
     re.MULTILINE,
 )
+_LABEL = re.compile(rf"\[([^\[\]]{{1,{_MOST_CHARS}}}+)\](?!\([^\s()]*+\)|\[[^\]])")
 _WIKI = re.compile(rf"\[\[([^\[\]\n]{{1,{_MOST_CHARS}}}+)\](?:\]|\[)")
-# Code within a wiki link is a part of it.
-_WIKI_WITH_CODE = re.compile(r"\[\[[^\[\]`\n]++(?>`[^\[\]`\n]++`[^\[\]`\n]*+)++\]\]")
 _PKN = re.compile(r"\bpkn:(bafyrei[a-z2-7]{52})\b")
 _ELEMENT = re.compile(
     rf"<(?:a|img|video|audio|source|embed|iframe|object|track)\s([^<>]{{1,{2 * _MOST_CHARS}}}+)>",
@@ -52,12 +55,9 @@ _FILE_WITH_SPACES = re.compile(r"(?=.* )[^<>:]+\.[a-zA-Z]\w{1,7}(?:#[^<>]*)?")
 
 _SIGNS = ("](", "[[", "]:", "pkn:", "/items/", "{%", "{{", "<")
 _TEMPLATES = ("{{", "{%")
-_MARK = "\ue000"
-"""Private-use Unicode character that delimits the numbered placeholder for a link's target."""
-_MARKED = re.compile(f"{_MARK}(\\d+){_MARK}")
 # The fields at the beginning of a text, and pictures and documents that they name.
 _FIELDS_CHARS = 64 * 1024
-_FIELDS = re.compile(r"\s*(---|\+\+\+)[ \t]*\n(.*?)\n(?:\1|\.\.\.)[ \t]*(?:\n|$)", re.DOTALL)
+_FIELDS = re.compile(r"\ufeff?\s*(---|\+\+\+)[ \t]*\n(.*?)\n(?:\1|\.\.\.)[ \t]*(?:\n|$)", re.DOTALL)
 _FIELD = re.compile(
     r"""^[ \t]*(?:-[ \t]+)?(?:[\w-]+[ \t]*[:=][ \t]*|(?<=- ))["']?([^"'\s\[\]{}][^"'\n\[\]{}]{0,400}"""
     r"""\.(?:png|jpe?g|gif|webp|svg|avif|heic|bmp|tiff?|pdf|mp[34]|mov|webm|docx?|xlsx?|csv))["']?[ \t]*$""",
@@ -86,43 +86,64 @@ class FoundLink(NamedTuple):
 
 
 def links_of(body: str) -> tuple[str, ...]:
-    """List the distinct targets that a text links to."""
-    # Files that the front matter names count as links.
-    named: list[str] = []
-    if body.lstrip()[:3] in ("---", "+++") and (fields := _FIELDS.match(body[:_FIELDS_CHARS])):
-        named = _FIELD.findall(fields[2])
-    return tuple(dict.fromkeys((*named, *_links_of(body))))
+    """List the distinct targets of the links and pictures that readers see, and files in the front matter."""
+    return _targets(body, _shown(body.removeprefix("\ufeff")) if _may_link(body) else ())
 
 
-def _links_of(body: str) -> tuple[str, ...]:
-    if not _may_link(body):
-        return ()
-    if "[[" in body:
-        body = _WIKI_WITH_CODE.sub(lambda link: link[0].replace("`", _MARK), body)
-    found = sorted(
-        (one.at, _destination(one.target).replace(_MARK, "`")) for one in _found(without_code(body))
-    )
-    # What a template writes is told by the template.
-    return tuple(dict.fromkeys(target for _, target in found if target and not target.startswith(_TEMPLATES)))
+def possible_links(body: str) -> tuple[str, ...]:
+    """List the distinct targets of all that looks like a link, also in code."""
+    return _targets(body, _found(with_line_feeds(body)) if _may_link(body) else ())
 
 
 def found_links(body: str) -> list[FoundLink]:
-    """Find every link in a text, with its position."""
+    """Find every link outside code, with its position. It may be one that the renderer cannot read yet."""
     if not _may_link(body):
         return []
     found: list[FoundLink] = []
-    for one in sorted(_found(body), key=lambda one: (one.begin, -one.end)):
+    for one in sorted(_found(without_code(body, keeps_elements=True)), key=lambda one: (one.begin, -one.end)):
         # A link inside another link is skipped.
-        if one.target and (not found or one.begin >= found[-1].end):
+        if one.target and (not found or one.begin >= found[-1].end) and _is_whole(one, body):
             found.append(one)
-    # Code is told by the whole text. So each target is replaced by a word of its own, and it is seen which of
-    # them stay when code is removed.
-    parts, at = [], 0
-    for number, one in enumerate(found):
-        parts += [body[at : one.begin], f"{_MARK}{number}{_MARK}"]
-        at = one.end
-    seen = set(_MARKED.findall(without_code("".join([*parts, body[at:]]))))
-    return [one for number, one in enumerate(found) if str(number) in seen]
+    return found
+
+
+def _is_whole(link: FoundLink, body: str) -> bool:
+    """Tell whether no code was overwritten in a link's target."""
+    return link.target.count("`") <= body.count("`", link.begin, link.end)
+
+
+def _targets(body: str, links: Iterable[FoundLink]) -> tuple[str, ...]:
+    fields = _FIELDS.match(with_line_feeds(body[:_FIELDS_CHARS]))
+    found = _FIELD.findall(fields[2]) if fields else []
+    found += [_destination(link.target) for link in sorted(links, key=lambda link: link[:2])]
+    # What a template writes is told by the template.
+    return tuple(dict.fromkeys(target for target in found if target and not target.startswith(_TEMPLATES)))
+
+
+def _shown(body: str) -> Iterator[FoundLink]:
+    stretches = stretches_of(body)
+    unread = (stretch for stretch in stretches if stretch.kind in (*CODE, Kind.LITERAL))
+    with_html = without_code(body, unread, keeps_elements=True)
+    yield from _other_links(with_html)
+    prose = blanked(with_html, (one for one in stretches if one.kind in (Kind.HTML, Kind.DEFINITION)))
+    yield from (link for link in _markdown_links(prose) if _is_readable(link, prose))
+    if definitions := [stretch for stretch in stretches if stretch.kind is Kind.DEFINITION]:
+        used = {_label(body[slice(*found.span(1))]) for found in _LABEL.finditer(prose)}
+        for begin, end, _ in definitions:
+            if (found := _DEFINITION.match(with_html, begin, end)) and _label(found[1]) in used:
+                used.remove(_label(found[1]))
+                yield _defined(found)
+
+
+def _label(written: str) -> str:
+    return " ".join(written.replace(">", " ").split()).casefold()
+
+
+def _is_readable(link: FoundLink, prose: str) -> bool:
+    if link.form is LinkForm.WIKI:
+        return not DESTINATION.match(prose, link.end + 2)
+    is_plain = " " not in link.target or prose[link.begin - 1] == "<" or link.target.startswith(_TEMPLATES)
+    return is_plain or _FILE_WITH_SPACES.fullmatch(link.target) is not None
 
 
 def with_plain_destinations(body: str) -> str:
@@ -159,19 +180,29 @@ def _may_link(body: str) -> bool:
 
 
 def _found(body: str) -> Iterator[FoundLink]:
+    yield from _markdown_links(body)
+    yield from map(_defined, _DEFINITION.finditer(body) if "]:" in body else ())
+    yield from _other_links(body)
+
+
+def _defined(match: re.Match[str]) -> FoundLink:
+    group = 2 if match[2] else 3
+    return FoundLink(match.start(), _plain(match[group]), *match.span(group), LinkForm.INLINE)
+
+
+def _markdown_links(body: str) -> Iterator[FoundLink]:
     if "](" in body:
         for match in _INLINE.finditer(body):
             group = 1 if match[1] else 2
             target = match[1] or _TITLE.sub("", match[2])
             begin = match.start(group)
             yield FoundLink(match.start(), _plain(target), begin, begin + len(target), LinkForm.INLINE)
-    if "]:" in body:
-        for match in _DEFINITION.finditer(body):
-            begin, end = match.span(1 if match[1] else 2)
-            yield FoundLink(match.start(), _plain(body[begin:end]), begin, end, LinkForm.INLINE)
     if "[[" in body:
         for match in _WIKI.finditer(body):
             yield FoundLink(match.start(), f"[[{match[1].strip()}]]", *match.span(1), LinkForm.WIKI)
+
+
+def _other_links(body: str) -> Iterator[FoundLink]:
     if "pkn:" in body:
         for match in _PKN.finditer(body):
             yield FoundLink(match.start(), "pkn:" + match[1], *match.span(), LinkForm.ID)

@@ -9,7 +9,7 @@ from pathlib import Path
 
 from pkn_protocol.records.ids import Cid
 from pknd.storage.store.rows import select_in
-from pknd.storage.store.settings import put_setting, remove_setting
+from pknd.storage.store.settings import get_setting, put_setting, remove_setting
 
 _LEFT = "left-item:"
 
@@ -35,6 +35,10 @@ def left_below(db: sqlite3.Connection, place: Path) -> list[tuple[Cid, Path]]:
     ]
     has_file = "SELECT 1 FROM source WHERE item = ? LIMIT 1"
     return [one for one in left if db.execute(has_file, (one[0],)).fetchone() is None]
+
+
+def is_left(db: sqlite3.Connection, item: Cid) -> bool:
+    return get_setting(db, _LEFT + item.hex()) is not None
 
 
 def forget_left(db: sqlite3.Connection, item: Cid) -> None:
