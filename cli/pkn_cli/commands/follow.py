@@ -117,6 +117,7 @@ def follow(
         folder=into,
         folder_names=folder_names,
         continues=continues,
+        as_followed=True,
     )
     asking = not yes and can_ask()
     if dry_run or asking:

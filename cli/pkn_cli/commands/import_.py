@@ -182,7 +182,13 @@ def absolute_path(path: str) -> str:
 
 
 def run_import(app: App, request: ImportRequest, what: str) -> dict[str, object]:
-    return run_widening(app, IMPORT, request, what)
+    try:
+        return run_widening(app, IMPORT, request, what)
+    except Failure as failure:
+        if not (request.as_followed and failure.is_unknown_key("as_followed")):
+            raise
+    # An older daemon is still running.
+    return run_widening(app, IMPORT, replace(request, as_followed=False), what)
 
 
 def run_widening(

@@ -38,6 +38,8 @@ class ImportRequest:
     """The user's yes to continuing the items that other present members made of the same files."""
     former_addresses: tuple[str, ...] = ()
     """Web addresses that the wiki had. Links below them lead to the imported pages."""
+    as_followed: bool = False
+    """Take a folder's files one by one, as following it does, even if the folder is an export."""
 
 
 @dataclass(frozen=True, slots=True)

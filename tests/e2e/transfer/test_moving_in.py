@@ -193,6 +193,14 @@ def test_files_that_no_page_links_stay_private(team: Team, tmp_path: Path, form:
     assert set(_omitted(planned)["files of an export that no page links"]) == private
 
 
+def test_following_an_export_is_planned_as_it_happens(team: Team, circle: str, tmp_path: Path) -> None:
+    files: made.Files = {f"Keel {sign * 32}.md": f"# Keel {sign}" for sign in "ef"}
+    made.write_folder(tmp_path, files | {"Mine.md": "Written since"})
+    planned = team[0].pkn("follow", str(tmp_path), "--to", circle, "--dry-run")
+    assert {Path(one["path"]).name for one in planned["files"]} == {*files, "Mine.md"}
+    assert planned["by_audience"] == {circle: 3}
+
+
 def test_files_that_were_imported_one_by_one_are_remembered(team: Team, circle: str, tmp_path: Path) -> None:
     _bring(
         team[0], made.write_folder(tmp_path, {"wiki/tasks.csv": "Hire,Ida", "notion/Oars.md": "Ash"}), circle

@@ -22,6 +22,7 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.source_files import audience_of_source, sources_below
 from pknd.storage.store.sources.standalone import is_standalone
+from pknd.storage.store.sources.uploads import names_in
 from pknd.transfer.importing.former_addresses import FormerAddresses
 from pknd.transfer.importing.known_entries import settle_keys
 from pknd.transfer.importing.same_archives import settle_archives
@@ -77,7 +78,7 @@ class Exports:
                 continue
             unpacked = await asyncio.to_thread(unpacked_at, path)
             earlier = await self._env.store.read(partial(_imported_from, folder=path)) if unpacked else {}
-            if earlier and unpacked and unpacked.layout.pages:
+            if unpacked and unpacked.layout.pages and (earlier or await self._is_known(path, request)):
                 # Its pages are known by their paths. Unfolding would import each a second time.
                 continue
             name = f"import-{self._env.random_bytes(8).hex()}"
@@ -109,6 +110,15 @@ class Exports:
             await self._env.store.read(lambda db: settle_keys(db, unfolded.exports))
             if not is_settled:
                 await self._env.store.read(lambda db: settle_archives(db, unfolded.exports))
+
+    async def _is_known(self, folder: Path, request: ImportRequest) -> bool:
+        """Tell whether a copy of Notion's folder came as plain files, which keep the ids in their names."""
+
+        def is_known(db: sqlite3.Connection) -> bool:
+            names = {Path(name).stem for name in names_in(db, request.audience)}
+            return any(page.stem in names for page in folder.rglob(f"* {'[0-9a-f]' * 32}.*"))
+
+        return await self._env.store.read(is_known)
 
     async def close(self, unfolded: Unfolded, *, is_kept: bool) -> None:
         """Delete what was written out, or keep it for the next import of the same files."""

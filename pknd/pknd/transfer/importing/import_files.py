@@ -153,7 +153,7 @@ class Importer:
         unfolded, pool, summary = Unfolded(), AnalysisPool(), None
         try:
             # A followed folder is never an export: its files change one by one.
-            named = [Path(path) for path in request.paths if chosen is None]
+            named = [Path(path) for path in request.paths if chosen is None and not request.as_followed]
             writing = self._exports.write_out(named, unfolded, request)
             async with aclosing(writing), aclosing(self._import(request, unfolded, pool, chosen)) as steps:
                 async for progress in writing:

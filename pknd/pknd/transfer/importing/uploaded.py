@@ -54,8 +54,7 @@ class UploadFolders:
     async def landing(self, folder: Path, audience: str, target: str) -> str:
         """Choose the place of a folder that was dropped on `target`: below it, unless it is a copy of it."""
         below = typed_path(f"{target}/{UNFIT.sub('-', folder.name)}")
-        export = await asyncio.to_thread(recognise, folder)
-        if export is not None or below.split("/")[-1] == target.split("/")[-1]:
+        if below.split("/")[-1] == target.split("/")[-1]:
             return target
         texts, readers = (
             await asyncio.to_thread(_texts_in, folder),
@@ -67,6 +66,8 @@ class UploadFolders:
             return len(match_files(db, readers, files))
 
         here, there = await self._env.store.read(lambda db: (matches(db, target), matches(db, below)))
+        if not there and await asyncio.to_thread(recognise, folder):
+            return target
         return target if here > max(there, 1, len(texts) / 2) else below
 
 

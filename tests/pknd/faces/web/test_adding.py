@@ -114,6 +114,18 @@ async def test_the_plan_has_files_with_any_name_and_says_what_safari_leaves_out(
             assert all(Path(name).name in plan for name in names) and (".pknignore" in plan) == warns
 
 
+@pytest.mark.slow
+async def test_notion_pages_that_came_as_plain_files_are_not_doubled(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as anns:
+        pages = {f"wiki/Mast {sign * 32}.md": f"# Mast {sign}" for sign in "ab"}
+        # Beside as many notes the pages are plain files, as they always were in 0.4.0.
+        notes = {f"wiki/{sign}.md": f"# Own {sign}" for sign in "ab"}
+        await confirm(anns, (await drop(anns, "circle=aero", pages | notes))[0])
+        before = await places(ann)
+        await confirm(anns, (await drop(anns, "circle=aero", pages))[0])
+        assert len(before) == 4 and await places(ann) == before
+
+
 async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_copy(tmp_path: Path) -> None:
     async with (
         wiki(tmp_path, "Ann", "Ben") as (ann, ben),

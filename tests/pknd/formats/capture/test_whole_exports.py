@@ -72,11 +72,24 @@ def test_an_export_takes_its_folder_and_no_more(tmp_path: Path, files: Files) ->
         {"conversations.json": '[{"mapping": {}, "create_time": 1}]'},
         {f"Boats {'a' * 32}.md": "# Boats"},
         {"content.csv": "title,body\na,b"},
+        {"_chat.txt": "[04.05.26, 10:00] Ida: Hello"},
+        {"index.html": HTML["WS/index.html"]},
+        {"exportDescriptor.properties": "exportType=space"},
+        {"entities.xml": made.WORKSHOP["entities.xml"], "attachments/2026/05/12": "Scan"},
+        {"entities.xml": made.WORKSHOP["entities.xml"], "a.csv": "a", "b.csv": "b", "diary/May.md": ""},
+        {"a.json": json.dumps(_KEEP), "a.png": PICTURE, "b.png": PICTURE, "diary/May.md": ""},
+        {name: "" for sign in "abc" for name in (f"Boats {sign * 32}.md", f"diary/2026/{sign}.md")},
+        {**made.SLACK, ".obsidian/app.json": "{}"},
     ],
 )
 def test_a_stray_file_takes_no_notes(tmp_path: Path, stray: Files) -> None:
     assert recognise(write_folder(tmp_path, {**stray, "own.md": "Mine"})) is None
     assert not ExportFolders([tmp_path]).around(str(tmp_path / "own.md"))
+
+
+@pytest.mark.parametrize("name", ["AO_187CCC_SIDEBAR_LINK.csv.gz", "content_perm.csv", "attachments/7/8/1"])
+def test_the_first_file_to_be_unpacked_is_known(tmp_path: Path, name: str) -> None:
+    assert ExportFolders([write_folder(tmp_path, {name: "qqsecret"})]).around(str(tmp_path / name))
 
 
 def test_ignore_files_hide_pages_but_no_restrictions(tmp_path: Path) -> None:
@@ -155,11 +168,12 @@ _EXTENSION = f"<ac:adf-extension>{_APP}<ac:adf-fallback>{_APP}</ac:adf-fallback>
         (made.macro("gliffy", name="Map", page="Maps"), "![Map](Map.svg)"),
         (made.macro("inc-drawio", diagramName="Map", pageId="2"), "![Map](Map.svg)"),
         (made.macro("mockup", preview="Net.png"), "![Net](Net.png)"),
+        (made.macro("banner", image="Net.png", title="Closed today"), "![Net](Net.png)\n\nClosed today"),
         (_EXTENSION, "![Net](Net.png)"),
         (_EXTENSION.replace("Net", "Lost"), "*(drawio)*"),
         (made.macro("inc-drawio", diagramName="Pay", pageId="3"), "Pay"),
     ],
-    ids=["drawio", "gliffy", "embedded", "other", "cloud", "lost", "restricted"],
+    ids=["drawio", "gliffy", "embedded", "other", "banner", "cloud", "lost", "restricted"],
 )
 def test_a_diagram_shows_in_its_place(tmp_path: Path, macro: str, expected: str) -> None:
     pictures = {1: "Net.png", 2: "Map.svg", 3: "Pay.png"}

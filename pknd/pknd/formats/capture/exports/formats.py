@@ -12,7 +12,7 @@ from zipfile import ZipFile
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.layouts import unpacked_at, zip_tree
 from pknd.formats.capture.exports.programs import CONFLUENCE_HTML, NOTES, XML_PROLOG, signs_of
-from pknd.formats.capture.exports.signs import Archive, Entry, Format, Program, Text
+from pknd.formats.capture.exports.signs import Archive, Cut, Entry, Format, Program, Text
 from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.exports.unpacked import read_head
 from pknd.formats.capture.exports.vault import is_notes
@@ -31,12 +31,8 @@ from pknd.formats.capture.files.regular_files import open_regular
 
 _TEXT_BYTES = 16 * 1024 * 1024
 _SEARCHED_BYTES = 1024 * 1024
-_CUT_ZIP = re.compile(
-    rb"PK\x03\x04.{26}[^\0-\x1f]{0,300}?(?:entities\.xml|exportDescriptor\.properties|attachments/\d+/"
-    rb"|AO_[0-9A-F]{6}_|content\.csv|content_perm|spaces\.csv|ExportBlock-| [0-9a-f]{32}|source/notes\.json"
-    rb"|_\d+\.html|styles/site\.css|images/icons/|\.obsidian/|\.textbundle/|Takeout/|Export-[0-9a-f]{8}|\.md)",
-    re.DOTALL,
-)
+_CUT_NAMES = "|".join(sign.name for _, sign in signs_of(Cut))
+_CUT_ZIP = re.compile(rf"PK\x03\x04.{{26}}[^\0-\x1f]{{0,300}}?(?:{_CUT_NAMES}|\.md)".encode(), re.DOTALL)
 """Regex that finds a file name typical of an export in the raw bytes of a truncated zip."""
 _OPML = re.compile(XML_PROLOG + r"<opml[\s>]", re.DOTALL | re.IGNORECASE)
 _NOTE = re.compile(r"(?!.*readme).*\.md", re.IGNORECASE)

@@ -9,9 +9,11 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator
 from contextlib import suppress
 from functools import cache
+from itertools import islice
 from pathlib import Path
 from zipfile import ZipFile
 
+from pkn_protocol.file_formats import DOCUMENT_BY_SUFFIX, NOTE_SUFFIXES
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.formats.capture.exports.programs import signs_of
@@ -25,6 +27,8 @@ _TRIED = 3
 _TRIED_LATER = 50
 """The same for a layout's further marks, which few folders reach."""
 _MOST_WRAPPERS = 3
+_MOST_COUNTED = 5000
+_WRITTEN = (*NOTE_SUFFIXES, *DOCUMENT_BY_SUFFIX)
 _OWN_NOTES = (".obsidian", NOTE_NAME)
 """Marks of a folder whose pages are the user's own notes by now, whichever program named them."""
 _LAYOUTS = signs_of(Layout)
@@ -56,8 +60,9 @@ class Tree:
         if not (candidates := list(filter(_ANY_MARK.fullmatch, names))):
             return []
         found, visible = [], set(filter(is_visible, names))
+        is_vault = any(name in names for name in _OWN_NOTES)
         for program, layout in _LAYOUTS:
-            if layout.pages and any(name in names for name in _OWN_NOTES):
+            if layout.pages and is_vault:
                 continue
             if not (paths := self._marked(folder, candidates, layout)):
                 continue
@@ -66,9 +71,7 @@ class Tree:
                 # Notion names a page's folder as the page, without the id.
                 paths += visible & {path.rpartition(" ")[0] for path in paths}
             members = frozenset(path.partition("/")[0] for path in paths)
-            is_own = 2 * len(members) > len(visible) or any(
-                re.fullmatch(layout.descriptor, one) for one in members
-            )
+            is_own = not is_vault and self._fills(folder, layout, members, visible - members)
             others = frozenset(name for name in names if is_own and not re.fullmatch(layout.foreign, name))
             found.append(Found(program, layout, folder, members, others, visible <= members | others))
         return found
@@ -88,6 +91,24 @@ class Tree:
         yield from self.exports_in(folder)
         for name in sorted(self.names_in(folder)) if levels else ():
             yield from self.exports_below(f"{folder}{name}/", levels - 1)
+
+    def _fills(self, folder: str, layout: Layout, members: Collection[str], others: Collection[str]) -> bool:
+        """Tell whether a folder is an export's own. If not, the export has strayed among the user's notes."""
+        own = self._names_below(folder, members)
+        notes = (name for name in self._names_below(folder, others) if name.lower().endswith(_WRITTEN))
+        if any(re.fullmatch(layout.descriptor, name) for name in members):
+            return len(list(islice(own, 2))) > 1 or not any(notes)
+        # Pictures and tables do not count for the export, since the user's have the same names.
+        marked = filter(re.compile(layout.marks[-1][0].rpartition("/")[2]).fullmatch, own)
+        return len(members) > len(others) and all(next(marked, None) for _ in notes)
+
+    def _names_below(self, folder: str, names: Iterable[str]) -> Iterator[str]:
+        """Yield the names of some entries of a folder and of those within them, level by level."""
+        found = [(folder, name) for name in sorted(names)]
+        for above, name in islice(found, _MOST_COUNTED):
+            yield name
+            inner = f"{above}{name}/"
+            found += ((inner, one) for one in sorted(self.names_in(inner)) if is_visible(one))
 
     def _marked(self, folder: str, names: Iterable[str], layout: Layout) -> list[str]:
         """List the paths that have a layout's marks, or none if a mark is missing."""
@@ -189,6 +210,14 @@ class ExportFolders:
             return inner or outer
         is_part = inner.layout.pages or (outer.program is inner.program and not outer.layout.pages)
         return outer if is_part else inner
+
+    def is_attachment(self, path: Path) -> bool:
+        """Tell whether a file lies among the pages of an export, and is not one of them. Blocking."""
+        found = self.around(str(path))
+        if found is None or not found.layout.pages or re.fullmatch(found.layout.pages, path.name):
+            return False
+        # A user who follows the export's own folder goes on writing notes in it.
+        return not (path.suffix == ".md" and Path(found.folder) in self._named)
 
     def _owners(self, folder: Path) -> dict[str, Found]:
         owners: dict[str, Found] = {}

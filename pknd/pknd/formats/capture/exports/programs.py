@@ -19,7 +19,7 @@ from pknd.formats.capture.exports.mediawiki import unfold_mediawiki
 from pknd.formats.capture.exports.netscape import unfold_html_bookmarks
 from pknd.formats.capture.exports.notion import unfold_notion
 from pknd.formats.capture.exports.pinboard import unfold_pinboard
-from pknd.formats.capture.exports.signs import Archive, Entry, Format, Layout, Program, Text
+from pknd.formats.capture.exports.signs import Archive, Cut, Entry, Format, Layout, Program, Text
 from pknd.formats.capture.exports.simplenote import unfold_simplenote
 from pknd.formats.capture.exports.team import unfold_team
 from pknd.formats.capture.exports.textbundles import unfold_textbundles
@@ -68,7 +68,7 @@ def _files(name: str, content: str, *members: str, descriptor: str = "") -> Layo
 
 def _dump(known: Format, *marks: tuple[str, str]) -> Layout:
     members = (_DESCRIPTOR, r"entities\.xml|\w+\.csv(?:\.gz)?|plugin-data")
-    folders = (r"attachments/\d+|v4", r"config/ehcache\.xml", "whiteboards/data")
+    folders = (f"{_ATTACHED}|v4", r"config/ehcache\.xml", "whiteboards/data")
     return Layout(marks, members + folders, known, rf"{_DESCRIPTOR}|attachments|bodycontent\.csv.*")
 
 
@@ -81,9 +81,7 @@ def _space(page: str, *beside: str) -> Layout:
 
 def _notion(*paths: str) -> Layout:
     members = (r"index\.html|.* [0-9a-f]{32}",)
-    return Layout(
-        tuple((path, "") for path in paths), members, _NOTION, pages=r".*(?:\.md|[0-9a-f]{32}\.html)"
-    )
+    return Layout(tuple((path, "") for path in paths), members, _NOTION, pages=r".*[0-9a-f]{32}\.(?:md|html)")
 
 
 NOTES = Format("Archive of notes", "notes", "note", unfold_vault, is_folder=True)
@@ -103,8 +101,10 @@ _BUNDLES = Format("Archive of TextBundles", "textbundle", "note", unfold_textbun
 
 _CHATS = "direct messages and private channels"
 _DESCRIPTOR = r"exportDescriptor\.properties(?:\.gz)?"
+_ATTACHED = r"attachments/(?!(?:19|20)\d\d$)\d+"
+"""Confluence files attachments by page id, and people file them by year."""
 _ASSETS = (
-    r"attachments/\d+|thumbnails",
+    f"{_ATTACHED}|thumbnails",
     "images/icons",
     r"styles/site\.css",
     "download/temp|resources|attachments",
@@ -115,7 +115,9 @@ _MATTERMOST_TYPES = r"version|team|channel|user|post|emoji|role|scheme|direct_\w
 _TELEGRAM_CHAT = r'"type"\s*:\s*"(?:personal_chat|saved_messages|private_(?:group|supergroup|channel))"'
 
 _PROGRAMS = (
-    Program("pkn", Layout(((r"pkn-team\.json", ""),), (".*",), _TEAM), holds="a team's pages"),
+    Program(
+        "pkn", Layout(((r"pkn-team\.json", ""),), (".*",), _TEAM), Cut("pkn-team"), holds="a team's pages"
+    ),
     Program(
         "Confluence",
         _dump(_XML, (r"entities\.xml", _entities := rf"\A{XML_PROLOG}<hibernate-generic[\s>]")),
@@ -126,16 +128,21 @@ _PROGRAMS = (
         ),
         _dump(_CSV, (_DESCRIPTOR, ""), (r"(?:body)?content\.csv(?:\.gz)?", "")),
         _dump(_XML, (_DESCRIPTOR, "^(?:exportType|spaceKey)=")),
-        _dump(_XML, (r"attachments/\d+", ""), (".*", _entities)),
+        _dump(_XML, (_ATTACHED, ""), (".*", _entities)),
         _space(r"index\.html"),
         # A single page that was saved from Confluence is an ordinary file.
         *(_space(r"(?:.*_)?\d+\.html", path) for path in _ASSETS),
         Layout(((r".*\.xml", _entities),), (), _XML),
         # While an export is being unpacked in a followed folder, any part may be the first.
-        _files(r"attachments/\d+/\d+/\d+", "."),
+        _files(rf"{_ATTACHED}/\d+/\d+", "."),
+        _files(r"(?:AO_[0-9A-F]{6}_\w+|bodycontent|content_perm(?:_set)?)\.csv(?:\.gz)?", ""),
         Text(_entities, _XML),
         Text(_rows),
         Text(_columns("task_status", "assignee_user_key")),
+        Text(_columns("user_key", "lower_username")),
+        Text(_columns("spaceid", "spacekey", "homepage")),
+        Cut(rf"{_DESCRIPTOR}|entities\.xml|AO_[0-9A-F]{{6}}_|content_perm|(?:content|spaces)\.csv"),
+        Cut(r"attachments/\d+/|_\d+\.html|styles/site\.css|images/icons/"),
         holds="restricted pages, drafts and trash",
     ),
     Program("MediaWiki", Text(XML_PROLOG + r"<mediawiki[\s>]", _MEDIAWIKI)),
@@ -161,6 +168,7 @@ _PROGRAMS = (
         "Simplenote",
         Text(_notes := _json("activeNotes")),
         Layout(((r"source/notes\.json", _notes),), (r"trash|.*\.txt",), _SIMPLENOTE, "source"),
+        Cut(r"source/notes\.json"),
         holds="trash",
     ),
     Program(
@@ -284,6 +292,7 @@ _PROGRAMS = (
         "Google Takeout",
         # Drive's files and photos are the user's ordinary ones.
         Layout(((r"archive_browser\.html", "Google"),), (r"(?!Drive$|Google [PF]h?otos$).*",), foreign=".*"),
+        Cut("Takeout/"),
         holds="mail and chats",
     ),
     Program(
@@ -292,8 +301,9 @@ _PROGRAMS = (
         _notion(r"index\.html|Private & Shared", f".*/{_page}"),
         _notion(r"(?:.*_)?Export(?:Block-.+|-.+-Part-\d+|-[0-9a-f-]{36})\.zip"),
         Entry(r"(?: |Export-.*/)[0-9a-f]{32}(?:_all)?\.(?:md|html|csv)$", _NOTION),
+        Cut("ExportBlock-|Export-[0-9a-f]{8}| [0-9a-f]{32}"),
     ),
-    Program("Obsidian", Entry(r"(?:^|/)\.obsidian/", _OBSIDIAN)),
+    Program("Obsidian", Entry(r"(?:^|/)\.obsidian/", _OBSIDIAN), Cut(r"\.obsidian/")),
     Program(
         "Bear or Ulysses",
         Entry(r"\.textbundle/text\.", _BUNDLES),
@@ -305,6 +315,7 @@ _PROGRAMS = (
             foreign=".*",
             pages=r"text\..*",
         ),
+        Cut(r"\.textbundle/"),
         holds="trash and locked notes",
     ),
     Program("WordPress", Text(XML_PROLOG + r"<rss\b.*?(?:wordpress\.org/export/|<wp:)")),

@@ -42,6 +42,13 @@ class Entry:
 
 
 @value_class
+class Cut:
+    """Regex that is found in the name of an early entry of a zip. It identifies a truncated export."""
+
+    name: str
+
+
+@value_class
 class Archive:
     """Regex for the first bytes of an archive that is no zip, and a test of its content."""
 
@@ -55,7 +62,7 @@ class Layout:
     """Files that identify an export in a folder or a zip. A path is one regex per level, joined by "/".
 
     The export takes all other files of its folder if it has a `descriptor`, or is most of that folder.
-    Otherwise it has strayed among the user's files, and only the files of `marks` and `members` belong to it.
+    A lone file among notes, or an export in a vault, has strayed. It takes only its `marks` and `members`.
     """
 
     marks: tuple[tuple[str, str], ...]  # Paths that all exist, each with a regex found in the file's start.
@@ -71,6 +78,6 @@ class Program:
     """Program with the signs of its exports, which may have the private things that `holds` names."""
 
     def __init__(
-        self, name: str, *signs: Text | Entry | Archive | Layout, holds: str = "private notes"
+        self, name: str, *signs: Text | Entry | Cut | Archive | Layout, holds: str = "private notes"
     ) -> None:
         self.name, self.signs, self.holds = name, signs, holds

@@ -14,7 +14,7 @@ from pknd.formats.capture.captured import Captured, CaptureError
 from pknd.formats.capture.exports.formats import recognise, recognise_text
 from pknd.formats.capture.exports.keep import KEEP_NOTE
 from pknd.formats.capture.exports.layouts import Found, zip_tree
-from pknd.formats.capture.exports.signs import Program
+from pknd.formats.capture.exports.signs import Cut, Program
 from pknd.formats.capture.exports.unpacked import read_head
 from pknd.formats.capture.exports.zips import (
     HEAD_BYTES,
@@ -101,7 +101,8 @@ def _cure(export: Found) -> str:
 
 
 def _archive_advice(program: Program) -> str:
-    return "import the program's own archive" if any(sign.format for sign in program.signs) else ""
+    is_read = any(sign.format for sign in program.signs if not isinstance(sign, Cut))
+    return "import the program's own archive" if is_read else ""
 
 
 def is_kept_private(captured: Captured) -> bool:

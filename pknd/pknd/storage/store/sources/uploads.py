@@ -21,6 +21,16 @@ def withdrawn_from(db: sqlite3.Connection, audience: str) -> set[tuple[str, str]
     return {(name, title) for old, name, title in rows if notice_of(db, old) is None}
 
 
+def names_in(db: sqlite3.Connection, audience: str | None) -> set[str]:
+    """Collect the file names of an audience's items, or of all. Nothing else is left of an upload's paths."""
+    rows = db.execute(
+        "SELECT item_state.name FROM item_state CROSS JOIN record ON record.rowid = item_state.record"
+        " WHERE audience = coalesce(?, audience) AND live AND item_state.name NOT NULL",
+        (audience,),
+    )
+    return {name for (name,) in rows}
+
+
 def forget_uploaded(db: sqlite3.Connection, folder: Path) -> None:
     """Forget the files below a folder. Their items stay, also as those of the last import."""
     db.executemany("DELETE FROM source WHERE path = ?", [(path,) for path in places_below(db, folder)])

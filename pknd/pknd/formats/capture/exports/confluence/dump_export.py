@@ -82,8 +82,8 @@ _REASONS = {
 _MACHINERY = re.compile(
     r"(?:exportDescriptor\.properties|AO_\w+\.csv)(?:\.gz)?|(?:plugin-data|config|attachments|whiteboards)/.*"
 )
+"""Files that Confluence writes for itself. The report names all other files that no page has."""
 _TABLE = re.compile(r"[a-z_-]+\.csv(?:\.gz)?")
-"""Files that Confluence writes for itself. The account names all other files that no page has."""
 _DUMPS = (".xml", ".csv", ".csv.gz")
 _FILE = re.compile(r"(?:^|/)attachments/(?:[^/]+/)*?(\d+)/(\d+)(?:/(\d+))?$")
 

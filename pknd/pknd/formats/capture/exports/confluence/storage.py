@@ -147,7 +147,7 @@ class StorageConverter:
             add(become(element, tag), "span", data_formula=sign + " ".join(formula.split()) + sign)
         elif self._inline_macro(element, name, parts) or name in _LAYOUT:
             pass
-        elif self._diagram(element, parts):
+        elif self._diagram(element, parts) and not _says_more(parts):
             if text:
                 add(element, "pre", text)
         else:
@@ -161,7 +161,7 @@ class StorageConverter:
             add(element, "span", shown)
             if text:
                 add(element, "pre", text, data_code="language-mermaid" if "mermaid" in name else "")
-            if not words(element) and rich is None:
+            if not words(element) and rich is None and element.find(".//img") is None:
                 add(element, "em", f"({name})")
         if rich is not None:
             rich.tail = None
@@ -258,6 +258,13 @@ def fill_contents(body: Element) -> None:
         elif level > lists[-1][0]:
             lists.append((level, add(lists[-1][1][-1], "ul")))
         add(add(lists[-1][1], "li"), "a", words(heading), href=f"#{quote(words(heading))}")
+
+
+def _says_more(parts: Mapping[str, Element]) -> bool:
+    """Tell whether a macro has words or links beside its picture, as a banner or a button does."""
+    said = (words(parts[key]) for key in _SAID if key in parts and key not in _DIAGRAM_NAMES)
+    has_link = any(one.xpath(".//a | .//ri-url") for one in parts.values())
+    return has_link or any(one and not one.lower().endswith(PICTURES) for one in said)
 
 
 def _simple(element: Element) -> None:
