@@ -183,14 +183,22 @@ def test_files_that_no_page_links_stay_private(team: Team, tmp_path: Path, form:
         f"Boats {'a' * 32}.md": "# Boats\n\n![](Boats/hull.png)",
         "Boats/hull.png": others.PICTURE + b"hull",
         "Boats/crew.txt": "Ida and Ben",
+        "Boats/wages.md": "Ida gets more",
         "members.tsv": "Ida\tadmin",
     }
     path = _zip(tmp_path / "a.zip", files) if form == "zip" else made.write_folder(tmp_path / "a", files)
     (tmp_path / "own.txt").write_text("Of my own")
     planned = team[0].pkn("import", str(tmp_path if form == "within" else path), "--dry-run")
     private = {Path(one["path"]).name for one in planned["files"] if one["audience"] == "private"}
-    assert private == {"crew.txt", "members.tsv"}
+    assert private == {"crew.txt", "members.tsv", "wages.md"}
     assert set(_omitted(planned)["files of an export that no page links"]) == private
+
+
+def test_ignored_pages_are_named_and_can_be_taken(team: Team, tmp_path: Path) -> None:
+    made.write_folder(tmp_path, {f"A {'1' * 32}.md": "# A", f"B {'2' * 32}.md": "# B", ".pknignore": "B*"})
+    planned = team[0].pkn("import", str(tmp_path), "--dry-run")
+    assert (len(planned["files"]), len(planned["ignored"])) == (1, 1)
+    assert len(team[0].pkn("import", str(tmp_path), "--dry-run", "--all", "--yes")["files"]) == 2
 
 
 def test_following_an_export_is_planned_as_it_happens(team: Team, circle: str, tmp_path: Path) -> None:

@@ -84,7 +84,13 @@ class Exports:
             name = f"import-{self._env.random_bytes(8).hex()}"
             folder = await asyncio.to_thread(self._env.store.files.new_folder, name)
             former = await asyncio.to_thread(addresses.of_export, found.place)
-            out = Unfolding(folder, shown(path), self._check_room, former_addresses=former)
+            out = Unfolding(
+                folder,
+                shown(path),
+                self._check_room,
+                former_addresses=former,
+                is_taken=partial(_is_taken, request),
+            )
             unfolded.exports.append(Export(path, found, out, unpacked is not None))
             for file, audience in earlier.items():
                 if audience not in (None, PRIVATE):
@@ -149,6 +155,10 @@ def join_exports(paths: Sequence[Path]) -> list[Path]:
 
     folders = set(filter(is_whole, {path.parent for path in paths})) if len(named) > 1 else ()
     return [path.parent if path.parent in folders else path for path in paths]
+
+
+def _is_taken(request: ImportRequest, path: Path) -> bool:
+    return request.everything or any(map(path.is_relative_to, request.also))
 
 
 def _imported_from(db: sqlite3.Connection, folder: Path) -> dict[Path, str | None]:

@@ -192,7 +192,7 @@ class Unfolded:
             cautions=self._all(step.cautions),
             gone=self._all(step.gone),
             files=self._all(step.files),
-            ignored=self._all(step.ignored),
+            ignored=(*(file for one in self.exports for file in one.out.ignored), *self._all(step.ignored)),
             exports=tuple(
                 FoundExport(shown(one.file), one.format.name, one.format.entry, one.out.notes)
                 for one in self.exports

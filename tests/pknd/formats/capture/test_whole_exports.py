@@ -92,6 +92,16 @@ def test_the_first_file_to_be_unpacked_is_known(tmp_path: Path, name: str) -> No
     assert ExportFolders([write_folder(tmp_path, {name: "qqsecret"})]).around(str(tmp_path / name))
 
 
+@pytest.mark.parametrize("parent", "ab")
+def test_namesakes_keep_their_numbers_and_children(tmp_path: Path, parent: str) -> None:
+    files: Files = {f"Log {sign * 32}.md": f"# Log\n\n{sign}" for sign in "ba"}
+    files |= {f"Log {parent * 32}.md": "# Log\n\n![](Log/p.png)", "Log/p.png": PICTURE}
+    write_zip(tmp_path / "a.zip", files)
+    got = shared(tmp_path / "a.zip")
+    assert got == shared(write_folder(tmp_path / "a", files))
+    assert ("Log/p.png" if parent == "a" else "Log 2/p.png") in got
+
+
 def test_ignore_files_hide_pages_but_no_restrictions(tmp_path: Path) -> None:
     pages = {f"Boats {'a' * 32}.md": "# Boats", f"Pay {'b' * 32}.md": "# Pay", ".pknignore": "Pay*"}
     assert set(shared(write_folder(tmp_path / "a", pages))) == {"Boats.md"}

@@ -102,7 +102,7 @@ def _keep_folder(archive: zipfile.ZipFile) -> str | None:
 
 def unfold_keep(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write the notes and attachments of a Google Keep zip as files. Yield the count of notes so far."""
-    with open_export(path, out.name) as archive:
+    with open_export(path, out) as archive:
         folder, files = _keep_folder(archive), visible_files(archive)
         entries = [one for one in files if dirname(one.filename) == folder]
         attachments = _Attachments(archive, entries, out)

@@ -25,7 +25,7 @@ _DRAFT = "118"
 def unfold_mediawiki(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write the pages of a MediaWiki XML dump as wikitext files. Yield the count of pages so far."""
     out.family = "mediawiki"
-    with open_export(path, out.name) as archive:
+    with open_export(path, out) as archive:
         for entry in visible_files(archive):
             if "<mediawiki" not in head_of(archive, entry):
                 continue

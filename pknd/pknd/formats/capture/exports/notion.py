@@ -59,7 +59,7 @@ _PART = re.compile(r"(?:ExportBlock-[^/]+|Export-[^/]+-Part-\d+|Export-[0-9a-f-]
 def unfold_notion(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write a Notion export's pages, tables and attachments as files. Yield the count of pages so far."""
     with ExitStack() as opened:
-        archives = [opened.enter_context(open_export(path, out.name))]
+        archives = [opened.enter_context(open_export(path, out))]
         for number, entry in enumerate(visible_files(archives[0])):
             if _PART.search(entry.filename):
                 inner = out.folder / f".part-{number}"
@@ -84,7 +84,9 @@ class _Workspace:
         views = {
             name: whole for name in entries if (whole := f"{name.removesuffix('.csv')}_all.csv") in entries
         }
-        self._entries = {name: entry for name, entry in entries.items() if name not in views}
+        self._entries = {name: entries[name] for name in sorted(entries) if name not in views}
+        """Sorted, so that namesakes get the same numbers in a zip and in a folder."""
+        self._parents = set(map(dirname, entries))
         self._out = out
         self._paths: dict[str, str] = {}
         self._folders: dict[str, str] = {}
@@ -120,6 +122,10 @@ class _Workspace:
             # An HTML export has the table in the page already.
             table = self._table(name, has_rows=not page.endswith(".html"))
             yield self._write(path, key, f"{text.rstrip()}\n\n{table}")
+        pages = [name for name in self._entries if name.lower().endswith(_PAGES)]
+        # Notion gives each page an id. Other texts are attached, unless the zip is mostly the user's notes.
+        if 2 * len(others := [name for name in pages if not ID.search(name)]) <= len(pages):
+            out.pages -= {self._paths[name] for name in others}
 
     def _write(self, path: str, key: str, text: str) -> int:
         self._out.write(path, key, text.encode())
@@ -137,10 +143,16 @@ class _Workspace:
             path = self._paths.get(f"{whole}.md") or self._paths.get(f"{whole}.html") or place(".md")
             self._databases[name], self._columns[path.removesuffix(".md")] = path, rows[0]
         # Newer exports give a folder no id, or only the ends of it for a namesake.
-        for inner in (
-            (whole, f"{plain} {found[1][:4]}-{found[1][-4:]}", plain) if path.endswith(".md") else ()
-        ):
-            self._folders.setdefault(inner, path.removesuffix(".md"))
+        names = [whole, f"{plain} {found[1][:4]}-{found[1][-4:]}"]
+        if self._parents.isdisjoint(names) and (plain not in self._folders or self._leads_into(name, plain)):
+            names.append(plain)
+        if path.endswith(".md"):
+            self._folders |= dict.fromkeys(names, path.removesuffix(".md"))
+
+    def _leads_into(self, name: str, folder: str) -> bool:
+        """Tell whether a page links to a file in the folder beside it."""
+        data = read_entry(*self._entries[name], self._out.name) if name.endswith(_PAGES) else b""
+        return any(f"{sign}{PurePosixPath(folder).name}/" in unquote(data) for sign in '("')
 
     def _folder(self, name: str) -> str:
         parts: list[str] = []

@@ -17,7 +17,7 @@ _LINK = re.compile(r"simplenote://note/([\w-]+)")
 
 def unfold_simplenote(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write the notes of a Simplenote export as Markdown files. Yield the count so far."""
-    with open_export(path, out.name, needed=(".json",)) as archive:
+    with open_export(path, out, needed=(".json",)) as archive:
         fields = None
         for entry in visible_files(archive):
             if fields is None and entry.filename.endswith("source/notes.json"):

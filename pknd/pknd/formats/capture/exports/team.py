@@ -25,7 +25,7 @@ _ABSENT = OmissionKind("file that the export lists", "files that the export list
 
 def unfold_team(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Copy the files that the outermost index lists. Yield the count of pages so far."""
-    with open_export(path, out.name, needed=(INDEX_NAME,)) as archive:
+    with open_export(path, out, needed=(INDEX_NAME,)) as archive:
         entries = {entry.filename: entry for entry in visible_files(archive)}
         tops = [name.removesuffix(INDEX_NAME) for name in entries if name.split("/")[-1] == INDEX_NAME]
         top = min(tops, key=len, default="")

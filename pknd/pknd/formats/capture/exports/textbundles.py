@@ -21,7 +21,7 @@ _TO_ASSET = re.compile(r"(\]\(<?|\]: +|src=\")(?:\./)?assets/")
 
 def unfold_textbundles(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write the notes and assets of TextBundles as files. Yield the count of notes so far."""
-    with open_export(path, out.name, needed=("info.json",)) as archive:
+    with open_export(path, out, needed=("info.json",)) as archive:
         bundles = defaultdict[str, dict[str, zipfile.ZipInfo]](dict)
         others = 0
         for entry in visible_files(archive):

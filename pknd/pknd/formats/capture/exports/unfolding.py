@@ -16,7 +16,7 @@ from pathlib import Path, PurePosixPath
 from typing import IO
 
 from pkn_protocol import amounts
-from pkn_protocol.control.work import FailedFile
+from pkn_protocol.control.work import FailedFile, IgnoredFile
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.formats.capture.captured import CaptureError, first_line
@@ -88,6 +88,8 @@ class Unfolding:
     family: str | None = None  # Set if another archive of this name may have the same keys.
     former_addresses: Sequence[str] = ()  # As in ImportRequest.
     team: TeamIndex | None = None  # Set if pkn itself exported it.
+    ignored: list[IgnoredFile] = field(default_factory=list)  # By ignore files in an unpacked export.
+    is_taken: Callable[[Path], bool] = lambda path: False  # The user wants it in spite of these.
     _taken: dict[str, int] = field(default_factory=dict)
     _unchecked: int = _ROOM_STEP
 

@@ -11,10 +11,12 @@ from typing import IO, Any
 from unicodedata import normalize
 from zipfile import ZipFile, ZipInfo
 
+from pkn_protocol.control.work import IgnoredFile
 from pkn_system import system
-from pknd.formats.capture.exports.unfolding import MOST_ENTRIES
+from pknd.formats.capture.exports.unfolding import MOST_ENTRIES, Unfolding
 from pknd.formats.capture.exports.zips import HEAD_BYTES, ZIP_MARK, is_visible, open_zip, too_many
 from pknd.formats.capture.files.folder import IgnoreRules, rules_above
+from pknd.formats.capture.files.reading import shown
 from pknd.formats.capture.files.regular_files import open_regular
 
 
@@ -37,8 +39,8 @@ def entries_in(folder: str) -> dict[str, os.DirEntry[str]]:
 
 
 @contextmanager
-def open_export(path: Path, name: str, *, needed: tuple[str, ...] = ()) -> Iterator[ZipFile]:
-    """Open another program's export as a `ZipFile`. `name` is the export's name in error messages.
+def open_export(path: Path, out: Unfolding, *, needed: tuple[str, ...] = ()) -> Iterator[ZipFile]:
+    """Open another program's export as a `ZipFile`.
 
     `path` may be a zip, a folder, or a single file, which may have an `attachments` folder beside it.
     Ignore files apply to a folder, except to names that end as `needed`. Those may say what is private.
@@ -47,12 +49,12 @@ def open_export(path: Path, name: str, *, needed: tuple[str, ...] = ()) -> Itera
         CaptureError: the export is damaged, too large or unsafe to extract.
     """
     if read_head(path).startswith(ZIP_MARK):
-        with open_zip(path, name) as archive:
+        with open_zip(path, out.name) as archive:
             yield archive
     elif path.is_dir():
-        yield _Folder(str(path), entries_in(str(path)), name, needed)
+        yield _Folder(str(path), entries_in(str(path)), out, needed)
     else:
-        yield _Folder(str(path.parent), (path.name, "attachments"), name, (path.name.lower(),))
+        yield _Folder(str(path.parent), (path.name, "attachments"), out, (path.name.lower(),))
 
 
 class _File(ZipInfo):
@@ -73,7 +75,7 @@ class _File(ZipInfo):
 class _Folder(ZipFile):
     """Adapter that reads the `members` of a folder as if they were a `ZipFile`. Links are not followed."""
 
-    def __init__(self, top: str, members: Container[str], name: str, needed: tuple[str, ...]) -> None:
+    def __init__(self, top: str, members: Container[str], out: Unfolding, needed: tuple[str, ...]) -> None:
         self.fp, self._files, rules = None, dict[str, _File](), rules_above(top)
         waiting = [("", top, IgnoreRules() if rules.ignoring(top, is_folder=True) else rules)]
         while waiting:
@@ -83,18 +85,18 @@ class _Folder(ZipFile):
             rules = rules.inside(folder, entries)
             for key, entry in sorted(entries.items()):
                 is_folder = entry.is_dir(follow_symlinks=False)
-                is_ignored = not key.lower().endswith(needed) and rules.ignoring(
-                    entry.path, is_folder=is_folder
-                )
-                if is_ignored or not is_visible(key) or not (above or key in members):
+                if not is_visible(key) or not (above or key in members):
                     continue
-                if entry.is_file(follow_symlinks=False):
+                rule = not key.lower().endswith(needed) and rules.ignoring(entry.path, is_folder=is_folder)
+                if rule and not out.is_taken(Path(entry.path)):
+                    out.ignored.append(IgnoredFile(shown(Path(entry.path)), f"by {rule}"))
+                elif entry.is_file(follow_symlinks=False):
                     file = _File(above + key, entry)
                     self._files[file.filename] = file
                 elif is_folder and system.mark_of(entry) != "link":
                     waiting.append((f"{above}{key}/", entry.path, rules))
             if len(self._files) > MOST_ENTRIES:
-                raise too_many(name)
+                raise too_many(out.name)
         self.filelist = list(self._files.values())
 
     def open(self, name: str | ZipInfo, *args: Any, **options: Any) -> IO[bytes]:

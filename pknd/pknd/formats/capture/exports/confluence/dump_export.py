@@ -90,7 +90,7 @@ _FILE = re.compile(r"(?:^|/)attachments/(?:[^/]+/)*?(\d+)/(\d+)(?:/(\d+))?$")
 
 def unfold_xml(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write a Confluence XML export's pages and attachments as files. Yield the count of pages so far."""
-    with open_export(path, out.name, needed=_DUMPS) as archive, TemporaryFile(dir=out.folder) as spool:
+    with open_export(path, out, needed=_DUMPS) as archive, TemporaryFile(dir=out.folder) as spool:
         entities, dump = Entities(spool, out), _dump_in(archive, out.name)
         with archive.open(dump) as file:
             yield from entities.read(file)
@@ -100,7 +100,7 @@ def unfold_xml(path: Path, out: Unfolding) -> Generator[int, None, None]:
 
 def unfold_csv(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write a Confluence CSV export's pages and attachments as files. Yield the count of pages so far."""
-    with open_export(path, out.name, needed=_DUMPS) as archive, TemporaryFile(dir=out.folder) as spool:
+    with open_export(path, out, needed=_DUMPS) as archive, TemporaryFile(dir=out.folder) as spool:
         entities, files = Entities(spool, out), visible_files(archive)
         tables = Tables(archive, files, entities, out.name)
         yield from tables.read()

@@ -69,7 +69,7 @@ _KEPT_MACROS = (*CALLOUTS, "code", "noformat", "panel", "expand", "toc", "status
 
 def unfold_html(path: Path, out: Unfolding) -> Generator[int, None, None]:
     """Write a Confluence HTML export's pages and attachments as files. Yield the count of pages so far."""
-    with open_export(path, out.name) as archive:
+    with open_export(path, out) as archive:
         reader = _Reader(archive, out)
         yield from reader.read()
         pages = arrange(reader.pages(), out)
