@@ -190,7 +190,8 @@ def test_files_that_no_page_links_stay_private(team: Team, tmp_path: Path, form:
     (tmp_path / "own.txt").write_text("Of my own")
     planned = team[0].pkn("import", str(tmp_path if form == "within" else path), "--dry-run")
     private = {Path(one["path"]).name for one in planned["files"] if one["audience"] == "private"}
-    assert private == {"crew.txt", "members.tsv", "wages.md"}
+    # Within their own folder, people go on writing notes between the pages.
+    assert private == {"crew.txt", "members.tsv", *(() if form == "within" else ("wages.md",))}
     assert set(_omitted(planned)["files of an export that no page links"]) == private
 
 

@@ -7,6 +7,7 @@ items.
 from __future__ import annotations
 
 import os
+import re
 import shutil
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
@@ -129,7 +130,8 @@ class Unfolded:
         if (found := self._within(path)) is not None and not found[0].format.is_folder:
             # A wiki's reader writes only the files that its pages list.
             return not found[0].format.is_wiki and found[1] not in found[0].out.pages
-        return self.export_folders.is_attachment(path)
+        export = self.export_folders.around(str(path))
+        return bool(export and export.layout.pages and not re.fullmatch(export.layout.pages, path.name))
 
     def place(self, path: Path) -> Path:
         """Return the place by which a file is known from one import to the next."""

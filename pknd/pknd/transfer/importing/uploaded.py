@@ -66,7 +66,7 @@ class UploadFolders:
             return len(match_files(db, readers, files))
 
         here, there = await self._env.store.read(lambda db: (matches(db, target), matches(db, below)))
-        if not there and await asyncio.to_thread(recognise, folder):
+        if not there and await asyncio.to_thread(recognise, folder) is not None:
             return target
         return target if here > max(there, 1, len(texts) / 2) else below
 

@@ -211,14 +211,6 @@ class ExportFolders:
         is_part = inner.layout.pages or (outer.program is inner.program and not outer.layout.pages)
         return outer if is_part else inner
 
-    def is_attachment(self, path: Path) -> bool:
-        """Tell whether a file lies among the pages of an export, and is not one of them. Blocking."""
-        found = self.around(str(path))
-        if found is None or not found.layout.pages or re.fullmatch(found.layout.pages, path.name):
-            return False
-        # A user who follows the export's own folder goes on writing notes in it.
-        return not (path.suffix == ".md" and Path(found.folder) in self._named)
-
     def _owners(self, folder: Path) -> dict[str, Found]:
         owners: dict[str, Found] = {}
         for found in reversed(disk_tree(top := f"{folder}/").exports_in(top)):

@@ -81,7 +81,9 @@ def _space(page: str, *beside: str) -> Layout:
 
 def _notion(*paths: str) -> Layout:
     members = (r"index\.html|.* [0-9a-f]{32}",)
-    return Layout(tuple((path, "") for path in paths), members, _NOTION, pages=r".*[0-9a-f]{32}\.(?:md|html)")
+    return Layout(
+        tuple((path, "") for path in paths), members, _NOTION, pages=r".*(?:\.md|[0-9a-f]{32}\.html)"
+    )
 
 
 NOTES = Format("Archive of notes", "notes", "note", unfold_vault, is_folder=True)
