@@ -1,95 +1,87 @@
-"""`python -m bench [NAME...]`: measure, write bench/results/NAME.json, print a table.
+"""Run benchmarks, print their figures and durations, and write them to bench/results/.
 
-Exit status 0 when all was measured, limits met or not; 1 when something could not be; 2 for an unknown name.
+A benchmark that fails does not stop the others. The exit status is then 1.
 """
 
 from __future__ import annotations
 
+import argparse
 import compileall
+import os
+import subprocess
 import sys
 import time
-from collections.abc import Callable
-from importlib import import_module
+from contextlib import suppress
 from pathlib import Path
 
-from tabulate import tabulate
+from bench import sizes
+from bench.runner import SKIPPED
 
-from bench.machine import facts
-from bench.report import Figure, write
-
-BENCHMARKS = (
+DEFAULT = (
+    "wiki",
+    "editor",
     "answers",
-    "importing",
-    "following",
-    "query_process",
-    "freshness",
-    "devices",
-    "idle",
+    "newcomer",
+    "age",
+    "growth",
+    "search_quality",
+    "meaning",
+    "large_team",
     "bulk",
     "reach",
-    "search_quality",
-    "typing_errors",
-    "meaning",
-    "meaning_at_size",
-    "embedding",
-    "people_quality",
-    "fanout_simulation",
-    "silent_peers",
-    "primitives",
-    "catching_up",
-    "newcomer",
-    "team_idle",
-    "index",
-    "holding",
-    "growth",
-    "reconciliation",
-    "simulation",
-    "large_team",
-    "sections",
-    "retraction",
-    "age",
-    "wiki",
-    "quotes",
-    "editor",
-    "live",
 )
-
-
+BY_NAME = (
+    "fanout_simulation",
+    "holding",
+    "meaning_at_size",
+    "people_quality",
+    "quotes",
+    "reconciliation",
+    "retraction",
+    "sections",
+    "simulation",
+    "team_idle",
+)
+_MOST_SECONDS, _CLEANING_SECONDS = 600, 30
+"""A benchmark of `make bench` that hangs is ended. One that was named may take any time."""
 _ROOT = Path(__file__).resolve().parent.parent
-_PACKAGES = ("cli/pkn_cli", "cli/pkn_client", "pknd/pknd", "protocol/pkn_protocol")
 
 
-def main(names: list[str]) -> int:
-    unknown = set(names) - set(BENCHMARKS)
-    if unknown:
-        print(f"there is no benchmark {', '.join(sorted(unknown))}; there are {', '.join(BENCHMARKS)}")
-        return 2
-    # As an installation does; where Python may not write its bytecode, each start would compile all anew.
-    for package in _PACKAGES:
+def main(words: list[str]) -> int:
+    known = f"By default: {', '.join(DEFAULT)}. Only by name: {', '.join(BY_NAME)}."
+    parser = argparse.ArgumentParser("python -m bench", description=__doc__, epilog=known)
+    parser.add_argument("names", nargs="*", metavar="NAME")
+    parser.add_argument("--size", choices=sizes.SIZES, default="usual", help="of the default benchmarks")
+    given = parser.parse_args(words)
+    if unknown := sorted(set(given.names) - {*DEFAULT, *BY_NAME}):
+        parser.error(f"there is no benchmark {', '.join(unknown)}. {known}")
+    # As an installation does. Where Python may not write its bytecode, each start would compile all again.
+    for package in ("cli", "pknd", "protocol"):
         compileall.compile_dir(_ROOT / package, quiet=1)
-    rows: list[list[str]] = []
-    missed: list[str] = []
-    broken: list[str] = []
-    for name in names or BENCHMARKS:
-        print(f"{name} …", end=" ", flush=True)
-        began = time.perf_counter()
+    limit = None if given.names or given.size == "large" else _MOST_SECONDS
+    outcomes, lines, start = [], [], time.monotonic()
+    for name in given.names or DEFAULT:
+        print(f"### {name}\n", flush=True)
+        began = time.monotonic()
+        outcomes.append(_run(name, given.size, limit))
+        lines.append(f"{name:<18}{time.monotonic() - began:5.0f} s  {outcomes[-1]}")
+        print(f"\n{lines[-1]}\n", flush=True)
+    print("### Durations\n", *lines, f"{'in all':<18}{time.monotonic() - start:5.0f} s", sep="\n")
+    return 0 if set(outcomes) <= {"measured", "skipped"} else 1
+
+
+def _run(name: str, size: str, limit: float | None) -> str:
+    """Run a benchmark in its own process, since some replace the clock or fill the memory."""
+    command = [sys.executable, "-m", "bench.runner", name]
+    with subprocess.Popen(command, cwd=_ROOT, env={**os.environ, sizes.VARIABLE: size}) as process:
         try:
-            run: Callable[[], list[Figure]] = import_module(f"bench.{name}").run
-            figures = run()
-        except Exception as error:
-            # The others are still worth measuring.
-            broken.append(name)
-            print(f"failed: {type(error).__name__}: {error}", flush=True)
-            continue
-        write(name, figures, facts())
-        print(f"{time.perf_counter() - began:.0f} s", flush=True)
-        rows += [[name, *figure.line()] for figure in figures]
-        missed += [f"{name}: {figure.name}" for figure in figures if figure.met is False]
-    print(tabulate(rows, headers=["benchmark", "figure", "value", "limit", ""], tablefmt="simple"))
-    print(f"Limits missed: {'; '.join(missed)}." if missed else "No limit is missed by what was measured.")
-    if broken:
-        print(f"Not measured: {', '.join(broken)}.")
-    return 1 if broken else 0
+            return {0: "measured", SKIPPED: "skipped"}.get(process.wait(limit), "FAILED")
+        except subprocess.TimeoutExpired:
+            process.terminate()
+            with suppress(subprocess.TimeoutExpired):
+                process.wait(_CLEANING_SECONDS)
+            process.kill()
+            return "FAILED: it took too long; run it by name"
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Costs of a wiki as it grows old: many versions, comments, unread entries, changes of members and links.
+"""Costs of a wiki as it grows old: many versions, comments, unread entries and changes of members.
 
 All daemons of a team run in this process, and each figure is their CPU time until they rest.
 """
@@ -9,53 +9,43 @@ import gc
 import math
 import tempfile
 import time
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterator
 from functools import partial
 from pathlib import Path
-from statistics import median
 
-from bench.report import Figure
+from bench.report import Figure, median_of
+from bench.sizes import SIZE, sized
 from tests.support import old_wiki, settling
 from tests.support.old_wiki import Act
 
-LEVEL = 1.5
-VERSIONS = (10, 200, 2000)
-LINKS, PAGES, SAVE_MS = 748, 3000, 300.0
-_ROUNDS, _NEWCOMERS = 9, 2
+VERSIONS = sized((10, 20), (10, 200), (10, 2000))
+_ROUNDS, _NEWCOMERS = sized((1, 1), (5, 2), (9, 2))
 
 Scene = Callable[..., Coroutine[object, object, None]]
 Costs = dict[str, list[float]]
 
 
-def run() -> list[Figure]:
+def run() -> Iterator[Figure]:
     settling.install()
     # A busy machine takes longer, but no more CPU time.
     settling.DEADLINE_SECONDS = math.inf
     most = VERSIONS[-1]
-    [index] = _costs(old_wiki.index_page, (PAGES,), links=LINKS).values()
-    return [
-        *_growth(old_wiki.old_page, VERSIONS, "versions"),
-        *_growth(old_wiki.newcomer, (most // 10, 1), f"pages with {most} versions", versions=most),
-        # Both fill one page of comments, and of the inbox.
-        *_growth(old_wiki.many_comments, (100, 1000), "comments"),
-        *_growth(old_wiki.full_inbox, (100, 5000), "unread"),
-        *_growth(old_wiki.old_circle, (10, 100), "joins and removals"),
-        Figure(f"saving {LINKS} links", median(index["saving"]), "ms", SAVE_MS, samples=index["saving"]),
-        Figure("showing them then", median(index["showing it then"]), "ms"),
-    ]
+    yield from _growth(old_wiki.old_page, VERSIONS, "{:,} versions")
+    yield from _growth(
+        old_wiki.newcomer, (most // 10, 1), f"{most:,} versions in {{}} page(s)", versions=most
+    )
+    if SIZE == "large":
+        # Both sizes fill one page of comments, and of the inbox.
+        yield from _growth(old_wiki.many_comments, (100, 1000), "{:,} comments")
+        yield from _growth(old_wiki.full_inbox, (100, 5000), "{:,} unread")
+        yield from _growth(old_wiki.old_circle, (10, 100), "{} joins and removals")
 
 
-def _growth(scene: Scene, sizes: tuple[int, ...], unit: str, **options: int) -> list[Figure]:
-    """Compare each act's cost at the last size with that at the first."""
-    costs, figures = _costs(scene, sizes, **options), []
-    first, *_, last = sizes
-    for act in costs[first]:
-        ms = {str(size): median(one[act]) for size, one in costs.items()}
-        figures += [
-            Figure(f"{act}, {first} {unit}", ms[str(first)], "ms", samples=costs[first][act]),
-            Figure(f"{act}, {last} {unit}", ms[str(last)] / ms[str(first)], "× that", LEVEL, details=ms),
-        ]
-    return figures
+def _growth(scene: Scene, sizes: tuple[int, int], label: str, **options: int) -> Iterator[Figure]:
+    """Compare each act's cost at the second size with that at the first."""
+    costs, (young, old) = _costs(scene, sizes, **options), sizes
+    for act, times in costs[old].items():
+        yield median_of(f"{act}, {label.format(old)}", times, "ms", label.format(young), costs[young][act])
 
 
 def _costs(scene: Scene, sizes: tuple[int, ...], **options: int) -> dict[int, Costs]:

@@ -1,7 +1,7 @@
 """Answers with passages over 10,000 notes, beside tantivy with stored texts and snippets.
 
-No question is asked twice. pknd's time runs from the request on its socket to the parsed result; its time
-"inside" ends when the result is made, before JSON and HTTP. tantivy runs in this process.
+No question is asked twice. pknd's time runs from the request on its socket to the parsed result.
+tantivy runs in this process.
 
 The made notes are short and have few different words. `PKN_BENCH_FOLDER` names a folder of real Markdown
 notes to take in their place.
@@ -10,36 +10,40 @@ notes to take in their place.
 from __future__ import annotations
 
 import os
+import subprocess
+import sys
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from itertools import islice
 from pathlib import Path
-from statistics import median
 from tempfile import TemporaryDirectory
 
 import tantivy
 
 from bench.daemons import ask, client_of, import_folder, wait_until_idle
 from bench.documents import notes, questions, write_folder
-from bench.report import Figure
+from bench.report import Figure, median_of
+from bench.sizes import sized
 from pkn_protocol.search.passages import PASSAGE_CHARS
-from tests.support.harness import Node, running
+from tests.support.harness import PKN, Node, running
 
-NOTES = 10_000
-ROUNDS = 5
-LIMIT, LIMIT_OF_MANY, TYPING_MS = 3.0, 2.0, 50.0
-_A_ROUND, _A_LONG_ROUND = 20, 5
+NOTES = sized(100, 10_000, 100_000)
+_MANY, _FEW = sized((3, 2), (100, 15), (200, 50))
+"""Questions for a quick request, and for a slow one."""
 _HITS_WHILE_TYPING = 8
 
+Answer = Callable[[str], object]
 
-def run() -> list[Figure]:
+
+def run() -> Iterator[Figure]:
     documents = _documents()
     unasked = iter(questions(documents, 1000))
-    ms: dict[str, list[float]] = {}
 
-    def measure(name: str, answer: Callable[[str], object], asked: Iterable[str]) -> None:
-        ms.setdefault(name, []).append(median(_ms(answer, words) for words in asked))
+    def compare(name: str, count: int, own: Answer, other_name: str, other: Answer) -> Figure:
+        turns = [(_ms(own, words), _ms(other, words)) for words in islice(unasked, count)]
+        times, others = zip(*turns, strict=True)
+        return median_of(name, times, "ms", other_name, others)
 
     with TemporaryDirectory(prefix="pkn-bench-") as temporary:
         folder = Path(temporary)
@@ -49,38 +53,23 @@ def run() -> list[Figure]:
         with running(node):
             import_folder(node, folder / "notes")
             wait_until_idle(node)
-            client = client_of(node)
-            inside: list[float] = []
-
-            def ours(words: str, limit: int) -> None:
-                inside.append(ask(client, words, limit=limit)["elapsed_ms"])
-
-            for _ in range(ROUNDS):
-                for limit in (10, 20, 200):
-                    asked = list(islice(unasked, _A_ROUND if limit == 10 else _A_LONG_ROUND))
-                    measure(f"pknd, {limit} results", partial(ours, limit=limit), asked)
-                    ms.setdefault(f"inside, {limit} results", []).append(median(inside[-len(asked) :]))
-                    measure(f"tantivy, {limit} results", partial(theirs, limit=limit), asked)
-                phrases = [f'"the {words.split()[0]}"' for words in islice(unasked, _A_LONG_ROUND)]
-                measure("pknd, a phrase", partial(ours, limit=10), phrases)
-                typed = next(unasked)
-                letters = [typed[:end] for end in range(2, len(typed) + 1)]
-                measure("typing", partial(ours, limit=_HITS_WHILE_TYPING), letters)
-
-    def ratio(name: str, one: str, other: str, limit: float | None) -> Figure:
-        ratios = [a / b for a, b in zip(ms[f"{one} results"], ms[f"{other} results"], strict=True)]
-        return Figure(name, median(ratios), "×", limit, samples=ratios)
-
-    typing = ms.pop("typing")
-    return [
-        ratio("10 results inside, by tantivy", "inside, 10", "tantivy, 10", LIMIT),
-        ratio("… over the socket", "pknd, 10", "tantivy, 10", LIMIT),
-        ratio("200 results inside, by tantivy", "inside, 200", "tantivy, 200", None),
-        ratio("200 results, by 20", "pknd, 200", "pknd, 20", LIMIT_OF_MANY),
-        ratio("… the same of tantivy", "tantivy, 200", "tantivy, 20", None),
-        Figure("results after each typed letter", median(typing), "ms", TYPING_MS, samples=typing),
-        *(Figure(name, median(samples), "ms", samples=samples) for name, samples in ms.items()),
-    ]
+            ours = partial(ask, client_of(node))
+            for limit, count in ((10, _MANY), (200, _FEW)):
+                name = f"{limit} results among {len(documents):,} notes"
+                yield compare(
+                    name, count, partial(ours, limit=limit), "tantivy", partial(theirs, limit=limit)
+                )
+            typed = [words[:end] for words in islice(unasked, 3) for end in range(2, len(words) + 1)]
+            suggest = partial(ours, limit=_HITS_WHILE_TYPING)
+            yield median_of("results after a typed letter", [_ms(suggest, words) for words in typed], "ms")
+            start = partial(subprocess.run, check=True, capture_output=True, env=node.environment)
+            yield compare(
+                "`pkn query` as a process",
+                _FEW,
+                lambda words: start([PKN, "query", *words.split()]),
+                "Python loading click and http.client",
+                lambda _: start([sys.executable, "-c", "import click, http.client"]),
+            )
 
 
 def _documents() -> dict[str, str]:
@@ -90,7 +79,7 @@ def _documents() -> dict[str, str]:
     return {str(number): f"{path.stem}\n{path.read_text('utf-8', 'replace')}" for number, path in files}
 
 
-def _ms(answer: Callable[[str], object], words: str) -> float:
+def _ms(answer: Answer, words: str) -> float:
     began = time.perf_counter()
     answer(words)
     return (time.perf_counter() - began) * 1000

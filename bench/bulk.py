@@ -1,4 +1,4 @@
-"""A file of a gigabyte between daemons: how fast, in how much memory, and what gossip costs meanwhile.
+"""A large file between daemons: how fast, in how much memory, and what gossip costs meanwhile.
 
 The rate is compared with what aiohttp streams over TLS in writes of 256 KiB, both ends in one process,
 measured before each round. That process keeps one processor busy and two daemons keep two: where something
@@ -14,29 +14,27 @@ import sys
 import tempfile
 import threading
 import time
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Iterator
 from pathlib import Path
 from statistics import median
 
-from bench.daemons import ask, client_of, cpu_seconds
+from bench.daemons import client_of, cpu_seconds, ms_until_found
 from bench.machine import busy_seconds
-from bench.report import Figure
-from pkn_client.client import Client
+from bench.report import Figure, median_of
+from bench.sizes import ROUNDS, sized
 from pkn_protocol.control.items import FETCH, PUBLISH, PublishRequest, Wait
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ITEMS, ListFilter
 from tests.support.harness import Node, running, trust_each_other, wait_for
 
 MIB = 1024 * 1024
-FILE_BYTES = 1024 * MIB
-ROUNDS = 5
-LATENCIES = 40
-RATIO, SEALED_RATIO, GROWTH_MIB, SLOWER = 0.6, 0.5, 64.0, 2.0
+FILE_BYTES = sized(32, 256, 1024) * MIB
+LATENCIES = sized(1, 20, 40)
 _PIECE = 4 * MIB
 _WAIT_SECONDS = 600.0
 
 
-def run() -> list[Figure]:
+def run() -> Iterator[Figure]:
     with tempfile.TemporaryDirectory(prefix="pkn-bench-") as temporary:
         folder = Path(temporary)
         anna, bruno, chiara = (Node(name, folder) for name in ("Anna", "Bruno", "Chiara"))
@@ -44,12 +42,11 @@ def run() -> list[Figure]:
         with running(anna, bruno):
             bruno.connect(anna)
             trust_each_other(anna, bruno)
-            figures = _one_holder(anna, bruno, file, "public")
-            figures += _one_holder(anna, bruno, file, "trusted")
-            figures += _gossip(anna, bruno, file)
+            yield from _one_holder(anna, bruno, file, "public")
+            yield from _one_holder(anna, bruno, file, "trusted")
+            yield from _gossip(anna, bruno, file)
             with running(chiara):
-                figures += _two_holders(anna, bruno, chiara, file)
-        return figures
+                yield from _two_holders(anna, bruno, chiara, file)
 
 
 class LargeFile:
@@ -69,82 +66,44 @@ class LargeFile:
         return self.path
 
 
-def _one_holder(anna: Node, bruno: Node, file: LargeFile, audience: str) -> list[Figure]:
-    ratios, rates, baselines, growth_there, growth_here = [], [], [], [], []
-    disk: list[float] = []
-    read: list[float] = []
-    streamed: list[tuple[float, float]] = []
-    processors: list[float] = []
-    beside_streamed: list[float] = []
-    beside: list[float] = []
-    for number in range(ROUNDS):
-        others = Others()
-        streamed.append(_baseline())
-        beside_streamed.append(others.busy())
-        baselines.append(streamed[-1][0])
+def _one_holder(anna: Node, bruno: Node, file: LargeFile, audience: str) -> Iterator[Figure]:
+    rates, baselines, growth, load = [], [], [], []
+    for _ in range(ROUNDS):
+        baselines.append(_baseline())
         item = _published(anna, bruno, file, audience)
-        before = [_memory(node) for node in (anna, bruno)]
-        spent = sum(cpu_seconds(node) for node in (anna, bruno))
+        before = {node: _memory(node) for node in (anna, bruno)}
         others = Others(anna, bruno)
-        rates.append(FILE_BYTES / _fetch(bruno, item))
-        beside.append(others.busy())
-        processors.append(sum(cpu_seconds(node) for node in (anna, bruno)) - spent)
-        after = [_memory(node, "VmHWM") for node in (anna, bruno)]
-        growth_there.append((after[0] - before[0]) / MIB)
-        growth_here.append((after[1] - before[1]) / MIB)
-        ratios.append(rates[-1] / baselines[-1])
-        if number == 0:
-            disk.append(_disk(bruno.home.parent))
-            read.append(FILE_BYTES / _get(bruno, item))
-    case = "1 GiB" if audience == "public" else "1 GiB, sealed"
-    details = {
-        "megabytes_a_second": [rate / 1e6 for rate in rates],
-        "aiohttp_megabytes_a_second": [rate / 1e6 for rate in baselines],
-        "disk_megabytes_a_second": [rate / 1e6 for rate in disk],
-        "aiohttp_processor_seconds": [processor for _, processor in streamed],
-        "own_processor_seconds": processors,
-        "processors_busy_with_others": beside,
-        "processors_busy_with_others_beside_aiohttp": beside_streamed,
-    }
-    limit = RATIO if audience == "public" else SEALED_RATIO
-    return [
-        Figure(f"{case}: rate", median(ratios), "of aiohttp's", limit, True, ratios, details),
-        Figure(f"{case}: rate", median(rates) / 1e6, "MB/s"),
-        Figure(f"{case}: what the disk alone takes, written and synced", median(disk) / 1e6, "MB/s"),
-        Figure(
-            f"{case}: processor, both daemons",
-            median(own / base for own, (_, base) in zip(processors, streamed, strict=True)),
-            "× aiohttp's",
-        ),
-        Figure(f"{case}: sender grows by", max(growth_there), "MiB", GROWTH_MIB, samples=growth_there),
-        Figure(f"{case}: receiver grows by", max(growth_here), "MiB", GROWTH_MIB, samples=growth_here),
-        Figure(f"{case}: pkn get -o of what is here", read[0] / 1e6, "MB/s"),
-    ]
+        rates.append(FILE_BYTES / 1e6 / _fetch(bruno, item))
+        load.append(others.busy())
+        growth += [(_memory(node, "VmHWM") - used) / MIB for node, used in before.items()]
+    name = f"{FILE_BYTES // MIB:,} MiB, {'public' if audience == 'public' else 'encrypted'}"
+    details = {"aiohttp": baselines, "processors_busy_with_others": load}
+    yield Figure(
+        name, median(rates), "MB/s", beside=("aiohttp", median(baselines)), samples=rates, details=details
+    )
+    yield Figure(f"{name}: most added memory", max(growth), "MiB", samples=growth)
 
 
-def _two_holders(anna: Node, bruno: Node, chiara: Node, file: LargeFile) -> list[Figure]:
+def _two_holders(anna: Node, bruno: Node, chiara: Node, file: LargeFile) -> Iterator[Figure]:
     trust_each_other(anna, bruno, chiara)
     item = _published(anna, bruno, file, "public")
     _fetch(bruno, item)
     for other in (anna, bruno):
         chiara.connect(other)
     wait_for("the item", lambda: _has_item(chiara, item), seconds=_WAIT_SECONDS)
-    baseline, _ = _baseline()
+    baseline = _baseline()
     before = {peer["device"]: peer["bytes_in"] for peer in chiara.pkn("peers")["peers"]}
-    rate = FILE_BYTES / _fetch(chiara, item)
+    rate = FILE_BYTES / 1e6 / _fetch(chiara, item)
     shares = [
         (peer["bytes_in"] - before[peer["device"]]) / FILE_BYTES for peer in chiara.pkn("peers")["peers"]
     ]
-    return [
-        Figure("1 GiB from two holders: rate", rate / baseline, "of aiohttp's"),
-        Figure("1 GiB from two holders: rate", rate / 1e6, "MB/s"),
-        Figure("… the smaller share", min(shares), "of the bytes", samples=shares),
-        Figure("… fetched in all", sum(shares), "× the bytes", 1.05),
-    ]
+    yield Figure(
+        "from two peers, once", rate, "MB/s", beside=("aiohttp", baseline), details={"shares": shares}
+    )
 
 
-def _gossip(anna: Node, bruno: Node, file: LargeFile) -> list[Figure]:
-    """New items while nothing else goes on, and while one gigabyte after the other is fetched; in turns."""
+def _gossip(anna: Node, bruno: Node, file: LargeFile) -> Iterator[Figure]:
+    """New items while nothing else goes on, and while one file after the other is fetched; in turns."""
     here, there = client_of(anna), client_of(bruno)
     idle: list[float] = []
     meanwhile: list[float] = []
@@ -153,29 +112,16 @@ def _gossip(anna: Node, bruno: Node, file: LargeFile) -> list[Figure]:
         item = _published(anna, bruno, file, "public")
         for _ in range(10):
             word += 1
-            idle.append(_latency(here, there, f"idle{word}word"))
+            idle.append(ms_until_found(here, there, f"idle{word}word", "public"))
         fetching = threading.Thread(target=_fetch, args=(bruno, item))
         fetching.start()
         while fetching.is_alive():
             word += 1
-            took = _latency(here, there, f"busy{word}word")
+            took = ms_until_found(here, there, f"busy{word}word", "public")
             if fetching.is_alive():
                 meanwhile.append(took)
         fetching.join()
-    return [
-        Figure("a new item meanwhile", median(meanwhile) / median(idle), "× idle", SLOWER),
-        Figure("… idle", median(idle) * 1000, "ms", samples=[s * 1000 for s in idle]),
-        Figure("… meanwhile", median(meanwhile) * 1000, "ms", samples=[s * 1000 for s in meanwhile]),
-    ]
-
-
-def _latency(here: Client, there: Client, word: str) -> float:
-    began = time.perf_counter()
-    here.publish(f"about {word}", to="public")
-    while not ask(there, word)["hits"]:
-        if time.perf_counter() - began > _WAIT_SECONDS:
-            raise TimeoutError(f"{word} did not arrive")
-    return time.perf_counter() - began
+    yield median_of("a new note during a transfer, until it is found", meanwhile, "ms", "when idle", idle)
 
 
 def _published(anna: Node, bruno: Node, file: LargeFile, audience: str) -> str:
@@ -202,15 +148,6 @@ def _fetch(node: Node, item: str) -> float:
     if client_of(node).call(FETCH.of(item), Wait(int(_WAIT_SECONDS * 1000))).complete:
         return time.perf_counter() - began
     raise RuntimeError("it did not come")
-
-
-def _get(node: Node, item: str) -> float:
-    target = node.home.parent / "got"
-    began = time.perf_counter()
-    node.pkn("get", item, "-o", str(target))
-    took = time.perf_counter() - began
-    target.unlink()
-    return took
 
 
 def _memory(node: Node, field: str = "VmRSS") -> int:
@@ -245,31 +182,6 @@ class Others:
         return busy_seconds() - own
 
 
-def _disk(folder: Path) -> float:
-    """Bytes a second of files of 1 MiB, each written and synced, by four threads."""
-    block = os.urandom(MIB)
-
-    def write(number: int) -> Path:
-        path = folder / f"disk{number}"
-        with path.open("wb") as file:
-            file.write(block)
-            file.flush()
-            os.fsync(file.fileno())
-        return path
-
-    began = time.perf_counter()
-    with ThreadPoolExecutor(4) as threads:
-        paths = list(threads.map(write, range(FILE_BYTES // MIB)))
-    took = time.perf_counter() - began
-    for path in paths:
-        path.unlink()
-    return FILE_BYTES / took
-
-
-def _baseline() -> tuple[float, float]:
-    """Bytes a second, and processor seconds, by a process of its own."""
-    done = subprocess.run(
-        [sys.executable, "-m", "bench.streamed", str(FILE_BYTES)], capture_output=True, text=True, check=True
-    )
-    rate, seconds = done.stdout.split()
-    return float(rate), float(seconds)
+def _baseline() -> float:
+    """Return aiohttp's MB a second, measured in a process of its own."""
+    return float(subprocess.check_output([sys.executable, "-m", "bench.streamed", str(FILE_BYTES)])) / 1e6

@@ -2,43 +2,21 @@
 
 from __future__ import annotations
 
-import tempfile
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 import psutil
 
 import pkn_client
-from bench.documents import texts, write_folder
 from pkn_client.client import Client
 from pkn_client.transport import JsonObject
 from pkn_protocol.control.query import DEFAULT_HITS, QUERY, QueryRequest, Scope
 from pkn_protocol.control.work import IMPORT, ImportRequest
-from tests.support.harness import Node, running
+from tests.support.harness import Node
 
 _QUIET_SECONDS = 1.0
 _MOST_WAITS = 900
-
-
-@contextmanager
-def folder_of_documents() -> Iterator[tuple[Path, Path, str, int]]:
-    """A temporary folder, below it one of documents, what they are, and how many."""
-    with tempfile.TemporaryDirectory(prefix="pkn-bench-") as temporary:
-        folder = Path(temporary)
-        name, documents = texts()
-        write_folder(folder / "documents", documents)
-        yield folder, folder / "documents", name, len(documents)
-
-
-@contextmanager
-def filled(folder: Path, documents: Path) -> Iterator[Node]:
-    """A daemon that holds the documents."""
-    node = Node("Anna", folder)
-    with running(node):
-        node.pkn("import", str(documents), "--to", "public", "--yes")
-        yield node
+_ARRIVAL_SECONDS = 60.0
 
 
 def import_folder(node: Node, documents: Path, audience: str = "trusted") -> float:
@@ -89,3 +67,13 @@ def ask(
 ) -> JsonObject:
     """The final answer to a query; `each`: copies of one text by themselves."""
     return client.json(QUERY, QueryRequest(words, scope=Scope(scope), each=each, limit=limit))
+
+
+def ms_until_found(author: Client, reader: Client, word: str, audience: str) -> float:
+    """Publish a note with a new word, and return the time until the reader's search finds it."""
+    began = time.perf_counter()
+    author.publish(f"about {word}", to=audience)
+    while not ask(reader, word)["hits"]:
+        if time.perf_counter() - began > _ARRIVAL_SECONDS:
+            raise TimeoutError(f"{word} did not arrive")
+    return (time.perf_counter() - began) * 1000

@@ -8,14 +8,15 @@ import os
 import random
 from collections import defaultdict
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import accumulate
 from pathlib import Path
+
+from bench.report import Skipped
 
 FOLDER = Path(os.environ.get("PKN_COLLECTIONS") or Path(__file__).resolve().parents[1] / "collections")
 """Where public collections lie (docs/performance.md)."""
 COLLECTIONS = ("cran", "cacm")
-ABSENT = "not measured: no collection (docs/performance.md)"
 _MADE, _WORDS_A_TEXT, _VOCABULARY = 1400, 95, 9000
 _PIECE_WORDS = 40
 
@@ -50,6 +51,31 @@ def collection(name: str) -> Collection:
         grades[query][document] = int(grade)
     queries = {str(q["id"]): str(q["text"]) for q in map(json.loads, asked)}
     return Collection(name, documents, queries, grades)
+
+
+def collections() -> list[Collection]:
+    """Read the collections that are present, and skip the benchmark if there is none."""
+    if not (names := list(filter(is_there, COLLECTIONS))):
+        raise Skipped(f"{FOLDER} has no collection")
+    return list(map(collection, names))
+
+
+def judged_part(held: Collection, documents: int, queries: int) -> Collection:
+    """A smaller collection: documents that were judged for some questions, and those questions."""
+    chosen = dict(list(held.queries.items())[:queries])
+    wanted = [one for number in chosen for one in held.grades.get(number, {})]
+    kept = dict.fromkeys([*wanted, *held.documents])
+    names = [name for name in kept if name in held.documents][:documents]
+    grades = {
+        number: {name: grade for name, grade in held.grades.get(number, {}).items() if name in set(names)}
+        for number in chosen
+    }
+    return replace(
+        held,
+        documents={name: held.documents[name] for name in names},
+        queries={number: text for number, text in chosen.items() if grades[number]},
+        grades=grades,
+    )
 
 
 def texts() -> tuple[str, dict[str, str]]:

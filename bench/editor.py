@@ -2,6 +2,7 @@
 
 Times are CPU times of Chromium's main thread, with scripts, styles and layout. The opening does not count
 what the form costs without any editor. The keys count the draft that follows them.
+A click between pages and writing at the same time are measured too.
 """
 
 from __future__ import annotations
@@ -9,20 +10,25 @@ from __future__ import annotations
 import shutil
 import subprocess
 import tempfile
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from statistics import median
 
 from playwright.sync_api import Browser, Page, Route
 
-from bench.report import Figure
+from bench import live
+from bench.daemons import wait_until_idle
+from bench.documents import notes, write_folder
+from bench.report import Figure, Skipped, despite_failures, median_of
+from bench.sizes import ROUNDS, sized
+from pkn_protocol.control.work import IMPORT, ImportRequest
+from pkn_protocol.records.ids import cid_text
 from tests.support.chromium import Visit, launched
 from tests.support.harness import Node, running
 from tests.support.writing import caret_behind, visual
 
 PAGE_BYTES = 150_000
-MOST_RATIO = 2.0
-_ROUNDS = 5
+_PAGES, _CLICKS = sized((5, 3), (100, 7), (1000, 15))
 _ROOT = Path(__file__).resolve().parent.parent
 _PLACE = "The typing goes here."
 _TYPED = " and sixty more keys follow, as they do in any usual sentence"
@@ -30,7 +36,13 @@ _KEY_MS, _PAUSE_MS = 40, 800
 _NO_EDITOR = 'document.querySelector("[data-editor]").dataset.mode = "visual"'
 
 
-def run() -> list[Figure]:
+def run() -> Iterator[Figure]:
+    if not shutil.which("chromium") or not (_ROOT / "node_modules").is_dir():
+        raise Skipped("it needs Chromium and `make editor`")
+    yield from despite_failures(_long_page(), _clicks(), live.measure())
+
+
+def _long_page() -> Iterator[Figure]:
     bundling = [shutil.which("npx") or "npx", "esbuild", "--bundle", "--minify", "--format=esm"]
     bare = subprocess.run([*bundling, "bench/bare_editor.ts"], cwd=_ROOT, capture_output=True, check=True)
     scripts = {"pkn": None, "bare": bare.stdout.decode(), "none": _NO_EDITOR}
@@ -40,14 +52,40 @@ def run() -> list[Figure]:
         node = Node("Anna", Path(temporary))
         with running(node), launched(shutil.which("chromium")) as browser:
             item = node.publish(_page(), "--to", "private")
-            for _ in range(_ROUNDS):
+            for _ in range(ROUNDS):
                 for name, script in scripts.items():
                     opening, key = _measure(browser, node, item, script)
                     openings[name].append(opening)
                     keys[name].append(key)
     form = median(openings.pop("none"))
     net = {name: [one - form for one in times] for name, times in openings.items()}
-    return [*_figures("opening", net), *_figures("a key", keys)]
+    for name, times in ((f"opening {PAGE_BYTES // 1000} kB in the editor", net), ("a key", keys)):
+        yield median_of(name, times["pkn"], "ms", "bare ProseMirror", times["bare"])
+
+
+def _clicks() -> Iterator[Figure]:
+    """Follow links from page to page of a team."""
+    texts = notes(_PAGES, size=6000)
+    linked = {
+        name: text.replace("\n", f"\n[Read on]({int(name) + 1}.md)\n\n", 1) for name, text in texts.items()
+    }
+    with tempfile.TemporaryDirectory(prefix="pkn-bench-") as temporary:
+        node, folder = Node("Anna", Path(temporary)), Path(temporary).resolve() / "pages"
+        write_folder(folder, linked)
+        with running(node), launched(shutil.which("chromium")) as browser:
+            node.pkn("circle", "new", "aero")
+            node.control.call(IMPORT, ImportRequest((str(folder),), "aero", pages=True))
+            [(first,)] = node.asked_of_disk("SELECT item FROM source WHERE path = ?", bytes(folder / "0.md"))
+            wait_until_idle(node)
+            page, times = Visit(browser, node, viewport={"width": 1400, "height": 900}).page, []
+            clock = _clock(page)
+            page.goto(f"{page.url}items/{cid_text(first)}")
+            for _ in range(_CLICKS):
+                with page.expect_navigation():
+                    page.get_by_role("link", name="Read on", exact=True).click()
+                page.wait_for_timeout(_PAUSE_MS)
+                times.append(clock())
+    yield median_of(f"a click to a page of 6 kB, among {_PAGES:,}", times, "ms")
 
 
 def _page() -> str:
@@ -98,12 +136,3 @@ def _clock(page: Page) -> Callable[[], float]:
         return 1000 * float(next(one["value"] for one in metrics if one["name"] == "TaskDuration"))
 
     return read
-
-
-def _figures(what: str, times: dict[str, list[float]]) -> list[Figure]:
-    ours, bare = median(times["pkn"]), median(times["bare"])
-    return [
-        Figure(f"{what}, pkn's editor", ours, "ms", samples=times["pkn"]),
-        Figure(f"{what}, bare ProseMirror", bare, "ms", samples=times["bare"]),
-        Figure(f"{what}, ratio", ours / bare, "", MOST_RATIO),
-    ]

@@ -22,7 +22,7 @@ from dataclasses import dataclass, field
 from itertools import product
 from statistics import mean
 
-from bench.documents import ABSENT, COLLECTIONS, Collection, collection, is_there
+from bench.documents import Collection, collections
 from bench.fanout_world import LYING, OFFLINE, PEERS, SPAM, World, best_of, device_of, names_of
 from bench.people_quality import halves_of
 from bench.relevance import central_scores, ndcg
@@ -54,28 +54,21 @@ _PASSAGE = "x" * 200
 
 @dataclass(frozen=True, slots=True)
 class Case:
-    """What share of the summaries each holds, and how many are connected to each; the least quality, and the
-    most peers asked in the mean."""
+    """What share of the summaries each holds, and how many are connected to each."""
 
     name: str
     held: float
     links: int
-    least: float
-    most_asked: float
 
 
 CASES = tuple(
-    Case(f"{name}, {links} connections", held, links, least, most)
-    for name, held, least, most in (
-        ("95 % of summaries arrived", 0.95, 0.97, 12.0),
-        ("a tenth of the summaries held", 0.10, 0.90, 25.0),
-    )
+    Case(f"{name}, {links} connections", held, links)
+    for name, held in (("95 % of summaries arrived", 0.95), ("a tenth of the summaries held", 0.10))
     for links in (MANY_LINKS, FEW_LINKS)
 )
 
 UNSERVED = 0.5
-"""Of the liars so many never serve a text, which is all that would show that they lie; what it costs is
-reported, without a limit."""
+"""Of the liars so many never serve a text, which is all that would show that they lie."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -278,8 +271,7 @@ def quality(world: World, found: Mapping[str, Sequence[Outcome]]) -> dict[str, f
 def run() -> list[Figure]:
     """Of each collection and case: quality against one index of all texts, peers asked, bytes, time."""
     figures: list[Figure] = []
-    for name in filter(is_there, COLLECTIONS):
-        held = collection(name)
+    for held in collections():
         central = dict(zip(held.queries, central_scores(held), strict=True))
         few = [case for case in CASES if case.links == FEW_LINKS]
         for case, unserved in [*product(CASES, [0.0]), *product(few, [UNSERVED])]:
@@ -288,7 +280,7 @@ def run() -> list[Figure]:
             outcomes = [one for several in found.values() for one in several]
             figures += _figures(case, unserved, held, central, quality(world, found), outcomes)
             figures.append(Figure("… found out, in the mean", world.shares_found_out(), "of liars"))
-    return figures or [Figure(ABSENT, 0.0, "collections")]
+    return figures
 
 
 def _figures(
@@ -304,15 +296,12 @@ def _figures(
 
     asked = [float(one.asked + one.behind) for one in found]
     details = {"peers": PEERS, "links": case.links, "offline": OFFLINE, "lying": LYING, "spam_each": SPAM}
-    least, most = (None, None) if unserved else (case.least, case.most_asked)
     name = f"{held.name}, {case.name}" + (f", {unserved:.0%} of liars serve no text" if unserved else "")
     return [
         Figure(
             name,
             ratio(list(held.queries)),
             "× central nDCG@10",
-            least,
-            at_least=True,
             samples=list(scores.values()),
             details=details,
         ),
@@ -320,7 +309,7 @@ def _figures(
             Figure(f"{name}{half}", ratio(questions), "× central nDCG@10")
             for half, questions in halves_of(held).items()
         ),
-        Figure("… peers asked in the mean", mean(asked), "peers", most, samples=asked),
+        Figure("… peers asked in the mean", mean(asked), "peers", samples=asked),
         Figure("… of these behind others", mean(one.behind for one in found), "peers"),
         Figure("… hops in the mean", mean(1 + (one.behind > 0) for one in found), "hops"),
         Figure("… a query", mean(one.bytes for one in found) / 1024, "KiB"),

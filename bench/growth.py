@@ -1,94 +1,71 @@
-"""Costs of a home with 1,000, 10,000 and 100,000 own notes for trusted people, as a table and a plot.
+"""Costs of a home with many own notes for trusted people, beside one with a tenth of them.
 
 Times are CPU times of the daemon, which other work on the machine changes far less than wall times.
-The variable `PKN_BENCH_NOTES` names other sizes, parted by commas.
 """
 
 from __future__ import annotations
 
-import os
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 
-from matplotlib.figure import Figure as Plot
-from tabulate import tabulate
-
 import pkn_client
-from bench.catching_up import catch_up
 from bench.daemons import ask, client_of, cpu_seconds, import_folder, resident_mib, wait_until_idle
 from bench.documents import notes, questions, write_folder
-from bench.report import RESULTS, Figure
+from bench.report import Figure
+from bench.sizes import ROUNDS, sized
 from pkn_protocol.control.status import STATUS
 from pkn_protocol.control.summaries import ITEMS
-from tests.support.harness import Node, running, wait_for
+from tests.support.harness import Node, running, trust_each_other, wait_for
 
-MEMORY_MIB = 150.0
-MOST_GROWTH = 1.5
-"""Of a cost from one size to the next, by the growth of its job."""
-STATUS_GROWTH = 2.0
-"""From the smallest home to the largest."""
-STARTS = 5
-_MEMORY = "idle memory, MiB"
-_OF_ALL_NOTES = ("import, s", "sync, s")
-_OF_FEW_NOTES = ("start, s", "query, ms", "list, ms", "status, ms")
-Table = Mapping[int, Mapping[str, float]]
+NOTES = sized(100, 10_000, 100_000)
+_REQUESTS = sized(5, 100, 200)
+# Counting the records themselves would take CPU time from the daemons.
+_RECORDS = "SELECT total(documents) FROM document_total"
 
 
-def run() -> list[Figure]:
-    sizes = sorted(map(int, os.environ.get("PKN_BENCH_NOTES", "1000,10000,100000").split(",")))
-    table = {}
-    for size in sizes:
-        with TemporaryDirectory(prefix="pkn-bench-") as temporary:
-            table[size] = _measure(Path(temporary), size)
-    *_, fewer, most = sizes
-    rows = [[name, *(table[size][name] for size in sizes)] for name in table[most]]
-    headers = ["notes", *(f"{size:,}" for size in sizes)]
-    (RESULTS / "growth.md").write_text(tabulate(rows, headers, "github", ".1f") + "\n", encoding="utf-8")
-    draw(table, RESULTS / "growth.png")
-    jobs = dict.fromkeys(_OF_ALL_NOTES, most / fewer) | dict.fromkeys(_OF_FEW_NOTES, 1.0)
-    return [
-        Figure(f"idle with {most} notes", table[most][_MEMORY], "MiB", MEMORY_MIB, details={"table": table}),
-        Figure(
-            f"status, {most} notes by {sizes[0]}",
-            table[most]["status, ms"] / table[sizes[0]]["status, ms"],
-            "×",
-            STATUS_GROWTH,
-        ),
-        *(
-            Figure(
-                f"{name.partition(',')[0]}, {most} notes by {fewer}",
-                table[most][name] / table[fewer][name],
-                "×",
-                MOST_GROWTH * job,
-            )
-            for name, job in jobs.items()
-        ),
-    ]
+def run() -> Iterator[Figure]:
+    fewer = NOTES // 10
+    with TemporaryDirectory(prefix="pkn-bench-") as temporary:
+        small, large = (_measure(Path(temporary) / str(size), size) for size in (fewer, NOTES))
+    for (name, unit), value in large.items():
+        yield Figure(f"{name}, {NOTES:,} notes", value, unit, beside=(f"{fewer:,} notes", small[name, unit]))
 
 
-def _measure(folder: Path, size: int) -> dict[str, float]:
+def _measure(folder: Path, size: int) -> dict[tuple[str, str], float]:
     documents = notes(size)
     write_folder(folder / "notes", documents)
-    asked = questions(documents, 200)
+    asked = questions(documents, _REQUESTS)
     anna, bruno = Node("Anna", folder), Node("Bruno", folder)
     client, found = client_of(anna), {}
     with running(anna):
         before = cpu_seconds(anna)
         import_folder(anna, folder / "notes")
-        found["import, s"] = cpu_seconds(anna) - before
+        found["import", "s"] = cpu_seconds(anna) - before
         wait_until_idle(anna)
-        after_import = resident_mib(anna)
-        found["start, s"] = median(_restart(anna, asked[0]) for _ in range(STARTS))
+        found["memory after the import", "MiB"] = resident_mib(anna)
+        found["start", "s"] = median(_restart(anna, asked[0]) for _ in range(ROUNDS))
         wait_until_idle(anna)
-        found["query, ms"] = _ms_each(anna, lambda words: ask(client, words), asked)
-        found["list, ms"] = _ms_each(anna, client.get, [ITEMS.path] * 100)
-        found["status, ms"] = _ms_each(anna, client.get, [STATUS.path] * 200)
-        idle = resident_mib(anna)
-        found["sync, s"] = catch_up(anna, bruno, size).cpu_seconds
-    database = (anna.home / "pkn.db").stat().st_size / 1e6
-    return {**found, _MEMORY: idle, "after the import, MiB": after_import, "database, MB": database}
+        found["query", "ms"] = _ms_each(anna, lambda words: ask(client, words), asked)
+        found["list", "ms"] = _ms_each(anna, client.get, [ITEMS.path] * _REQUESTS)
+        found["status", "ms"] = _ms_each(anna, client.get, [STATUS.path] * _REQUESTS)
+        found["idle memory", "MiB"] = resident_mib(anna)
+        found["sync", "s"] = _sync(anna, bruno, size)
+    found["database", "MB"] = (anna.home / "pkn.db").stat().st_size / 1e6
+    return found
+
+
+def _sync(anna: Node, bruno: Node, records: int) -> float:
+    """Return the CPU time in which Bruno's empty daemon takes Anna's records."""
+    with running(bruno):
+        trust_each_other(anna, bruno)
+        wanted, before = bruno.asked_of_disk(_RECORDS)[0][0] + records, cpu_seconds(bruno)
+        bruno.connect(anna)
+        wait_for(
+            "all records", lambda: bruno.asked_of_disk(_RECORDS)[0][0] >= wanted, seconds=60 + records / 50
+        )
+        return cpu_seconds(bruno) - before
 
 
 def _restart(node: Node, words: str) -> float:
@@ -111,19 +88,3 @@ def _ms_each(node: Node, request: Callable[[str], object], arguments: Sequence[s
     for argument in arguments:
         request(argument)
     return (cpu_seconds(node) - before) / len(arguments) * 1000
-
-
-def draw(table: Table, path: Path) -> None:
-    """Plot each cost by its value in the smallest home."""
-    sizes = sorted(table)
-    plot = Plot(figsize=(7, 4.5), layout="constrained")
-    axes = plot.subplots()
-    axes.loglog(sizes, [size / sizes[0] for size in sizes], "--", color="grey", label="as the notes")
-    for name in (*_OF_ALL_NOTES, *_OF_FEW_NOTES, _MEMORY):
-        costs = [table[size][name] / table[sizes[0]][name] for size in sizes]
-        axes.loglog(sizes, costs, "o-", label=name.partition(",")[0])
-    axes.set_xticks(sizes, [f"{size:,}" for size in sizes])
-    axes.yaxis.set_major_formatter("{x:g}×")
-    axes.set(xlabel="notes", ylabel=f"cost, by that with {sizes[0]:,} notes")
-    axes.legend()
-    plot.savefig(path, dpi=110)

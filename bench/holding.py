@@ -37,7 +37,6 @@ from tests.support.harness import Node
 PEOPLE = 100
 RECORDS = 100_000
 STARTS = 5
-MEMORY_MIB, START_SECONDS = 150.0, 2.0
 _DAY_MS = 86_400_000
 _QUERIES = ("boundary layer", "supersonic flow over a wing", "heat transfer", "buckling of shells")
 
@@ -54,8 +53,8 @@ def run() -> list[Figure]:
             memory.append(resident)
         size = (node.home / "pkn.db").stat().st_size / 1e6
     return [
-        Figure(f"resident memory with {RECORDS} records", median(memory), "MiB", MEMORY_MIB, samples=memory),
-        Figure("from its start to the first answer", median(starts), "s", START_SECONDS, samples=starts),
+        Figure(f"resident memory with {RECORDS} records", median(memory), "MiB", samples=memory),
+        Figure("from its start to the first answer", median(starts), "s", samples=starts),
         Figure("database", size, "MB"),
     ]
 

@@ -1,4 +1,4 @@
-"""Circles of 50 and 500 members in virtual time, after three years in which 15 % left each year.
+"""Teams of 50 and 500 members in virtual time, after three years in which 15 % left each year.
 
 The three thirds are online in turn, and each must end with every record. The second also idles.
 """
@@ -6,28 +6,27 @@ The three thirds are online in turn, and each must end with every record. The se
 from __future__ import annotations
 
 import gc
+from collections.abc import Iterator
 
 from bench.report import Figure
+from bench.sizes import sized
 from tests.sim.team import Team
 
-SMALL, LARGE, YEARS = 50, 500, 3
-MOST_CONNECTIONS, MOST_GROWTH = 32, 1.5
-IDLE_MINUTES = 300
-"""The large circle repeats its proofs once in this time."""
+SMALL, LARGE = sized((15, 30), (50, 500), (50, 500))
+YEARS = 3
+IDLE_MINUTES = sized(2, 30, 300)
+"""A team of 500 repeats its proofs once in 300 minutes."""
 
 
-def run() -> list[Figure]:
+def run() -> Iterator[Figure]:
     # Looking for cycles among millions of living objects would take most of the time.
     gc.disable()
-    try:
-        (small, _), (large, connections) = measure(SMALL), measure(LARGE)
-    finally:
-        gc.enable()
-    growth = Figure(f"idle bytes, {LARGE} members by {SMALL}", large.value / small.value, "×", MOST_GROWTH)
-    return [small, large, growth, connections]
+    small, large = _measure(SMALL), _measure(LARGE)
+    for name, value in large.items():
+        yield Figure(f"{LARGE} members: {name}", value, "", beside=(f"{SMALL} members", small[name]))
 
 
-def measure(members: int) -> tuple[Figure, Figure]:
+def _measure(members: int) -> dict[str, float]:
     team = Team(members, years=YEARS)
     team.shift()
     team.write(team.replace_member())
@@ -38,12 +37,10 @@ def measure(members: int) -> tuple[Figure, Figure]:
     sent = team.idle_bytes(IDLE_MINUTES)
     team.shift()
     _settle(team)
-    return (
-        Figure(
-            f"{members} members, {len(team.epochs)} epochs, idle", sum(sent.values()), "B/min", details=sent
-        ),
-        Figure(f"most connections of one of {members}", team.most_connections, "", MOST_CONNECTIONS),
-    )
+    return {
+        f"bytes that one sends a minute, over {IDLE_MINUTES} idle minutes": sum(sent.values()),
+        "most connections of one": team.most_connections,
+    }
 
 
 def _settle(team: Team) -> None:

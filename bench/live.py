@@ -4,21 +4,22 @@ from __future__ import annotations
 
 import shutil
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
-from statistics import median, quantiles
+from statistics import quantiles
 
 from playwright.sync_api import expect
 
-from bench.report import Figure
+from bench.report import Figure, median_of
+from bench.sizes import sized
 from tests.support.chromium import Visit, go, launched
 from tests.support.harness import Node, running
 from tests.support.writing import caret_behind, team_page, visual
 
-MOST_MS = 100
 PAGE_BYTES = 10_000
 _ROOT = Path(__file__).resolve().parent.parent
 _PLACE = "The typing goes here."
-_KEYS, _KEY_MS = 100, 150
+_KEYS, _KEY_MS = sized(5, 50, 200), 150
 # Both tabs read the machine's one clock.
 _PRESSES = """place => {
     window.presses = [];
@@ -33,8 +34,8 @@ _ARRIVALS = """(place, sign) => {
 }"""
 
 
-def run() -> list[Figure]:
-    manual = _ROOT.joinpath("docs", "pages.md").read_text("utf-8")
+def measure() -> Iterator[Figure]:
+    manual = _ROOT.joinpath("docs", "architecture.md").read_text("utf-8")
     text = f"# Minutes\n\n{_PLACE}\n\n{manual[:PAGE_BYTES]}"
     with tempfile.TemporaryDirectory(prefix="pkn-bench-") as temporary:
         nodes = [Node(name, Path(temporary)) for name in ("Anna", "Bruno")]
@@ -45,17 +46,14 @@ def run() -> list[Figure]:
                 go(page, f"{page.url}items/{item}/edit")
                 caret_behind(page, _PLACE)
             expect(visual(pages[0]).locator(".cursor")).to_have_count(1)
-            figures = []
+            waits = []
             # The first to open the page is the host.
-            for name, sign, (typist, reader) in (("the host", "þ", pages), ("a guest", "ð", pages[::-1])):
+            for sign, (typist, reader) in (("þ", pages), ("ð", pages[::-1])):
                 visual(typist).evaluate(_PRESSES)
                 visual(reader).evaluate(_ARRIVALS, sign)
                 typist.keyboard.type(sign * _KEYS, delay=_KEY_MS)
                 reader.wait_for_function(f"() => times.length >= {_KEYS}")
                 pairs = zip(typist.evaluate("presses"), reader.evaluate("times"), strict=True)
-                waits = [float(seen - pressed) for pressed, seen in pairs]
-                figures += [
-                    Figure(f"a key of {name}, median", median(waits), "ms", MOST_MS, samples=waits),
-                    Figure(f"a key of {name}, 95th percentile", quantiles(waits, n=20)[-1], "ms"),
-                ]
-    return figures
+                waits += [float(seen - pressed) for pressed, seen in pairs]
+    yield median_of("a key, until a colleague sees it", waits, "ms")
+    yield Figure("the same, 95th percentile", quantiles(waits, n=20)[-1], "ms")

@@ -1,7 +1,7 @@
 """Quality of search by meaning, beside words alone, for the items of a circle and another member.
 
 `PKN_BENCH_HANDBOOK` names the folder that `handbook_questions.tsv` is about; by default it is `guidebook`
-among the collections.
+among the collections. The large size adds the collections, and questions in other languages.
 """
 
 from __future__ import annotations
@@ -10,7 +10,7 @@ import os
 import random
 import sqlite3
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from contextlib import closing
 from functools import partial
 from pathlib import Path
@@ -20,10 +20,11 @@ from string import ascii_lowercase
 import psutil
 
 from bench.circle_of_two import Member, member_of, member_with
-from bench.documents import ABSENT, COLLECTIONS, Collection, collection, folder_of, is_there
+from bench.documents import COLLECTIONS, Collection, collection, folder_of, is_there
 from bench.known_titles import mean_reciprocal_ranks
 from bench.relevance import central_ndcg, ndcg
-from bench.report import Figure
+from bench.report import Figure, Skipped
+from bench.sizes import SIZE, sized
 from bench.typing_errors import rarest_words
 from pkn_protocol.control.status import STATUS
 from tests.support.harness import Node
@@ -35,20 +36,28 @@ _DIMENSIONS = 384
 _MOST_POLLS = 7200
 
 
-def run() -> list[Figure]:
-    figures: list[Figure] = []
+def run() -> Iterator[Figure]:
+    if SIZE == "large":
+        yield from _collections()
+    handbook = Path(os.environ.get("PKN_BENCH_HANDBOOK") or folder_of("guidebook")).resolve()
+    if not handbook.is_dir():
+        raise Skipped("PKN_BENCH_HANDBOOK names no folder")
+    with member_of(handbook / sized("about-civicactions", "", "")) as member:
+        yield from embedded(member.node, "handbook")
+        yield from _handbook(member)
+
+
+def _collections() -> Iterator[Figure]:
     for held in map(collection, filter(is_there, COLLECTIONS)):
         with member_with(held) as member:
-            figures += [*embedded(member.node, held.name), *_judged(held, member), _half_done(held, member)]
-    handbook = Path(os.environ.get("PKN_BENCH_HANDBOOK") or folder_of("guidebook"))
-    if handbook.is_dir():
-        with member_of(handbook.resolve()) as member:
-            figures += [*embedded(member.node, "handbook"), *_handbook(member)]
+            yield from embedded(member.node, held.name)
+            yield from _judged(held, member)
+            yield _half_done(held, member)
     if foreign := [collection(name) for lang in LANGUAGES if is_there(name := f"xquad-{lang}-en")]:
         with member_with(foreign[0]) as member:
-            figures += embedded(member.node, "xquad", "multilingual")
-            figures += [*(_foreign(held, member) for held in foreign), _nonsense("xquad", member)]
-    return figures or [Figure(ABSENT, 0.0, "collections")]
+            yield from embedded(member.node, "xquad", "multilingual")
+            yield from (_foreign(held, member) for held in foreign)
+            yield _nonsense("xquad", member)
 
 
 def embedded(node: Node, name: str, model: str = "english") -> list[Figure]:
@@ -65,7 +74,7 @@ def embedded(node: Node, name: str, model: str = "english") -> list[Figure]:
             if state.done == state.total:
                 return [
                     Figure(f"{name}, embedding {state.total} items", sum(worker.cpu_times()[:2]), "s of CPU"),
-                    Figure(f"{name}, worker", memory / 2**20, "MiB", 200 if model == "english" else None),
+                    Figure(f"{name}, memory of the worker", memory / 2**20, "MiB"),
                 ]
         time.sleep(1)
     raise RuntimeError(f"the items are not embedded: {state}")
@@ -86,9 +95,8 @@ def _quality(held: Collection, member: Member, asked: Mapping[str, str]) -> list
     ]
 
 
-def _figure(name: str, unit: str, both: float, words: float, least: float | None = None) -> Figure:
-    """Without another limit, meaning must be no worse than words alone."""
-    return Figure(name, both, unit, least or words, at_least=True, details={"by_words": words})
+def _figure(name: str, unit: str, both: float, words: float) -> Figure:
+    return Figure(name, both, unit, beside=("by words", words))
 
 
 def _judged(held: Collection, member: Member) -> list[Figure]:
@@ -99,9 +107,7 @@ def _judged(held: Collection, member: Member) -> list[Figure]:
         mean_reciprocal_ranks(held, partial(member.found, words_only=one)) for one in (False, True)
     )
     return [
-        _figure(
-            f"{held.name}, questions as pasted", "× central nDCG@10", both / central, words / central, 1.1
-        ),
+        _figure(f"{held.name}, questions as pasted", "× central nDCG@10", both / central, words / central),
         _figure(f"{held.name}, their three rarest words", "nDCG@10", *_quality(held, member, keywords)),
         *(
             _figure(f"{held.name}, titles known by {n} of their words", "MRR", titles[n], plain[n])
@@ -130,14 +136,12 @@ def _nonsense(name: str, member: Member) -> Figure:
         for n in range(100)
     ]
     finding = [text for text in asked if member.found(text)]
-    return Figure(
-        f"{name}, random letters that find something", len(finding), "%", 0, details={"are": finding}
-    )
+    return Figure(f"{name}, random letters that find something", len(finding), "%", details={"are": finding})
 
 
 def _foreign(held: Collection, member: Member) -> Figure:
     both, words = _quality(held, member, dict(list(held.queries.items())[::_EVERY]))
-    return _figure(held.name, "nDCG@10", both, words, 0.72)
+    return _figure(held.name, "nDCG@10", both, words)
 
 
 def _handbook(member: Member) -> list[Figure]:
@@ -148,7 +152,7 @@ def _handbook(member: Member) -> list[Figure]:
     ]
     return [
         _figure(
-            f"handbook, answered within the first {first}",
+            f"handbook, answered up to rank {first}",
             f"of {len(rows)}",
             *(sum(not pages.isdisjoint(found[:first]) for found, pages in one) for one in results),
         )

@@ -29,7 +29,7 @@ ROUNDS, _ASKED = 5, 20
 
 
 def run() -> list[Figure]:
-    documents = notes(max(map(int, os.environ.get("PKN_BENCH_NOTES", "100000").split(","))))
+    documents = notes(int(os.environ.get("PKN_BENCH_NOTES", "100000")))
     with TemporaryDirectory(prefix="pkn-bench-") as temporary:
         return _measured(_filled(Path(temporary), documents), documents)
 
@@ -72,7 +72,7 @@ def _measured(node: Node, documents: dict[str, str]) -> list[Figure]:
             times = [[_ms(node, asked[at::ROUNDS], only) for only in (False, True)] for at in range(ROUNDS)]
             ratios = [both / words for both, words in times]
             details = {"notes": len(documents), "ms_with_and_without": times}
-            figures.append(Figure(name, median(ratios), "× by words", 2.5, samples=ratios, details=details))
+            figures.append(Figure(name, median(ratios), "× by words", samples=ratios, details=details))
         [(size,)] = node.asked_of_disk("SELECT avg(length(vectors) + length(sentences)) FROM embedding")
         return [
             *figures,

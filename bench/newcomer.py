@@ -1,71 +1,64 @@
-"""A newcomer's first day: from a circle's link to 10,000 notes of 2 kB, beside Syncthing with the same files.
+"""A team's first day: the import, a newcomer beside Syncthing with the same files, and then new notes.
 
-Times of pkn begin before the connection. The last ends when the newcomer's CPU time stops growing.
+A newcomer's times begin before the connection. The last ends when its CPU time stops growing.
 Syncthing only copies.
 """
 
 from __future__ import annotations
 
+import subprocess
+import sys
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from itertools import cycle
 from pathlib import Path
-from statistics import median
 from tempfile import TemporaryDirectory
-from typing import NamedTuple
 
 from bench import cpu, syncthing
-from bench.daemons import ask, client_of, import_folder, pid_of, wait_until_idle
+from bench.daemons import ask, client_of, import_folder, ms_until_found, pid_of, wait_until_idle
 from bench.documents import notes, questions, write_folder
-from bench.report import Figure
+from bench.report import Figure, median_of
+from bench.sizes import ROUNDS, sized
 from pkn_protocol.control.invitations import JOIN, JoinRequest
 from tests.support.harness import Node, running
 
-NOTES, NOTE_BYTES = 10_000, 2000
-ROUNDS = 3
-LIMITS = {"first answer": 0.1, "all titles and sketches": None, "all texts searchable": None, "at rest": 0.25}
+NOTES, NOTE_BYTES = sized(30, 1000, 10_000), 2000
+_STAGES = ("first answer", "all titles and summaries", "all texts searchable", "at rest")
+_NEW_NOTES = 20
 _POLL_SECONDS, _MOST_SECONDS = 0.1, 600.0
 _REST_SECONDS = 4.0
 
 
-class FirstDay(NamedTuple):
-    """Seconds from the request to join."""
-
-    first_answer: float
-    all_records: float
-    all_texts: float
-    rest: float
-
-
-def run() -> list[Figure]:
+def run() -> Iterator[Figure]:
     documents, version = notes(NOTES, size=NOTE_BYTES), syncthing.version()
     if version is None:
-        print("syncthing is not installed, so the comparison is skipped …", end=" ", flush=True)
-    days, copies = [], []
-    with TemporaryDirectory(prefix="pkn-bench-") as temporary:
-        folder = Path(temporary)
-        write_folder(folder / "notes", documents)
-        anna = Node("Anna", folder)
-        with running(anna):
-            anna.pkn("circle", "new", "aero")
-            import_folder(anna, folder / "notes", "aero")
-            link = anna.pkn("invite", "--circle", "aero")["invitation"]
-            for number in range(ROUNDS):
+        print("Syncthing is not installed, so that comparison is skipped.\n", flush=True)
+    imports, baselines, days, copies, news = [], [], [], [], []
+    for _ in range(ROUNDS):
+        with TemporaryDirectory(prefix="pkn-bench-") as temporary:
+            folder = Path(temporary)
+            write_folder(folder / "notes", documents)
+            bare = [sys.executable, "-m", "bench.import_baseline", f"{folder}/notes", f"{folder}/bare.db"]
+            baselines.append(float(subprocess.check_output(bare)))
+            anna, bruno = Node("Anna", folder), Node("Bruno", folder)
+            with running(anna, bruno):
+                anna.pkn("circle", "new", "aero")
+                imports.append(import_folder(anna, folder / "notes", "aero"))
+                link = anna.pkn("invite", "--circle", "aero")["invitation"]
                 wait_until_idle(anna)
-                bruno = Node(f"Bruno{number}", folder)
-                with running(bruno):
-                    days.append(first_day(bruno, link, NOTES, questions(documents, 100)))
-                if version is not None:
-                    copies.append(syncthing.seconds_to_copy(folder / "notes", folder / f"syncthing{number}"))
-    figures = [Figure(f"Syncthing {version}", median(copies), "s", samples=copies)] if copies else []
-    for (name, limit), times in zip(LIMITS.items(), zip(*days, strict=True), strict=True):
-        figures.append(Figure(name, median(times), "s", samples=times))
-        if copies:
-            figures.append(Figure(f"{name}, by Syncthing's time", median(times) / median(copies), "×", limit))
-    return figures
+                days.append(_first_day(bruno, link, NOTES, questions(documents, 100)))
+                clients = client_of(anna), client_of(bruno)
+                news += [ms_until_found(*clients, f"fresh{n}word", "aero") for n in range(_NEW_NOTES)]
+            if version is not None:
+                copies.append(syncthing.seconds_to_copy(folder / "notes", folder / "syncthing"))
+    yield median_of(f"importing {NOTES:,} notes", imports, "s", "a bare import", baselines)
+    for stage, times in zip(_STAGES, zip(*days, strict=True), strict=True):
+        yield median_of(f"joining: {stage}", times, "s", f"Syncthing {version}", copies)
+    yield median_of("a new note, until a colleague finds it", news, "ms")
 
 
-def first_day(newcomer: Node, link: str, count: int, asked: Sequence[str]) -> FirstDay:
+def _first_day(newcomer: Node, link: str, count: int, asked: Sequence[str]) -> list[float]:
+    """Return the seconds from the request to join until each stage."""
     client, words = client_of(newcomer), cycle(asked)
     stages = (
         lambda: bool(ask(client, next(words))["hits"]),
@@ -82,4 +75,4 @@ def first_day(newcomer: Node, link: str, count: int, asked: Sequence[str]) -> Fi
             time.sleep(_POLL_SECONDS)
         times.append(time.perf_counter() - began)
     times.append(cpu.wait_for_rest(pid_of(newcomer), pause=_REST_SECONDS) - began)
-    return FirstDay(*times)
+    return times

@@ -12,12 +12,12 @@ import random
 import tempfile
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from pathlib import Path
 from statistics import mean
 
 from bench.daemons import ask, client_of
-from bench.documents import ABSENT, COLLECTIONS, Collection, collection, is_there, write_folder
+from bench.documents import Collection, collections, write_folder
 from bench.relevance import central_scores, ndcg
 from bench.report import Figure
 from pkn_client.client import Client
@@ -26,7 +26,6 @@ from pkn_protocol.control.status import STATUS
 from tests.support.harness import Node, running, wait_for
 
 PEOPLE = 8
-LEAST_LOCAL, LEAST_ASKED = 0.98, 1.00
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,13 +42,12 @@ class Measured:
 
 
 def run() -> list[Figure]:
-    """Ratios of the mean nDCG@10; none where there is no collection with judgements."""
+    """Ratios of the mean nDCG@10."""
     figures: list[Figure] = []
-    for name in filter(is_there, COLLECTIONS):
-        held = collection(name)
+    for held in collections():
         for dealing in ("by chance", "by topic"):
             figures += _figures(held, dealing, measure(held, dealing))
-    return figures or [Figure(ABSENT, 0.0, "collections")]
+    return figures
 
 
 def _figures(held: Collection, dealing: str, found: Measured) -> Iterator[Figure]:
@@ -61,17 +59,12 @@ def _figures(held: Collection, dealing: str, found: Measured) -> Iterator[Figure
         "peers_asked": found.peers_asked,
         "central_ndcg": mean(found.central.values()),
     }
-    for label, scores, least in (
-        ("--local", found.local, LEAST_LOCAL),
-        ("with peers", found.asked, LEAST_ASKED),
-    ):
+    for label, scores in (("--local", found.local), ("with peers", found.asked)):
         for half, questions in halves.items():
             yield Figure(
                 f"{held.name}, dealt {dealing}, {label}{half}",
                 found.ratio(scores, questions),
                 "× central nDCG@10",
-                None if half else least,
-                at_least=True,
                 samples=() if half else list(scores.values()),
                 details={} if half else details,
             )
@@ -99,24 +92,6 @@ def measure(held: Collection, dealing: str, people: int = PEOPLE) -> Measured:
         {number: score for number, (score, _) in asked.items()},
         central,
         mean(count for _, count in asked.values()),
-    )
-
-
-def judged_part(held: Collection, documents: int, queries: int) -> Collection:
-    """A smaller collection: documents that were judged for some questions, and those questions."""
-    chosen = dict(list(held.queries.items())[:queries])
-    wanted = [one for number in chosen for one in held.grades.get(number, {})]
-    kept = dict.fromkeys([*wanted, *held.documents])
-    names = [name for name in kept if name in held.documents][:documents]
-    grades = {
-        number: {name: grade for name, grade in held.grades.get(number, {}).items() if name in set(names)}
-        for number in chosen
-    }
-    return replace(
-        held,
-        documents={name: held.documents[name] for name in names},
-        queries={number: text for number, text in chosen.items() if grades[number]},
-        grades=grades,
     )
 
 

@@ -18,7 +18,7 @@ from difflib import SequenceMatcher
 from functools import cache
 from itertools import accumulate
 
-from bench.report import Figure
+from bench.report import Figure, Skipped
 from pkn_protocol.text.passages import Passages, Span
 from pknd.formats.capture.syntax.comments import MARKDOWN, without_comments
 from pknd.formats.html.passages import words_of
@@ -115,8 +115,7 @@ class Diff:
 
 def run() -> list[Figure]:
     if not (folder := os.environ.get("PKN_BENCH_HISTORY")):
-        print("skipped (PKN_BENCH_HISTORY names no repository) …", end=" ", flush=True)
-        return []
+        raise Skipped("PKN_BENCH_HISTORY names no repository")
 
     @cache
     def version(blob: str) -> Version:
@@ -150,8 +149,8 @@ def measure(
                     wrong.append(f"{blobs[at]}..{blobs[later]}: {quote} landed in {around!r}")
     stayed, details = 100 * counts["stayed"] / max(counts["survived"], 1), {"edits": len(drawn), **counts}
     return [
-        Figure("comments that stay on a surviving passage", stayed, "%", 95, at_least=True, details=details),
-        Figure("comments on another sentence", len(wrong), "", 0, details={"cases": wrong}),
+        Figure("comments that stay on a surviving passage", stayed, "%", details=details),
+        Figure("comments on another sentence", len(wrong), "", details={"cases": wrong}),
         Figure("CPU time to find a passage", 1000 * seconds / max(counts["comments"], 1), "ms"),
     ]
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import statistics
+import shutil
 import tempfile
 import time
 from collections.abc import Iterator
@@ -17,20 +17,22 @@ from pathlib import Path
 
 import psutil
 
-from bench.report import Figure
+from bench.report import Figure, Skipped, despite_failures, median_of
+from bench.sizes import ROUNDS, SIZE, sized
 from pkn_protocol.control.items import PAYLOAD
 from tests.support.harness import running, trust_each_other, wait_for
 from tests.support.internet import Machine, internet
 
 DELAY_MS = 10
 """From each site to the middle: a round trip between two sites takes four times as long."""
-ROUNDS = 5
-FILE_BYTES = 60_000_000
+FILE_BYTES = sized(20, 60, 60) * 1_000_000
 PIPES = 16
 
 
-def run() -> list[Figure]:
-    return [*_times(), *_rates(), *_memory()]
+def run() -> Iterator[Figure]:
+    if not all(map(shutil.which, ("ip", "nft", "vde_switch", "wirefilter"))) or os.geteuid() != 0:
+        raise Skipped("it needs root, iproute2, nftables, vde-switch and vde-wirefilter")
+    yield from despite_failures(_times(), _rates(), _memory() if SIZE == "large" else ())
 
 
 @contextlib.contextmanager
@@ -56,10 +58,9 @@ def _times() -> Iterator[Figure]:
             began = time.perf_counter()
             one.dial(hugo)
             dials.append((time.perf_counter() - began) * 1000)
-        yield _median("connection, dialled", dials, "ms")
         for other, way in ((bruno, "direct"), (chiara, "relayed")):
             trust_each_other(anna, other)
-            for _ in range(ROUNDS):
+            for _ in range(ROUNDS + (way == "relayed")):
                 anna.wait_for_way(other, way)
                 time.sleep(4)  # until a punch in vain has ended, and the round trip is known
                 round_trip = anna.peer(other)["rtt_ms"]
@@ -68,10 +69,12 @@ def _times() -> Iterator[Figure]:
                 other.set("reach", "direct")
             times = _meeting_times(anna, other) + _meeting_times(other, anna)
             if way == "relayed":
-                yield Figure("connection, relayed after a punch in vain", times.pop(0), "ms")
-            yield _median(f"connection, {way}", times, "ms")
-            yield Figure(f"round trip, {way}", round_trip, "ms")
-        yield Figure("round trip, dialled", anna.peer(hugo)["rtt_ms"], "ms")
+                # The first time, a punch is tried in vain.
+                yield median_of("connecting, relayed, the first time", [times.pop(0)], "ms", "dialled", dials)
+            yield median_of(f"connecting, {way}", times, "ms", "dialled", dials)
+            yield Figure(
+                f"round trip, {way}", round_trip, "ms", beside=("dialled", anna.peer(hugo)["rtt_ms"])
+            )
 
 
 def _meeting_times(caller: Machine, called: Machine) -> list[float]:
@@ -94,8 +97,10 @@ def _rates() -> Iterator[Figure]:
         for _ in range(ROUNDS):
             for way, author in authors.items():
                 rates[way].append(_fetch(anna, _publish(author, anna, FILE_BYTES)))
-        for way, samples in rates.items():
-            yield _median(f"a large file, {way}", samples, "MB/s")
+        for way in ("direct", "relayed"):
+            yield median_of(
+                f"a file of {FILE_BYTES / 1e6:.0f} MB, {way}", rates[way], "MB/s", "dialled", rates["dialled"]
+            )
 
 
 def _memory() -> Iterator[Figure]:
@@ -122,8 +127,8 @@ def _memory() -> Iterator[Figure]:
             pipes = max(pipes, hugo.get("status")["reach"]["pipes"])
             time.sleep(0.1)
         details = {"MB/s of each download": [download.result() for download in downloads]}
-        yield Figure("memory of the friend without pipes", before / 2**20, "MiB")
-        yield Figure(f"memory of the friend with {pipes} pipes", most / 2**20, "MiB", details=details)
+        name = f"memory of a friend who relays {pipes} connections"
+        yield Figure(name, most / 2**20, "MiB", beside=("none", before / 2**20), details=details)
 
 
 def _publish(author: Machine, reader: Machine, size: int) -> str:
@@ -140,7 +145,3 @@ def _fetch(reader: Machine, item: str) -> float:
     with reader.control.open(PAYLOAD.of(item)) as content:
         size = sum(map(len, content.pieces()))
     return size / 1e6 / (time.perf_counter() - began)
-
-
-def _median(name: str, samples: list[float], unit: str) -> Figure:
-    return Figure(name, statistics.median(samples), unit, samples=samples)

@@ -33,11 +33,7 @@ SIZES = (1_000, 10_000, 100_000)
 DIFFERENCES = (0, 1, 10, 100, 1_000, 10_000)
 AUTHORS = (1, 10, 100)
 ROUNDS = 5
-"""Of what has a limit; the table has one of each, with a seed of its own."""
-LIMITS = {1: 5_000, 10: 8_000, 100: 15_000}
-"""Bytes for 100 differences between 100,000 records each, by authors."""
-IN_STEP_BYTES = 100
-SYMBOLS_A_DIFFERENCE = 1.6
+"""Of each figure. The table measures each case once."""
 FIRST_AUTHORS = 10_000
 FIRST_RECORDS_EACH = 10
 _CHECKS = 500
@@ -73,7 +69,7 @@ def run() -> list[Figure]:
     return [
         in_step_bytes(),
         in_step_time(),
-        *map(limited, _limited_cases()),
+        *map(bytes_of, _usual_cases()),
         *symbols(),
         *first_meeting(),
         Figure("comparisons in the table", len(table), "", details={"table": table}),
@@ -88,7 +84,7 @@ def cases() -> Iterable[Case]:
             yield Case(ids, differences, authors, where, sided)
 
 
-def _limited_cases() -> Iterable[Case]:
+def _usual_cases() -> Iterable[Case]:
     for authors, where, sided in product(AUTHORS, ("spread", "recent"), ("both", "one")):
         yield Case(100_000, 100, authors, where, sided)
 
@@ -161,7 +157,7 @@ def in_step_bytes() -> Figure:
         raise RuntimeError("equal sides are not in step")
     size = meeting.total + _WEBSOCKET_BYTES
     details = {"frames_alone": meeting.total, "with_tls_too": size + _TLS_BYTES}
-    return Figure("a check of two sides in step", size, "bytes", IN_STEP_BYTES, details=details)
+    return Figure("a check of two sides in step", size, "bytes", details=details)
 
 
 def in_step_time() -> Figure:
@@ -183,13 +179,12 @@ def in_step_time() -> Figure:
         "processor time in step, 100,000 records over 1,000",
         median(samples),
         "",
-        1.5,
         samples=samples,
         details=details,
     )
 
 
-def limited(case: Case) -> Figure:
+def bytes_of(case: Case) -> Figure:
     costs = [measure(case, seed=seed) for seed in range(ROUNDS)]
     name = f"100 differences in {case.authors} authors, {case.where}, {case.sided}"
     details = {
@@ -198,7 +193,7 @@ def limited(case: Case) -> Figure:
         "plain_bytes": costs[0].plain_bytes,
     }
     sizes = [cost.bytes for cost in costs]
-    return Figure(name, median(sizes), "bytes", LIMITS[case.authors], samples=sizes, details=details)
+    return Figure(name, median(sizes), "bytes", samples=sizes, details=details)
 
 
 def symbols() -> Iterable[Figure]:
@@ -211,7 +206,6 @@ def symbols() -> Iterable[Figure]:
             f"symbols a difference, {differences} differences",
             median(samples),
             "",
-            SYMBOLS_A_DIFFERENCE,
             samples=samples,
             details={"round_trips": [cost.round_trips for cost in costs]},
         )

@@ -1,51 +1,70 @@
-"""What a benchmark found, as JSON in bench/results/ and as a line of a table."""
+"""The figures of a benchmark, as a Markdown table and as JSON in bench/results/."""
 
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import KW_ONLY, asdict, dataclass, field
 from pathlib import Path
+from statistics import median
 
 RESULTS = Path(__file__).resolve().parent / "results"
+TABLE_HEAD = "| Figure | pkn | Compared with | Ratio |\n|---|---|---|---|"
+
+
+class Skipped(Exception):
+    """An optional input or program is missing."""
 
 
 @dataclass(frozen=True, slots=True)
 class Figure:
-    """One figure: the median of `samples`, which were measured in one run with what they are compared to.
-
-    `limit` is an upper bound, or with `at_least` a lower one; None for a figure that is only stated.
-    """
+    """A measured value. `beside` is the name and value of its comparison, in the same unit."""
 
     name: str
     value: float
     unit: str
-    limit: float | None = None
-    at_least: bool = False
+    _: KW_ONLY
+    beside: tuple[str, float] | None = None
     samples: Sequence[float] = ()
     details: Mapping[str, object] = field(default_factory=dict)
 
-    @property
-    def met(self) -> bool | None:
-        if self.limit is None:
-            return None
-        return self.value >= self.limit if self.at_least else self.value <= self.limit
+    def row(self) -> str:
+        comparison = ratio = ""
+        if self.beside:
+            name, other = self.beside
+            comparison = f"{name}: {self._amount(other)}"
+            ratio = f"{self.value / other:.2f}" if other else ""
+        return f"| {self.name} | {self._amount(self.value)} | {comparison} | {ratio} |"
 
-    def line(self) -> list[str]:
-        """Name, value, limit and verdict for a table."""
-        bound = "" if self.limit is None else f"{'≥' if self.at_least else '≤'} {self.limit:.4g}"
-        verdict = {None: "", True: "met", False: "MISSED"}[self.met]
-        return [self.name, f"{self.value:.4g} {self.unit}".strip(), bound, verdict]
+    def _amount(self, value: float) -> str:
+        return f"{value:{',.0f' if abs(value) >= 100 else '.3g'}} {self.unit}".strip()
 
 
-def write(benchmark: str, figures: Sequence[Figure], machine: Mapping[str, object]) -> Path:
-    """Write a benchmark's figures; the path of the file."""
+def median_of(
+    name: str, samples: Sequence[float], unit: str, other: str = "", others: Sequence[float] = ()
+) -> Figure:
+    """Make a figure of a median, beside that of a comparison if it has samples."""
+    beside, details = ((other, median(others)), {other: others}) if others else (None, {})
+    return Figure(name, median(samples), unit, beside=beside, samples=samples, details=details)
+
+
+def despite_failures(*parts: Iterable[Figure]) -> Iterator[Figure]:
+    """Run each generator of figures, and raise their errors only after the last."""
+    errors = []
+    for part in parts:
+        try:
+            yield from part
+        except Exception as error:
+            errors.append(error)
+    if errors:
+        raise ExceptionGroup("some figures were not measured", errors)
+
+
+def write(benchmark: str, figures: Sequence[Figure], machine: Mapping[str, object]) -> None:
     RESULTS.mkdir(exist_ok=True)
-    path = RESULTS / f"{benchmark}.json"
-    document = {
-        "benchmark": benchmark,
-        "machine": dict(machine),
-        "figures": [{**asdict(figure), "met": figure.met} for figure in figures],
-    }
-    path.write_text(json.dumps(document, indent=1, ensure_ascii=False) + "\n", encoding="utf-8")
-    return path
+    document = {"benchmark": benchmark, "machine": dict(machine), "figures": list(map(asdict, figures))}
+    for suffix, text in (
+        ("json", json.dumps(document, indent=1, ensure_ascii=False)),
+        ("md", "\n".join([TABLE_HEAD, *(figure.row() for figure in figures)])),
+    ):
+        (RESULTS / f"{benchmark}.{suffix}").write_text(text + "\n", encoding="utf-8")

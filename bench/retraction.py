@@ -29,9 +29,6 @@ from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person
 
 MEGABYTES = (100, 1000)
-MOST_MEMORY = 64.0
-"""MB: what a retraction may take more than the daemon had, however large the database is."""
-MOST_WAIT_MS = 500.0
 _NOTES = 2000
 _BATCH = 100
 _PAUSE_SECONDS = 0.05
@@ -49,9 +46,9 @@ def run() -> list[Figure]:
         reads, writes = found["reads_ms"], found["writes_ms"]
         figures += [
             Figure(f"{about}, until no trace is left", found["seconds"], "s"),
-            Figure(f"{about}, memory", found["memory_mb"], "MB", MOST_MEMORY),
-            Figure(f"{about}, longest wait of a read", max(reads), "ms", MOST_WAIT_MS, samples=reads),
-            Figure(f"{about}, longest wait of a write", max(writes), "ms", MOST_WAIT_MS, samples=writes),
+            Figure(f"{about}, memory", found["memory_mb"], "MB"),
+            Figure(f"{about}, longest wait of a read", max(reads), "ms", samples=reads),
+            Figure(f"{about}, longest wait of a write", max(writes), "ms", samples=writes),
             Figure(f"{about}, median wait of a write", median(writes), "ms"),
         ]
     return figures

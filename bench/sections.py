@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import gc
+from dataclasses import replace
 
 from bench.report import Figure
 from tests.sim.sections import TeamWithSections
 
 MEMBERS, ONLINE, SECTIONS, SIZE = 500, 80, 10, 50
-MOST_CONNECTIONS, MOST_GROWTH = 32, 1.5
 IDLE_MINUTES = 30
 
 
@@ -24,9 +24,8 @@ def run() -> list[Figure]:
         divided = _idle(team, f"{SECTIONS} sections")
     finally:
         gc.enable()
-    growth = Figure("idle bytes, with sections by without", divided.value / plain.value, "×", MOST_GROWTH)
-    connections = Figure("most connections of one member", team.most_connections, "", MOST_CONNECTIONS)
-    return [plain, divided, growth, connections]
+    connections = Figure("most connections of one member", team.most_connections, "")
+    return [replace(divided, beside=("no sections", plain.value)), connections]
 
 
 def _idle(team: TeamWithSections, name: str) -> Figure:

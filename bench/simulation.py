@@ -27,5 +27,5 @@ def run() -> list[Figure]:
             raise RuntimeError(f"{figure.name}: nothing was measured")
         details = {"seed": SETTINGS.seed, **report["rounds"], **report["bytes"], **report["receptions"]}
         name = f"{SETTINGS.nodes} nodes, {figure.name}"
-        found.append(Figure(name, figure.value, "", figure.limit, details=details))
+        found.append(Figure(name, figure.value, "", details=details))
     return found

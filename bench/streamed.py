@@ -1,5 +1,4 @@
-"""`python -m bench.streamed BYTES`: how fast aiohttp streams over TLS 1.3 on loopback: bytes a second,
-and the processor seconds that it took.
+"""`python -m bench.streamed BYTES`: how fast aiohttp streams over TLS 1.3 on loopback, in bytes a second.
 
 Both ends are in one process; the server writes 256 KiB at a time, the client drops what it reads.
 """
@@ -20,8 +19,8 @@ from pknd.network.channel.tls import client_context, make_certificate, server_co
 WRITE_BYTES = 256 * 1024
 
 
-async def rate(size: int) -> tuple[float, float]:
-    """Bytes a second, and processor seconds, of one answer of `size` bytes."""
+async def rate(size: int) -> float:
+    """Bytes a second of one answer of `size` bytes."""
     data = os.urandom(WRITE_BYTES)
 
     async def answer(request: web.BaseRequest) -> web.StreamResponse:
@@ -41,18 +40,18 @@ async def rate(size: int) -> tuple[float, float]:
         await web.TCPSite(runner, "127.0.0.1", 0, ssl_context=context).start()
         url = f"https://127.0.0.1:{runner.addresses[0][1]}/"
         async with aiohttp.ClientSession() as client:
-            began, spent = time.perf_counter(), time.process_time()
+            began = time.perf_counter()
             async with client.get(url, ssl=client_context()) as response:
                 received = 0
                 async for piece in response.content.iter_any():
                     received += len(piece)
-            took, spent = time.perf_counter() - began, time.process_time() - spent
+            took = time.perf_counter() - began
     finally:
         await runner.cleanup()
     if received != size // WRITE_BYTES * WRITE_BYTES:
         raise RuntimeError("it broke off")
-    return received / took, spent
+    return received / took
 
 
 if __name__ == "__main__":
-    print(*asyncio.run(rate(int(sys.argv[1]))))
+    print(asyncio.run(rate(int(sys.argv[1]))))

@@ -18,7 +18,6 @@ MEMBERS, NOTES = 24, 200
 SETTLE_SECONDS, MOST_SETTLINGS = 30.0, 20
 SECONDS = 120.0
 """The measured time covers two comparisons on each connection."""
-MEMORY_MIB, CPU_PERCENT = 150.0, 0.3
 
 
 def run() -> list[Figure]:
@@ -45,8 +44,8 @@ def run() -> list[Figure]:
         memory = [resident_mib(member) for member in team]
         connections = [member.online() for member in team]
     return [
-        Figure(f"resident memory, most of {MEMBERS}", max(memory), "MiB", MEMORY_MIB, samples=memory),
-        Figure(f"CPU, most of {MEMBERS}", max(used), "%", CPU_PERCENT, samples=used),
+        Figure(f"resident memory, most of {MEMBERS}", max(memory), "MiB", samples=memory),
+        Figure(f"CPU, most of {MEMBERS}", max(used), "%", samples=used),
         Figure("connections of a member", median(connections), "", samples=connections),
     ]
 

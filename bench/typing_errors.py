@@ -4,30 +4,28 @@ from __future__ import annotations
 
 import random
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from statistics import mean
 from string import ascii_lowercase
 
 from bench.circle_of_two import Member, member_with
 from bench.daemons import ask
-from bench.documents import ABSENT, COLLECTIONS, Collection, collection, is_there
+from bench.documents import Collection, collection, is_there
 from bench.relevance import central_ndcg, ndcg
 from bench.report import Figure
+from bench.sizes import sized
 from pkn_protocol.text.analysis import analyse, normal_words
 
 _OTHER_SUBJECTS = "xquad-en-en"
-_RIGHT_WORDS = 500
+_RIGHT_WORDS = sized(5, 250, 500)
 
 
-def run() -> list[Figure]:
-    figures: list[Figure] = []
-    for held in map(collection, filter(is_there, COLLECTIONS)):
-        with member_with(held) as member:
-            figures += _of(held, member)
-    return figures or [Figure(ABSENT, 0.0, "collections")]
+def measure(held: Collection) -> Iterator[Figure]:
+    with member_with(held) as member:
+        yield from _of(held, member)
 
 
-def _of(held: Collection, member: Member) -> list[Figure]:
+def _of(held: Collection, member: Member) -> Iterator[Figure]:
     def quality(asked: Mapping[str, str]) -> float:
         return mean(ndcg(member.found(text), held.grades.get(number, {})) for number, text in asked.items())
 
@@ -35,28 +33,20 @@ def _of(held: Collection, member: Member) -> list[Figure]:
     stems = _frequencies(held)
     whole = {number: _words(text) for number, text in held.queries.items()}
     short = rarest_words(held)
-    figures = [
-        Figure(
-            f"{held.name}, questions as pasted",
-            quality(held.queries) / central_ndcg(held),
-            "× central nDCG@10",
-            0.98,
-            at_least=True,
-        )
-    ]
+    central = ("a central index", central_ndcg(held))
+    yield Figure(f"{held.name}, nDCG@10 in a team", quality(held.queries), "", beside=central)
     for label, asked in (("a question", whole), ("its three rarest words", short)):
         right = quality({number: " ".join(words) for number, words in asked.items()})
         wrong = quality({number: _mistyped(words, chance) for number, words in asked.items()})
-        figures.append(
-            Figure(f"{held.name}, cost of one error in {label}", 100 * (1 - wrong / right), "%", 5)
+        yield Figure(
+            f"{held.name}, nDCG@10 with a typing error in {label}", wrong, "", beside=("without", right)
         )
     if is_there(_OTHER_SUBJECTS):
         others = _words(" ".join(collection(_OTHER_SUBJECTS).documents.values()))
         absent = chance.sample([word for word in others if not stems[_stem(word)]], _RIGHT_WORDS)
         # Beside a known word, since short words are corrected only there.
         changed = mean(bool(ask(member.client, f"{word} method")["corrected"]) for word in absent)
-        figures.append(Figure(f"{held.name}, right words and names changed", 100 * changed, "%", 5))
-    return figures
+        yield Figure(f"{held.name}, right words taken for errors", 100 * changed, "%")
 
 
 def rarest_words(held: Collection) -> dict[str, list[str]]:

@@ -1,4 +1,4 @@
-"""A team's wiki of real pages, beside MediaWiki with the same pages and warm caches.
+"""A team's wiki of real pages, beside MediaWiki with the same pages.
 
 `PKN_BENCH_WIKI` names a folder of interlinked Markdown pages. Anna imports it, and Bruno reads and writes.
 A figure is the CPU time of his daemon and its children from the browser's first request until they rest.
@@ -12,6 +12,7 @@ import re
 import secrets
 import shutil
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -22,7 +23,8 @@ from urllib.parse import quote
 
 from bench import cpu, mediawiki
 from bench.daemons import pid_of
-from bench.report import Figure
+from bench.report import Figure, Skipped, despite_failures
+from bench.sizes import sized
 from bench.visitor import Visitor
 from bench.wiki_pages import INDEX, LINKS, Pages
 from pkn_protocol.control.invitations import JOIN, JoinRequest
@@ -30,9 +32,9 @@ from pkn_protocol.control.work import IMPORT, ImportRequest
 from pkn_protocol.records.ids import cid_text
 from tests.support.harness import Node, running, wait_for
 
-READING, WRITING = 0.5, 1.0
-_WARMING, _ROUNDS = 2, 7
-_PAUSE_SECONDS = {READING: 0.1, WRITING: 0.5}
+READING, WRITING = 0.1, 0.5
+"""Seconds without CPU time after which a request's work has ended."""
+_WARMING, _ROUNDS = sized((1, 1), (2, 5), (2, 15))
 _TEXTS = "SELECT count(*) FROM whole_document JOIN record ON record.rowid = doc WHERE audience <> 'private'"
 
 Request = Callable[[], object]
@@ -117,32 +119,36 @@ class MediaWiki:
 
 class Row(NamedTuple):
     name: str
-    limit: float
+    pause: float
     prepare: Callable[[Pkn | MediaWiki, int], Request]
     """Gets a wiki and the number of the round."""
+    varies: bool = False
+    """Each round asks for something else, so the slowest is a figure too."""
 
 
-def run() -> list[Figure]:
+def run() -> Iterator[Figure]:
     named, missing = os.environ.get("PKN_BENCH_WIKI"), mediawiki.missing()
     if not named or missing:
         why = f"not installed: {', '.join(missing)}" if missing else "PKN_BENCH_WIKI names no folder"
-        print(f"skipped ({why}) …", end=" ", flush=True)
-        return []
+        raise Skipped(why)
     with TemporaryDirectory(prefix="pkn-bench-") as temporary:
         work = Path(os.environ.get("PKN_BENCH_KEEP") or temporary).resolve()
-        pages = Pages(Path(named))
+        pages = Pages(Path(named), every=sized(30, 1, 1))
         _once(work / "pages", pages.copy_to)
-        _once(work / "mediawiki", lambda home: mediawiki.install(home, work / "pages", [*pages.texts, INDEX]))
-        _once(work / "pkn", lambda folder: _found_team(folder, work / "pages"))
+        with ThreadPoolExecutor() as threads:
+            install = partial(mediawiki.install, folder=work / "pages", pages=[*pages.texts, INDEX])
+            installing = threads.submit(_once, work / "mediawiki", install)
+            _once(work / "pkn", lambda folder: _found_team(folder, work / "pages"))
+            installing.result()
         with _team(work) as (ours, bruno, anna), mediawiki.serving(work / "mediawiki") as (visitor, php):
             rows = [row for row in _rows(pages) if re.search(os.environ.get("PKN_BENCH_ROWS", ""), row.name)]
             theirs = MediaWiki(visitor)
-            return [one for row in rows for one in _compare(row, ours, (bruno, anna), theirs, php)]
+            yield from despite_failures(*(_compare(row, ours, (bruno, anna), theirs, php) for row in rows))
 
 
 def _rows(pages: Pages) -> list[Row]:
-    def of_page(name: str, limit: float, act: str, page: str) -> Row:
-        return Row(f"{name} {pages.size(page)}", limit, lambda wiki, _: getattr(wiki, act)(page))
+    def of_page(name: str, pause: float, act: str, page: str) -> Row:
+        return Row(f"{name} {pages.size(page)}", pause, lambda wiki, _: getattr(wiki, act)(page))
 
     def after_edit(name: str, page: str) -> Row:
         def prepare(wiki: Pkn | MediaWiki, _: int) -> Request:
@@ -154,17 +160,23 @@ def _rows(pages: Pages) -> list[Row]:
 
     edited, (linked, backlinks) = pages.nearest(18_000), pages.most_linked()
     long = pages.nearest(157_000)
-    viewed = dict.fromkeys([pages.nearest(3_000), pages.nearest(50_000), long, pages.longest()])
+    viewed = dict.fromkeys([pages.nearest(3_000), pages.nearest(50_000), long])
     words, phrases = pages.questions(_WARMING + _ROUNDS)
+    numbers, unseen = pages.numbers(_WARMING + _ROUNDS), pages.around(20_000)
+    by_number = Row(
+        "search for a number", READING, lambda wiki, turn: wiki.search(numbers[turn]), varies=True
+    )
     return [
-        Row("front page", READING, lambda wiki, _: wiki.front()),
+        Row(f"front page of {len(pages.texts):,} pages", READING, lambda wiki, _: wiki.front()),
         Row("folder", READING, lambda wiki, _: wiki.folder(pages.largest_folder())),
+        Row(f"first view of {pages.size(unseen[0])}", READING, lambda wiki, turn: wiki.view(unseen[turn])),
         *(of_page("text of", READING, "view", page) for page in viewed),
         of_page(f"text with {backlinks} backlinks,", READING, "view", linked),
         after_edit(f"text of {pages.size(long)}", long),
         after_edit("text with backlinks", linked),
-        Row("search for two words", READING, lambda wiki, turn: wiki.search(words[turn])),
-        Row("search for a phrase", READING, lambda wiki, turn: wiki.search(phrases[turn])),
+        Row("search for two words", READING, lambda wiki, turn: wiki.search(words[turn]), varies=True),
+        Row("search for a phrase", READING, lambda wiki, turn: wiki.search(phrases[turn]), varies=True),
+        *([by_number] if numbers else []),
         of_page("editor,", READING, "editor", edited),
         of_page("preview,", WRITING, "preview", edited),
         of_page("saving and viewing", WRITING, "save", edited),
@@ -172,23 +184,24 @@ def _rows(pages: Pages) -> list[Row]:
     ]
 
 
-def _compare(row: Row, ours: Pkn, daemons: tuple[int, int], theirs: MediaWiki, php: int) -> list[Figure]:
+def _compare(row: Row, ours: Pkn, daemons: tuple[int, int], theirs: MediaWiki, php: int) -> Iterator[Figure]:
     """Let both wikis take turns. The first rounds fill the caches."""
-    pause = _PAUSE_SECONDS[row.limit]
+    pause = row.pause
     rounds = [
         (*_ms(row.prepare(ours, turn), daemons, pause), *_ms(row.prepare(theirs, turn), (php,), pause))
         for turn in range(_WARMING + _ROUNDS)
     ]
     own, colleague, other = zip(*rounds[_WARMING:], strict=True)
     details = {"a colleague's daemon, ms": median(colleague), "MediaWiki, ms": other}
-    return [
-        Figure(row.name, median(own) / median(other), "× MediaWiki", row.limit),
-        Figure(f"… beside its {median(other):.0f} ms", median(own), "ms", samples=own, details=details),
-    ]
+    yield Figure(
+        row.name, median(own), "ms", beside=("MediaWiki", median(other)), samples=own, details=details
+    )
+    if row.varies:
+        yield Figure(f"the slowest of these {len(own)}", max(own), "ms", beside=("MediaWiki", max(other)))
 
 
 def _ms(request: Request, pids: tuple[int, ...], pause: float) -> list[float]:
-    cpu.wait_for_rest(*pids, pause=_PAUSE_SECONDS[READING])
+    cpu.wait_for_rest(*pids, pause=READING)
     before = list(map(cpu.seconds_of, pids))
     request()
     cpu.wait_for_rest(*pids, pause=pause)

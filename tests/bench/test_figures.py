@@ -3,67 +3,65 @@
 from __future__ import annotations
 
 import json
+import re
 from importlib import import_module
 from pathlib import Path
 
 import pytest
 
 from bench import documents, report
-from bench.__main__ import BENCHMARKS, main
-from bench.machine import facts
+from bench.__main__ import BY_NAME, DEFAULT, main
 from bench.relevance import ndcg
-from bench.report import Figure
+from bench.report import Figure, despite_failures, median_of
+from bench.runner import measure
 
 
 @pytest.mark.parametrize(
-    ("value", "limit", "at_least", "verdict"),
+    ("figure", "row"),
     [
-        (1.0, None, False, ""),
-        (1.0, 1.0, False, "met"),
-        (1.1, 1.0, False, "MISSED"),
-        (1.0, 1.0, True, "met"),
-        (0.9, 1.0, True, "MISSED"),
+        (Figure("start", 1234.5678, "ms"), "| start | 1,235 ms |  |  |"),
+        (median_of("start", [1, 3, 9], "s", "Git", [2]), "| start | 3 s | Git: 2 s | 1.50 |"),
+        (median_of("start", [0.12345], "s", "Git", []), "| start | 0.123 s |  |  |"),
+        (Figure("found", 3, "", beside=("by words", 0)), "| found | 3 | by words: 0 |  |"),
     ],
 )
-def test_a_line_says_whether_the_limit_was_met(
-    value: float, limit: float | None, at_least: bool, verdict: str
-) -> None:
-    assert Figure("speed", value, "s", limit, at_least=at_least).line()[-1] == verdict
+def test_a_row_has_the_figure_beside_its_comparison(figure: Figure, row: str) -> None:
+    assert figure.row() == row
 
 
-def test_a_file_has_the_machine_every_sample_and_the_verdict(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(report, "RESULTS", tmp_path / "results")
-    path = report.write("speed", [Figure("speed", 2.0, "s", 1.0, samples=[1.0, 2.0, 3.0])], facts())
-    written = json.loads(path.read_text(encoding="utf-8"))
+def test_a_part_that_fails_loses_no_other_figure(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def failing():
+        yield median_of("before", [1, 2, 3], "s")
+        raise OSError("no room")
+
+    monkeypatch.setattr(report, "RESULTS", tmp_path)
+    monkeypatch.setattr("bench.quotes.run", lambda: despite_failures(failing(), [Figure("after", 1, "s")]))
+    with pytest.raises(ExceptionGroup) as raised:
+        measure("quotes")
+    assert raised.group_contains(OSError, match="no room")
+    written = json.loads((tmp_path / "quotes.json").read_text("utf-8"))
     assert written["machine"]["processors"] >= 1
-    [figure] = written["figures"]
-    assert (figure["samples"], figure["limit"], figure["met"]) == ([1.0, 2.0, 3.0], 1.0, False)
+    assert [figure["samples"] for figure in written["figures"]] == [[1, 2, 3], []]
+    assert "| after | 1 s |" in (tmp_path / "quotes.md").read_text("utf-8")
 
 
 def test_every_benchmark_that_is_named_is_there_and_another_is_told(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    assert all(callable(import_module(f"bench.{name}").run) for name in BENCHMARKS)
-    assert main(["nonesuch"]) == 2
-    assert "nonesuch" in capsys.readouterr().out
+    assert all(callable(import_module(f"bench.{name}").run) for name in (*DEFAULT, *BY_NAME))
+    with pytest.raises(SystemExit, match="2"):
+        main(["nonesuch"])
+    assert "nonesuch" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_one_that_fails_does_not_stop_the_others(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    def fail() -> list[Figure]:
-        raise OSError("no room")
-
-    monkeypatch.setattr(report, "RESULTS", tmp_path)
-    monkeypatch.setattr("bench.idle.run", fail)
-    monkeypatch.setattr("bench.primitives.run", lambda: [Figure("speed", 2.0, "s", 1.0)])
-    assert main(["idle", "primitives"]) == 1
-    told = capsys.readouterr().out
-    assert "no room" in told
-    assert "Limits missed: primitives: speed." in told
-    assert "Not measured: idle." in told
+    monkeypatch.setenv("PKN_BENCH_HISTORY", str(tmp_path / "missing"))
+    monkeypatch.delenv("PKN_BENCH_WIKI", raising=False)
+    assert main(["quotes", "wiki"]) == 1
+    assert re.search(r"quotes +\d+ s  FAILED\nwiki +\d+ s  skipped\nin all", capsys.readouterr().out)
 
 
 def test_the_best_order_is_worth_one_and_the_reverse_less() -> None:

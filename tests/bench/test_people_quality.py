@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from bench.documents import collection
-from bench.people_quality import LEAST_ASKED, LEAST_LOCAL, judged_part, measure
+from bench.documents import collection, judged_part
+from bench.people_quality import measure
 
 
 @pytest.mark.needs("collection:cran")
@@ -15,5 +15,5 @@ def test_one_of_eight_answers_as_one_index_of_all_texts_would(dealing: str) -> N
     held = judged_part(collection("cran"), documents=400, queries=40)
     found = measure(held, dealing)
     everything = list(held.queries)
-    assert found.ratio(found.local, everything) >= LEAST_LOCAL
-    assert found.ratio(found.asked, everything) >= LEAST_ASKED
+    assert found.ratio(found.local, everything) >= 0.98
+    assert found.ratio(found.asked, everything) >= 1.00
