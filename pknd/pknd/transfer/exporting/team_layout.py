@@ -30,9 +30,11 @@ from pknd.library.reading.shelf import PINS, TEMPLATES
 from pknd.library.remarks.views import comments_of
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.folder_settings import setting_of
+from pknd.storage.store.records.links import linking_items
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.records.places import FRONT_NAMES, place_of
 from pknd.storage.store.records.remarks import name_of, remarks_on
+from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import Folder, whole_tree
 from pknd.transfer.exporting.file_names import FreePaths, portable_path
 from pknd.transfer.exporting.front_matter import date_text
@@ -77,6 +79,8 @@ class TeamLayout:
         is_attached = place is not None and place.is_attached
         if is_attached and name == _CONTENTS:
             return  # The tree has replaced it since its import.
+        if is_attached and self._is_left_over(one.item):
+            return
         folder = None if place is None else place.path or (None if is_attached else TOP)
         above = names_in(folder) if folder else [_ATTACHMENTS] * is_attached
         if one.rank == FRONT_RANK and above[-1:] == [PurePosixPath(name).stem]:
@@ -96,6 +100,11 @@ class TeamLayout:
             template=bool(setting_of(self._db, self._team.id, f"{TEMPLATES}/{item}").title),
             comments=tuple(self._comments(one.item)),
         )
+
+    def _is_left_over(self, attached: Cid) -> bool:
+        """Tell whether only the trash and earlier versions show a file."""
+        pages = linking_items(self._db, attached)
+        return bool(pages) and all(state_of(self._db, page).is_trashed for page in pages if pages[page])
 
     def _comments(self, item: Cid) -> Iterator[TeamComment]:
         said = remarks_on(self._db, item, now=self._now).comments

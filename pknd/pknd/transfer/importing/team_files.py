@@ -23,6 +23,12 @@ from pknd.transfer.importing.unfolded import Unfolded
 _FOR_NO_TEAM = OmissionKind(
     "file of a team's export", "files of a team's export", "kept private", "import its own folder, for a team"
 )
+_OPENED = OmissionKind(
+    "restricted section",
+    "restricted sections",
+    "opened to the whole team",
+    "to avoid that, import it for a section",
+)
 
 
 class TeamFiles:
@@ -39,15 +45,18 @@ class TeamFiles:
             out = export.out
             if (index := out.team) is None:
                 continue
-            team = people.circles.get(request.audience or "") if _is_export_itself(export.file) else None
+            is_named = _is_export_itself(export.file) and not out.private
+            team = people.circles.get(request.audience or "") if is_named else None
             if team is None:
                 self._private.update(out.folder / name for name in index.files)
-            if index.is_section and team and not followed_team(team) and not request.widen:
-                raise DomainError(
-                    ErrorCode.WIDENS,
-                    f'"{index.name}" was a restricted section, and would go to all of {team.name}',
-                    Notice("import it for a section", NextStep(Step.CONFIRM_READERS)),
-                )
+            if index.is_section and team and not followed_team(team):
+                if not request.widen:
+                    raise DomainError(
+                        ErrorCode.WIDENS,
+                        f'"{index.name}" was a restricted section, and would go to all of {team.name}',
+                        Notice("import it for a section", NextStep(Step.CONFIRM_READERS)),
+                    )
+                unfolded.omissions.add(_OPENED, index.name)
             for name, file in index.files.items():
                 # Each team gets pages of its own, so a second import takes nothing from the first.
                 out.keys[name] = key_of(file.item, team.id if team else PRIVATE)

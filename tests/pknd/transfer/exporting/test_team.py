@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import shutil
 
 import pytest
 
@@ -93,13 +94,17 @@ async def test_another_team_gets_the_same_wiki(teams, browser, tmp_path):
 async def test_an_export_gets_no_readers_unasked(teams, tmp_path):
     out = write(tmp_path / "larger", {"mine.md": "#private"}) / "backups" / "out"
     await exported(teams, out, sections=("board",))
-    for path, audience in ((out.parent.parent, "new"), (out.parent, "new"), (out, "public"), (out, None)):
+    around = write(shutil.copytree(out.parent, tmp_path / "around"), {"plan.txt": "Soon."})
+    shutil.make_archive(str(around), "zip", around)
+    larger = (out.parent.parent, out.parent, tmp_path / "around.zip")
+    for path, audience in (*((one, "new") for one in larger), (out, "public"), (out, None)):
         done = await imported(teams, path, audience=audience, dry_run=True)
         assert set(done["by_audience"]) == {"private"}
     write(out, {"zoo.md": (out / "zoo.md").read_text() + "\n#private", "added.md": "# Added"})
     await imported(teams, out, audience="new")
     assert {"Start", "Zoo", "Wages", "Added"} & set((await wiki(teams, "new"))[0]) == {"Start"}
     section = out / "Section board"
+    assert "opened to the whole team" in str(await imported(teams, section, audience="new", dry_run=True))
     with pytest.raises(Exception, match="was a restricted section"):
         await imported(teams, section, audience="new", widen=False)
     assert (await imported(teams, section, audience="council", widen=False))["by_audience"] == {"council": 1}
@@ -109,6 +114,28 @@ async def test_an_export_gets_no_readers_unasked(teams, tmp_path):
     for other in (None, "new"):
         with pytest.raises(DomainError, match="export"):
             await exported(teams, out, circle=other)
+
+
+@pytest.mark.slow
+async def test_the_trash_keeps_its_pictures_and_windows_line_ends_change_nothing(teams, tmp_path):
+    library, zoo = teams.daemon.library, (await items(teams))["Zoo"][0].item
+    await library.remarks.comment(zoo, CommentRequest("Weekly?"))
+    await published(teams, f"# Budget\n\n[[Keys]] and [goats](pkn:{zoo})", "board")
+    await library.items.retract("Start", trash=True)
+    await exported(teams, out := tmp_path / "out", sections=("board",))
+    assert not (out / "a.png").exists()
+
+    for path in (*out.rglob("*.md"), out / "pkn-team.json"):
+        path.write_text(path.read_text(), "utf-8-sig", newline="\r\n")
+    await imported(teams, out, audience="new")
+    await imported(teams, out / "Section board", audience="council")
+    pages = {
+        one.title: await library.items.show(one.id, fetch=False, timeout_s=0)
+        for team in ("new", "council")
+        for one in (await library.collections.tree(TreeRequest(team))).entries
+    }
+    assert pages["Zoo"].text.split()[-1] == "daily."
+    assert {one.id for one in pages["Budget"].linked} == {pages["Zoo"].item, pages["Keys"].item}
 
 
 @pytest.mark.parametrize(

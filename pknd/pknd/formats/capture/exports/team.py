@@ -40,7 +40,9 @@ def unfold_team(path: Path, out: Unfolding) -> Generator[int, None, None]:
                 copy_entry(archive, entry, copy, out)
             out.notes += file.fields.kind != "file"
             yield out.notes
-    sections = tuple(one for one in tops if one != top and one + INDEX_NAME in entries)
+    if any(not name.startswith(top) and name != "MISSING.txt" for name in entries):
+        out.private.update(dict.fromkeys(index.files, "the zip has more than the export"))
+    sections = tuple(one for one in tops if one.startswith(top) and one + INDEX_NAME in entries)
     for section in sections:
         out.omissions.add(_SECTION, section.removeprefix(top))
     for name in entries:

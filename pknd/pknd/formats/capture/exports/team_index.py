@@ -89,4 +89,4 @@ def _checks(index: TeamIndex) -> Iterator[bool]:
         yield all(len(one.quote.twins) in (0, 3) for one in file.comments if one.quote)
     for path, folder in index.folders.items():
         yield path_problem(path) is None and (folder.rank is None or is_rank(folder.rank))
-        yield len(folder.title.encode()) <= TITLE_BYTES
+        yield len(folder.title.encode()) <= TITLE_BYTES and "\0" not in folder.title

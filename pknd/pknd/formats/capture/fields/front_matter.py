@@ -159,7 +159,9 @@ def _fenced(text: str, head: str) -> tuple[FrontMatter, int]:
         found = loose_fields(within, at + 2)
     body = text[sum(map(len, lines[: end + 1])) :]
     if _are_exported(found.entries):
-        body = body.rpartition(REMARKS_MARK)[0] if REMARKS_MARK in body else body
+        # Git or an editor may have given the file Windows line ends.
+        mark = max(body.rfind(REMARKS_MARK), body.rfind(REMARKS_MARK.replace("\n", "\r\n")))
+        body = body if mark < 0 else body[:mark]
     else:
         body = body.strip()
     return FrontMatter(found.entries, body, broken=found.broken, unread=_unread_in(found)), end + 1

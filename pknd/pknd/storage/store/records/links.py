@@ -49,6 +49,12 @@ def linked_ids(db: sqlite3.Connection, record: Record) -> tuple[Cid, ...]:
     return tuple(dict.fromkeys((*stated.values(), *filter(None, map(found.get, further)))))
 
 
+def linking_items(db: sqlite3.Connection, item: Cid) -> dict[Cid, bool]:
+    """Find the items that have ever linked to an item, each with whether a current version does."""
+    query = f"SELECT record.item, max(head) FROM record NOT INDEXED WHERE {LINKING} GROUP BY 1"  # noqa: S608
+    return {Cid(other): bool(is_current) for other, is_current in db.execute(query, (item,))}
+
+
 def target_items(db: sqlite3.Connection, record: Record, targets: Iterable[bytes]) -> dict[bytes, Cid]:
     """Find the items that short ids or handles in a record's table mean."""
     ranges = {one: short_id_range(ShortId(one)) for one in targets if one not in (NOWHERE, ITSELF)}
