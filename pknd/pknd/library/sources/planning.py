@@ -20,9 +20,11 @@ from pknd.library.links.tables import Targets, lacks_targets
 from pknd.library.publishing.bookmarks import note_of
 from pknd.library.publishing.publisher import Draft
 from pknd.library.sources.carry_over import carried
+from pknd.library.sources.converted_files import is_converted
 from pknd.library.sources.erased_words import may_have_erased_words
 from pknd.library.sources.file_versions import lasting_source_hash, own_heads, replaced_by_file
 from pknd.library.sources.files import ADDED_TO, SHARED_WITH_PLACE, is_here, merges_edits
+from pknd.library.sources.places import EXPORTS
 from pknd.library.sources.returned_items import has_content
 from pknd.library.versions.editors import governs, is_own, may_edit
 from pknd.library.versions.successors import replaced_with
@@ -33,13 +35,17 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.settings import get_setting
 from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_file
 
 AS_BEFORE = Notice("as before", code=NoticeCode.READERS_AS_BEFORE)
 """Reason shown to the user when a file keeps the audience of its earlier version."""
 SAVED = Notice("pkn wrote it from pages with fewer readers", code=NoticeCode.READERS_OF_SOURCES)
 _STAYS_TRASHED = "it is in the trash and stays there, since the file has not changed"
+_WAITS_IN_TRASH = "it is in the trash and stays there; to update it, restore it and import again"
 LEAVES_TRASH = "it was in the trash, and the change brings it back"
+CONVERTS_SINCE = "converts-since:0.5"
+"""The setting with the time of the first import by today's converters. Rename it when they change."""
 
 
 @value_class
@@ -141,6 +147,10 @@ def plan_file(
     is_locked = state.circle in people.circles and not may_edit(state, people)
     is_fixed = is_locked or is_erased or state.is_trashed
     came = current if current.record.id == source.record else get(db, source.record)
+    stays = _STAYS_TRASHED
+    if state.is_trashed and source.digest != file.digest and _may_be_same(db, file, source, came or current):
+        # With the old digests, so that a restored item gets the change.
+        file, stays = replace(source.file, path=file.path), _WAITS_IN_TRASH
     same = source.digest == file.digest and (
         is_fixed or not _needs_version(db, file, source, came, current, people.me, traces=traces)
     )
@@ -158,8 +168,16 @@ def plan_file(
         is_same=same,
         is_fixed=is_fixed,
         is_erased=is_erased,
-        caution=(_STAYS_TRASHED if same else LEAVES_TRASH) if state.is_trashed else None,
+        caution=(stays if same else LEAVES_TRASH) if state.is_trashed else None,
     )
+
+
+def _may_be_same(db: sqlite3.Connection, file: SourceFile, source: Source, came: Held) -> bool:
+    """Tell whether a file may have another digest only because pkn titles, tags or converts it otherwise."""
+    if file.content and file.content == source.file.content:
+        return True
+    is_made = file.path.is_relative_to(EXPORTS) or is_converted(db, source.path)
+    return is_made and came.record.time < int(get_setting(db, CONVERTS_SINCE) or 0)
 
 
 def _needs_version(

@@ -62,8 +62,11 @@ def continue_items(
             continue
         # The writer reads a bad file again, and reports it.
         with suppress(DomainError, OSError):
-            file = survey.files[number].file
-            sources[number] = continued_source(db, state_of(db, item), file, survey.captured(number))
+            file, state = survey.files[number].file, state_of(db, item)
+            source = continued_source(db, state, file, survey.captured(number))
+            if source.digest != file.digest and (earlier := survey.as_released(survey.path(number))):
+                source = continued_source(db, state, file, earlier)
+            sources[number] = source
     is_upload = _is_upload(survey)
     if is_upload:
         is_copy = _is_newer_upload(survey, plans, sources)

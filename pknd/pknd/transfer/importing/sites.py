@@ -106,12 +106,18 @@ class Sites:
         site = self._site_of(path) if self.as_pages and path.name == "SUMMARY.md" else None
         return site is not None and site.generator is not Generator.NONE and path.parent == site.docs
 
-    def translated(self, path: Path, captured: Captured) -> Captured:
+    def is_page(self, path: Path) -> bool:
+        """Tell whether a file is a page of a known generator's site."""
         site = self._site_of(path) if suffix_of(path.name) in MARKDOWN else None
+        return site is not None and site.generator is not Generator.NONE
+
+    def translated(self, path: Path, captured: Captured, *, as_released: bool = False) -> Captured:
+        site = self._site_of(path) if suffix_of(path.name) in MARKDOWN else None
+        site = site.as_released if site and as_released else site
         # Braces among a person's notes are words, or templates that are meant to stay as they are.
         if site is None or not (self.as_pages or site.addresses or site.generator is not Generator.NONE):
             return captured
-        if self.as_pages and site not in self._ordered:
+        if self.as_pages and not as_released and site not in self._ordered:
             head = text_at(path, _HEAD_BYTES)
             if "{toctree}" in (captured.text or "") or any(f"\n{name}:" in head for name in POSITIONS):
                 self._ordered[site] = None

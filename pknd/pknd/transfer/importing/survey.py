@@ -177,6 +177,11 @@ class Survey:
             source = source_at(db, place) if is_teams else None
             if known and has_past:
                 source = self._renamed(db, place) or source_of(db, file, self._taken)
+            if source is not None and source.digest != file.digest:
+                earlier = self.as_released(path)
+                if earlier is not None and digest_of(place, earlier) == source.digest:
+                    # Only pkn has changed. A version would undo the trash, or conflict with an edit.
+                    source = replace(source, file=replace(source.file, digest=file.digest))
             if source is not None and source.path != place and path in self.unfolded.conversions.attached:
                 # An equal file belongs to another page, which may have other readers.
                 source = None
@@ -406,6 +411,16 @@ class Survey:
             # It may be for fewer people by now.
             raise CaptureError("changed", "it changed while it was imported", "import it again")
         return captured
+
+    def as_released(self, path: Path) -> Captured | None:
+        """Read a site's page as release 0.4 did; None for another file, or one that has gone. Blocking."""
+        if not self.sites.is_page(path):
+            return None
+        try:
+            captured = self.sites.translated(path, self.unfolded.capture(path), as_released=True)
+        except (DomainError, OSError):
+            return None
+        return None if captured.data is None else captured
 
     def _capture(self, path: Path) -> Captured:
         if path in self.teams.listed:

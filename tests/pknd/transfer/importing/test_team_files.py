@@ -15,6 +15,8 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.records.sources import source_hash
+from pknd.library.sources.planning import CONVERTS_SINCE
+from pknd.storage.store.settings import remove_setting
 from tests.support.audience_changes import PICTURE
 from tests.support.authoring import refused, seen
 from tests.support.folders import imported, write
@@ -231,6 +233,41 @@ async def test_only_a_changed_file_brings_its_item_back_from_the_trash(ann, ben,
     summary = await bring(ann, book, {"leave.md": LEAVE})
     assert "brings it back" in named(summary["cautions"])["leave.md"]
     assert (summary["gone"], await tree(ben)) == ([], ["/ Leave", "/ Pay"])
+
+
+@pytest.mark.slow
+async def test_a_new_translation_of_an_unchanged_wiki_makes_no_version(ann, ben, tmp_path):
+    # Without its settings the wiki is stored as release 0.4 stored it.
+    pages = {f"{name}.md": f"# {name}\n\n!!! note\n    Thirty days.\n" for name in ("Leave", "Old")}
+    await bring(ann, book := tmp_path / "book", pages, pages=True)
+    await edit(ben, "Leave", "Thirty", "Forty")
+    await ann.daemon.library.items.retract("Old", trash=True)
+    for person in (ann, ben, ann):
+        summary = await bring(person, book, {".gitbook.yaml": ""}, pages=True, continues=True)
+        assert (summary["imported"], await tree(ben)) == (0, ["/ Leave"])
+
+    await bring(ann, book, {"Old.md": pages["Old.md"] + "\nNew.\n"}, pages=True)
+    assert "> [!NOTE]" in await text(ben, "Old")
+    await ann.daemon.library.items.retract("Old", trash=True)
+    # A namesake gives the page its name in the menu.
+    await bring(ann, book, {"b.md": "# Old", "SUMMARY.md": "- [A](Old.md)\n- [B](b.md)"}, pages=True)
+    assert await tree(ben) == ["/ B", "/ Leave"]
+
+
+@pytest.mark.slow
+async def test_an_export_leaves_in_the_trash_what_an_earlier_release_converted(ann, tmp_path):
+    async def bring_export(words):
+        note = f"<note><title>Leave</title><content><![CDATA[<en-note>{words}</en-note>]]></content></note>"
+        write(tmp_path, {"a.enex": f"<en-export>{note}</en-export>"})
+        return await bring(ann, tmp_path / "a.enex")
+
+    await bring_export("Thirty days.")
+    await ann.daemon.library.items.retract("Leave", trash=True)
+    await ann.daemon.storage.env.store.write(lambda db: remove_setting(db, CONVERTS_SINCE))
+    for _ in range(2):
+        [caution] = (await bring_export("<b>Thirty</b> days."))["cautions"]
+        assert "restore it" in caution["note"]
+    assert await tree(ann) == []
 
 
 async def test_a_file_does_not_publish_erased_words_again_unasked(ann, ben, tmp_path):

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from collections.abc import Set as AbstractSet
-from dataclasses import field
+from dataclasses import field, replace
 from enum import Enum, auto
 from pathlib import Path
 
@@ -59,6 +59,7 @@ class Layout:
     excluded: tuple[str, ...] = ()  # Patterns as in `.gitignore`, of pages that the site does not show.
     titles_by_name: bool = False  # The wiki shows a file's name as the title of its page.
     is_azure: bool = False
+    was_plain: bool = False  # Release 0.4 took it for a plain folder.
 
 
 def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -> Layout | None:
@@ -74,7 +75,7 @@ def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -
     if hosting := _named(folder, names, ".readthedocs.yaml", ".readthedocs.yml"):
         config = _inner(folder, as_text(as_mapping(settings_at(hosting).get("mkdocs")).get("configuration")))
         if text_at(config):
-            return _mkdocs(config, folder)
+            return replace(_mkdocs(config, folder), was_plain=True)
     if config := _named(folder, names, *_DOCUSAURUS, *(_SIDEBARS if "docs" in names else ())):
         return _docusaurus(config)
     if "website" in names and (config := first_of(folder / "website", _DOCUSAURUS)):
@@ -88,7 +89,7 @@ def layout_at(folder: Path, names: AbstractSet[str], *, guesses: bool = False) -
     if "SUMMARY.md" in names and (".gitbook" in names or text_at(folder / "SUMMARY.md").count("](") > 1):
         return Layout(Generator.GITBOOK, folder, folder)
     if _is_wiki_js(folder, names):
-        return Layout(Generator.WIKI_JS, folder, folder)
+        return Layout(Generator.WIKI_JS, folder, folder, was_plain=True)
     inner = (
         folder / name for name in ("docs", "docs/source", "doc", "source") if name.split("/")[0] in names
     )
@@ -156,12 +157,14 @@ def _wiki(folder: Path, names: AbstractSet[str], *, guesses: bool) -> Layout | N
     pages = [name for name in names if name.endswith(".md")] if guesses and "Home.md" in names else []
     is_alike = any(re.match(r"[A-Z]\w*-[^\W\d]", name) for name in pages) and " " not in "".join(pages)
     is_azure = ".order" in names and (".attachments" in names or _begins_order(folder, names))
-    if not (parts or remote or is_alike or is_azure or folder.suffix == ".wiki"):
+    has_signs = parts or remote or is_alike or folder.suffix == ".wiki" or names >= {".order", ".attachments"}
+    if not (has_signs or is_azure):
         return None
     sidebar = folder / parts["_sidebar.md"] if "_sidebar.md" in parts else None
     address = f"https://github.com/{remote[1]}/wiki" if remote else ""
     by_name = is_azure or "index.html" not in names  # Docsify has such a sidebar too, and shows no names.
-    return Layout(Generator.WIKI, folder, folder, sidebar, address, titles_by_name=by_name, is_azure=is_azure)
+    layout = Layout(Generator.WIKI, folder, folder, sidebar, address)
+    return replace(layout, titles_by_name=by_name, is_azure=is_azure, was_plain=not has_signs)
 
 
 def _begins_order(folder: Path, names: AbstractSet[str]) -> bool:

@@ -7,6 +7,7 @@ import posixpath
 import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 from typing import NamedTuple
@@ -58,6 +59,18 @@ class Site:
         stated = [bare_address(one).lower().rstrip("/") for one in (*addresses, layout.address) if one]
         raw = [f"raw.githubusercontent.com/wiki/{wiki[1]}" for one in stated if (wiki := _GITHUB.match(one))]
         self.addresses = sorted({*stated, *raw}, key=len, reverse=True)
+        self._given_addresses = addresses
+        self.is_as_released = False
+
+    @cached_property
+    def as_released(self) -> Site:
+        """The site as release 0.4 read it. That kept digests of its readings, and none of the files."""
+        layout = replace(self.layout, titles_by_name=False, is_azure=False)
+        if layout.was_plain:
+            layout = Layout(Generator.NONE, self.root, self.root)
+        site = Site(layout, self.root, self._given_addresses, self._is_export)
+        site.is_as_released = True
+        return site
 
     @cached_property
     def files(self) -> frozenset[Path]:

@@ -88,7 +88,8 @@ class _Translation:
             tags.count_placeholders(text, page)
         text = tags.with_snippets(tags.without_tags(text, page), page)
         if generator is not Generator.NONE:
-            text = dialects.without_dialect(tags.without_outline(text), page)
+            text = tags.without_outline(text)
+            text = text if page.site.is_as_released else dialects.without_dialect(text, page)
         if generator is Generator.WIKI:
             text = links.without_wiki_links(text, page)
         text = links.with_plain_links(text, page, is_myst=is_myst)
@@ -168,6 +169,8 @@ def _titled(captured: Captured, text: str, path: Path, site: Site, label: str) -
     elif site.generator is Generator.WIKI:
         is_sole = level == 1 and len(re.findall(r"^# |^=+ *$", without_code(seen), re.MULTILINE)) <= 1
         title = heading if is_sole else ""
+    elif site.is_as_released:
+        title = label if label and level != 1 and site.generator is Generator.MKDOCS else heading
     elif level == 1 or (level and site.generator is Generator.GITBOOK):
         # Readers saw both, and told pages that all begin with "Overview" apart by the menu.
         title = label if label and label != heading and site.title_counts[heading] > 1 else heading
