@@ -35,8 +35,6 @@ def typed(command: str = "") -> str:
 class App:
     """One run of `pkn`. `home_option` is the value of `--home`; `json` tells whether to print JSON."""
 
-    typed = staticmethod(typed)
-
     def __init__(self, home_option: str | None) -> None:
         self.home_option = home_option
         self.json = False

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 
 from pkn_cli.client import JsonObject, read
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure, no_file
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.references import short_ref
@@ -50,6 +50,6 @@ def with_whole_text(app: App, item: str, act: str) -> ItemDetail:
             TextState.UNREACHABLE: "the text is not on this machine, and no online peer has it",
         }.get(detail.text_state, "the content is not a text")
         raise Failure(
-            "no-text", why, f"give the new content as a file: {app.typed(f'{act} {short_ref(item)} FILE')}"
+            "no-text", why, f"give the new content as a file: {typed(f'{act} {short_ref(item)} FILE')}"
         )
     return detail

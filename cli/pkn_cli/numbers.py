@@ -14,7 +14,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TextIO
 
-from pkn_cli.context import App
+from pkn_cli.context import typed
 from pkn_cli.failures import Failure
 from pkn_cli.output.terminal import is_terminal
 from pkn_cli.saving import replace_file
@@ -31,9 +31,9 @@ _LISTER = {_ITEM: "list", _PERSON: "who WORDS"}
 _SHOWS = {_ITEM: "show", _PERSON: "people"}
 
 
-def is_number(typed: str) -> bool:
+def is_number(number: str) -> bool:
     """Tell whether the user typed the number of a line on a terminal."""
-    return _NUMBER.fullmatch(typed) is not None and _terminal(sys.stdin, sys.stderr, sys.stdout) is not None
+    return _NUMBER.fullmatch(number) is not None and _terminal(sys.stdin, sys.stderr, sys.stdout) is not None
 
 
 def remember_items(home: Path, ids: Sequence[str]) -> bool:
@@ -49,18 +49,18 @@ def remember_people(home: Path, ids: Sequence[str]) -> bool:
     return _remember(home, _PERSON, ids)
 
 
-def numbered_item(home: Path, typed: str) -> str:
+def numbered_item(home: Path, number: str) -> str:
     """Return the id of the item in a line of the last list.
 
     Raises:
         Failure: there is no such line.
     """
-    return _numbered(home, typed, _ITEM)
+    return _numbered(home, number, _ITEM)
 
 
-def numbered_person(home: Path, typed: str) -> str:
+def numbered_person(home: Path, number: str) -> str:
     """Return the id of the person in a line of the last list. Raises as `numbered_item` does."""
-    return _numbered(home, typed, _PERSON)
+    return _numbered(home, number, _PERSON)
 
 
 def _remember(home: Path, kind: str, ids: Sequence[str]) -> bool:
@@ -87,26 +87,26 @@ def _remove_old(folder: Path) -> None:
                 path.unlink()
 
 
-def _numbered(home: Path, typed: str, kind: str) -> str:
+def _numbered(home: Path, number: str, kind: str) -> str:
     terminal = _terminal(sys.stdin, sys.stderr, sys.stdout)
     try:
         listed, *ids = (home / _FOLDER / (terminal or "")).read_text("ascii").split("\n")
     except (OSError, UnicodeError):
         raise Failure(
             "no-list",
-            f"there is no line {typed}: this terminal has shown no list yet",
-            f"to get one: {App.typed(_LISTER[kind])}",
+            f"there is no line {number}: this terminal has shown no list yet",
+            f"to get one: {typed(_LISTER[kind])}",
         ) from None
-    if int(typed) > len(ids):
+    if int(number) > len(ids):
         lines = count(len(ids), "line")
-        raise Failure("no-such-line", f"there is no line {typed}: the last list has {lines}")
+        raise Failure("no-such-line", f"there is no line {number}: the last list has {lines}")
     if listed != kind:
         raise Failure(
             "no-such-line",
-            f"line {typed} of the last list is {_CALLED[listed]}, not {_CALLED[kind]}",
-            f"to see it: {App.typed(_SHOWS[listed])} {typed}",
+            f"line {number} of the last list is {_CALLED[listed]}, not {_CALLED[kind]}",
+            f"to see it: {typed(_SHOWS[listed])} {number}",
         )
-    return ids[int(typed) - 1]
+    return ids[int(number) - 1]
 
 
 def _terminal(*streams: TextIO) -> str | None:

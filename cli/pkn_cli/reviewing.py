@@ -6,7 +6,7 @@ from itertools import groupby
 
 from pkn_cli.asking import confirm
 from pkn_cli.client import read
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
@@ -60,11 +60,11 @@ def _review_once(app: App, *, yes: bool) -> None:
     elif not review.waiting:
         app.say("Nothing waits; your daemon shares as usual")
     else:
-        app.say("Sharing is resumed" if yes else f"To resume sharing: {app.typed('status --review --yes')}")
+        app.say("Sharing is resumed" if yes else f"To resume sharing: {typed('status --review --yes')}")
 
 
 def tell_of_pause(app: App) -> None:
-    app.note(f"sharing is paused until you have checked it: {app.typed('status --review')}")
+    app.note(f"sharing is paused until you have checked it: {typed('status --review')}")
 
 
 def confirm_old_trust(app: App) -> None:
@@ -89,7 +89,7 @@ def _print(app: App, review: Review) -> None:
             for file in one.files:
                 app.say(harmless(f"    {file.path.removeprefix(one.ref + '/')}, to {file.audience}"))
         if command:
-            app.say(f"  → to change: {app.typed(command)}")
+            app.say(f"  → to change: {typed(command)}")
         if any(one.files for one in entries):
-            app.say(f"  → to keep a file back: {app.typed('import FILE --to private')}")
+            app.say(f"  → to keep a file back: {typed('import FILE --to private')}")
     app.say()

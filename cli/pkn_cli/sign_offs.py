@@ -8,7 +8,7 @@ from typing import Any
 
 import click
 
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import count
 from pkn_cli.output.items import title_of
@@ -60,11 +60,11 @@ def _known(app: App, item: str) -> tuple[str, ...]:
     if found.is_known:
         return found.text.versions
     ref, earlier = item_ref(found.item), found.earlier
-    step = f"read it, and try again: {app.typed(f'show {ref}')}"
+    step = f"read it, and try again: {typed(f'show {ref}')}"
     if earlier is None or not earlier.numbers:
         raise Failure("conflict", f"you have not read {found.text.words} on this machine", step)
     if len(earlier.numbers) == len(found.text.numbers) == 1:
-        step = f"read the changes, and try again: {app.typed(f'diff {ref} {earlier.numbers[0]}')}"
+        step = f"read the changes, and try again: {typed(f'diff {ref} {earlier.numbers[0]}')}"
     raise Failure("conflict", f"you read {earlier.words}, and it has changed to {found.text.words}", step)
 
 
@@ -105,5 +105,5 @@ def write_sign_off(
     for warning in written.warnings:
         app.note(f"pkn: {warning}")
     if written.shut_out:
-        app.note(sharing_advice(app, written.item))
+        app.note(sharing_advice(written.item))
     return True

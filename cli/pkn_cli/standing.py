@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.output.people import print_person
 from pkn_cli.output.references import person_ref
 from pkn_protocol.control.people import Person
@@ -29,4 +29,4 @@ def change_standing(
         undo = dict.fromkeys((*undo, "trust", "vouch"))
     if undo:
         who = person_ref(now.id, now.petname)
-        app.note("to undo it: " + ", then ".join(app.typed(f"{one} {who}") for one in undo))
+        app.note("to undo it: " + ", then ".join(typed(f"{one} {who}") for one in undo))

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import IO, Protocol
 
 from pkn_cli.client import JsonObject
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure, NotRunning, Starting
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.service.manager import Manager, daemon_command, errors_file, installed
@@ -77,7 +77,7 @@ def start_daemon(app: App, options: Sequence[str], *, words: str = "") -> tuple[
     raise Failure(
         "timed-out",
         f"pknd is still starting after {START_SECONDS:.0f} s",
-        f"wait, then check with: {app.typed('status')}; {app.home / 'pknd.log'} says more",
+        f"wait, then check with: {typed('status')}; {app.home / 'pknd.log'} says more",
     )
 
 

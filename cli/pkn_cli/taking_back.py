@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from pkn_cli.client import JsonObject, read
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
@@ -91,9 +91,9 @@ def name_archived(app: App, items: list[str], *, is_erased: bool = False) -> Non
         app.say(f"{item_ref(item)}  put into the trash")
     if items:
         refs = " ".join(map(item_ref, items))
-        app.note(f"to bring it back: {app.typed(f'retract --undo {refs}')}")
+        app.note(f"to bring it back: {typed(f'retract --undo {refs}')}")
         if not is_erased:
-            app.note(f"to erase it: {app.typed(f'retract --erase {refs}')}")
+            app.note(f"to erase it: {typed(f'retract --erase {refs}')}")
 
 
 def retract_items(app: App, request: RetractRequest) -> JsonObject:

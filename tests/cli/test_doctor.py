@@ -126,10 +126,10 @@ def test_a_firewall_counts_until_somebody_has_come_in(tmp_path: Path, file: str,
     (tmp_path / file).parent.mkdir(parents=True)
     (tmp_path / file).write_text(text)
     called = Peers((replace(PEER, found=Found.MDNS),), PEERS.listen, Announcement.SEEN)
-    faults = [one for one in network(called, "pkn {}".format, root=tmp_path) if one.next]
+    faults = [one for one in network(called, root=tmp_path) if one.next]
     assert [one.check for one in faults] == ["firewall"] and "7867/tcp" in faults[0].next
     came_in = Peers((replace(PEER, found=Found.INBOUND),), PEERS.listen, Announcement.SEEN)
-    assert not any(one.next for one in network(came_in, "pkn {}".format, root=tmp_path))
+    assert not any(one.next for one in network(came_in, root=tmp_path))
 
 
 def test_a_removed_machine_does_not_blame_the_network(healthy: FakeDaemon, run: Run) -> None:

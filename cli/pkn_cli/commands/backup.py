@@ -8,7 +8,7 @@ import sys
 import click
 
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Exit, Failure
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.foreign import harmless
@@ -48,7 +48,7 @@ def backup(
         raise Failure(
             "usage",
             "no file is named",
-            f"name one, as in: {app.typed('backup FILE')}",
+            f"name one, as in: {typed('backup FILE')}",
             status=Exit.WRONG_USAGE,
         )
     options = ["--file", os.path.abspath(file), *(["--without-files"] if without_files else [])]  # noqa: PTH100
@@ -62,7 +62,7 @@ def backup(
     if done["words_unseen"]:
         app.note(
             "pkn: only your recovery words open this backup, and pkn has no note of showing them here; "
-            f"write them down: {app.typed('identity recovery-words')}"
+            f"write them down: {typed('identity recovery-words')}"
         )
     if done["lost"]:
         app.note(

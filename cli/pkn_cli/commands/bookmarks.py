@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import click
 
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.amounts import age
 from pkn_cli.output.foreign import harmless
@@ -48,7 +48,7 @@ def bookmarks(app: App, tags: tuple[str, ...], author: str | None, popular: bool
     """
     found = app.answer(BOOKMARKS, BookmarkFilter(tags, author, popular, limit))
     if not found.bookmarks:
-        none = f"no bookmarks yet; to add one: {app.typed('publish URL')}"
+        none = f"no bookmarks yet; to add one: {typed('publish URL')}"
         app.note("no bookmarks match" if tags or author else none)
         return
     remember_items(app.home, [one.kept_by[0].item for one in found.bookmarks])

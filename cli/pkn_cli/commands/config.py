@@ -9,7 +9,7 @@ import click
 
 from pkn_cli.client import JsonObject
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import NotRunning
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.meaning import wait_for_model
@@ -107,4 +107,4 @@ def _show_changed(app: App, reply: JsonObject, running: bool) -> None:
     if setting.key == "meaning" and running:
         wait_for_model(app)
     if setting.needs_restart and running:
-        app.note(f"the new value applies from the next start on: {app.typed('down')}, then {app.typed('up')}")
+        app.note(f"the new value applies from the next start on: {typed('down')}, then {typed('up')}")

@@ -11,7 +11,7 @@ from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Exit, Failure
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.foreign import harmless
@@ -132,7 +132,7 @@ def duplicates(app: App, retract: bool) -> None:
     ]
     print_table(["item", "file", "copy"], rows, flexible=1, spare=(0,))
     if not retract and not all(one.kept for one in found):
-        app.note(f"to retract the spare copies: {app.typed('device duplicates --retract')}")
+        app.note(f"to retract the spare copies: {typed('device duplicates --retract')}")
 
 
 @device.command(
@@ -176,7 +176,7 @@ def remove(
     app.say(f"{harmless(done.name)} is removed: {_numbers(done)}")
     app.say(f"The people you trust get new keys: {harmless(', '.join(done.trusted)) or 'nobody'}")
     app.note("leave your daemon running until a friend has been connected; friends pass the removal on")
-    app.note(f"check who is in your teams: {app.typed('team list')}")
+    app.note(f"check who is in your teams: {typed('team list')}")
 
 
 def _ask(app: App, ref: str, request: RemoveDeviceRequest) -> JsonObject:

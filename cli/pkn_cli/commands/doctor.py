@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.diagnosis import daemon, machine
 from pkn_cli.diagnosis.finding import Finding
 from pkn_cli.failures import AlreadyTold, Failure, NotRunning
@@ -52,27 +52,27 @@ def doctor(app: App) -> None:
 
 def _findings(app: App) -> Iterator[Finding]:
     if not app.home.is_dir():
-        yield Finding("home", f"there is none in {app.home}", app.typed("up"))
+        yield Finding("home", f"there is none in {app.home}", typed("up"))
         return
     try:
         status = app.client.call(STATUS)
         yield Finding("daemon", f"runs as process {status.pid}")
-        yield from daemon.state(status, app.typed)
+        yield from daemon.state(status)
         yield from (Finding(one.code, one.text, one.next) for one in _alerts(app))
         if status.clock_off_s is None:
             yield machine.clock(app.home)
         if status.removed:
-            yield daemon.removal(app.typed)
+            yield daemon.removal()
         else:
-            yield from daemon.network(app.client.call(PEERS), app.typed)
+            yield from daemon.network(app.client.call(PEERS))
     except NotRunning as failure:
-        yield Finding("daemon", failure.message, app.typed("up"))
+        yield Finding("daemon", failure.message, typed("up"))
         yield machine.clock(app.home)
     except Failure as failure:
-        yield Finding("daemon", failure.message, failure.hint or f"{app.typed('log')} says more")
+        yield Finding("daemon", failure.message, failure.hint or f"{typed('log')} says more")
     yield machine.disk(app.home)
     yield machine.keys(app.home)
-    yield machine.service(installed(app.home), app.typed)
+    yield machine.service(installed(app.home))
     yield machine.editor()
 
 

@@ -9,7 +9,7 @@ import click
 from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.commenting import comment_named
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.editing import file_given, folder_of_files, with_whole_text
 from pkn_cli.failures import Failure
 from pkn_cli.output.foreign import harmless
@@ -191,7 +191,7 @@ def _from_editor(app: App, item: str, *, suggest: bool) -> tuple[str, EditReques
         problem = f"this {harmless(detail.kind)} is not yours, and only {editors} can edit it"
         if detail.reader:
             problem = f"you are a reader in {harmless(detail.audience)}, so you cannot edit it"
-        suggesting = app.typed(f"edit {item_ref(detail.item)} --suggest")
+        suggesting = typed(f"edit {item_ref(detail.item)} --suggest")
         raise Failure(ErrorCode.NOT_YOURS, problem, f"suggest your change: {suggesting}")
     # An admin decides on other people's items too, and may still prefer to suggest.
     is_own = detail.trust is Trust.SELF if detail.begun_by is None else detail.begun_by.own

@@ -13,7 +13,7 @@ import click
 from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import AlreadyTold
 from pkn_cli.feed_choice import choice_of, choice_options
 from pkn_cli.output.amounts import count, size
@@ -110,7 +110,7 @@ def export_site(app: App, folder: str, title: str, base: str, **chosen: Any) -> 
     if not _export_folder(
         app, EXPORT_SITE, folder, shape=partial(SiteRequest, title=title, base=base), **chosen
     ):
-        app.note(f"a site has only public items; publish one with: {app.typed('publish FILE --to public')}")
+        app.note(f"a site has only public items; publish one with: {typed('publish FILE --to public')}")
 
 
 @command(

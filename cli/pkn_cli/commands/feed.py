@@ -11,7 +11,7 @@ import click
 
 from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import AlreadyTold, no_file
 from pkn_cli.feed_choice import choice_of, choice_options
 from pkn_cli.output.amounts import ago, count, size
@@ -135,7 +135,7 @@ def list_feeds(app: App) -> None:
     """List your feeds."""
     found = app.answer(FEEDS).feeds
     if not found:
-        app.note(f"you follow no feed; to follow one: {app.typed('feed add URL')}")
+        app.note(f"you follow no feed; to follow one: {typed('feed add URL')}")
         return
     print_table(
         ["feed", "title", "entries", "looked", "next", "problem"],
@@ -186,7 +186,7 @@ def refresh(app: App, feeds: tuple[str, ...]) -> None:
         for one in done.failed[:_MOST_SAID]:
             app.note(f"{one.title}: {one.problem}")
     if done.failed:
-        raise AlreadyTold(f"{count(len(done.failed), 'feed')} failed", app.typed("feed list"))
+        raise AlreadyTold(f"{count(len(done.failed), 'feed')} failed", typed("feed list"))
 
 
 @feed.command(
@@ -252,7 +252,7 @@ def serve(app: App, listing: bool, stop: int | None, **chosen: Any) -> None:
 def _list_served(app: App) -> None:
     found = app.answer(SERVED_FEEDS).feeds
     if not found:
-        app.note(f"no feed is served; to serve your public items: {app.typed('feed serve')}")
+        app.note(f"no feed is served; to serve your public items: {typed('feed serve')}")
         return
     print_table(
         ["feed", "items", "address"],
@@ -291,4 +291,4 @@ def get(app: App, item: str, number: int) -> None:
     reply = run_work(app, DOWNLOAD, request, "downloading", hint="nothing was kept", in_bytes=True)
     done = app.result(Download, reply)
     app.say(f"{accent(item_ref(done.item))}  {bold(title_of(done.title))}  ({size(done.size)}, private)")
-    app.note(f"to play it: {app.typed(f'open {item_ref(done.item)}')}")
+    app.note(f"to play it: {typed(f'open {item_ref(done.item)}')}")

@@ -21,7 +21,7 @@ from pkn_cli.commands.import_ import (
     show_failed,
     show_plan,
 )
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.continuing import ask_to_continue, continue_option
 from pkn_cli.folder_names import ask_about_names, into_option, names_option
 from pkn_cli.output.amounts import count, span
@@ -172,7 +172,7 @@ def _show_folders(app: App) -> None:
     """Print all followed folders."""
     found = app.answer(FOLDERS).folders
     if not found:
-        app.note(f"no folder is followed; to follow one: {app.typed('follow FOLDER')}")
+        app.note(f"no folder is followed; to follow one: {typed('follow FOLDER')}")
         return
     print_table(
         ["folder", "to", "rest", "files", "waiting", "state"],

@@ -13,7 +13,7 @@ import click
 from pkn_cli.asking import confirm
 from pkn_cli.client import Content
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import size
 from pkn_cli.output.foreign import harmless
@@ -72,7 +72,7 @@ def get(app: App, item: str, own_name: bool, output: str | None, force: bool, ti
     if app.json and output is None and not own_name:
         raise click.UsageError("--json needs --save or -o FILE")
     if output is not None and not force:
-        _spare(app, item, output)
+        _spare(item, output)
     name = _own_name(app, item) if own_name else ""
     with (
         StatusLine("fetching", enabled=not app.json) as line,
@@ -84,7 +84,7 @@ def get(app: App, item: str, own_name: bool, output: str | None, force: bool, ti
             save(output, line.watched(content.pieces(), content.size))
         elif is_terminal(sys.stdout):
             line.close()
-            _to_terminal(app, item, content)
+            _to_terminal(item, content)
         else:
             sys.stdout.buffer.writelines(line.watched(content.pieces(), content.size))
     if output is not None:
@@ -115,23 +115,23 @@ def _own_name(app: App, item: str) -> str:
     return safe_name(detail.title, ending)
 
 
-def _spare(app: App, item: str, output: str) -> None:
+def _spare(item: str, output: str) -> None:
     """Ask before overwriting a file. A device or pipe has nothing to lose, and a folder is refused later."""
     if not os.path.isfile(output):  # noqa: PTH113
         return
     if can_ask():
         confirm(f"Overwrite {harmless(output)}?", otherwise=f"{output} was not changed")
         return
-    typed = app.typed(f"get {short_ref(item)} -o {system.shell_word(output)} --force")
-    raise Failure("exists", f"{output} already exists", f"choose another name, or overwrite it with: {typed}")
+    again = typed(f"get {short_ref(item)} -o {system.shell_word(output)} --force")
+    raise Failure("exists", f"{output} already exists", f"choose another name, or overwrite it with: {again}")
 
 
-def _to_terminal(app: App, item: str, content: Content) -> None:
+def _to_terminal(item: str, content: Content) -> None:
     if not (content.media_type.startswith("text/") or content.media_type in _TEXTS):
         raise Failure(
             "not-for-a-terminal",
             f"a terminal cannot show {content.media_type} ({size(content.size)})",
-            f"write it to a file: {app.typed(f'get {short_ref(item)} -o FILE')}",
+            f"write it to a file: {typed(f'get {short_ref(item)} -o FILE')}",
         )
     decoder = codecs.getincrementaldecoder("utf-8")("replace")
     for piece in content.pieces():

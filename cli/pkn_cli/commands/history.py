@@ -7,7 +7,7 @@ import click
 from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.output.amounts import count, moment, size
 from pkn_cli.output.items import title_of
 from pkn_cli.output.progress import StatusLine
@@ -92,13 +92,11 @@ def history(
         spare=(5, 3),
     )
     if len(found.versions) < found.total:
-        older = app.typed(f"history {item_ref(found.item)} --page {page + 1}")
+        older = typed(f"history {item_ref(found.item)} --page {page + 1}")
         more = f"; for older ones: {older}" if page * PAGE_LENGTH < found.total else ""
         app.note(f"{len(found.versions)} of {count(found.total, 'version')}{more}")
     if (current := sum(one.head for one in found.versions)) > 1:
-        app.note(
-            f"{current} versions are current; to merge them: {app.typed(f'merge {item_ref(found.item)}')}"
-        )
+        app.note(f"{current} versions are current; to merge them: {typed(f'merge {item_ref(found.item)}')}")
 
 
 def _drop_old(app: App, item: str, *, ask: bool) -> None:
@@ -106,7 +104,7 @@ def _drop_old(app: App, item: str, *, ask: bool) -> None:
         title = title_of(app.client.call(HISTORY.of(item), HistoryOptions(1)).versions[0].title)
         standing = app.client.call(ITEM.of(item), ShowOptions(fetch=False, page=1)).sign_offs
         if standing is not None and standing.is_on_record:
-            export = app.typed("export signatures ITEM@N FILE")
+            export = typed("export signatures ITEM@N FILE")
             app.note(f"signatures on these versions can no longer be proven; to keep the proof: {export}")
         confirm(f"Delete your old versions of {title} for everybody?", otherwise="nothing was dropped")
     with StatusLine("dropping", enabled=not app.json):

@@ -7,7 +7,7 @@ import click
 from pkn_cli.asking import confirm
 from pkn_cli.command import DefaultGroup
 from pkn_cli.commands.id import show_identity
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.status import RECOVERY_WORDS, RecoveryWordsRequest
 
@@ -66,7 +66,7 @@ def recovery_words(app: App, confirmed: bool) -> None:
         )
         _remove(app)
     else:
-        app.note(f"after you have written them down: {app.typed('identity recovery-words --confirm')}")
+        app.note(f"after you have written them down: {typed('identity recovery-words --confirm')}")
 
 
 def _remove(app: App) -> None:

@@ -14,7 +14,7 @@ from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.continuing import ask_to_continue, continue_option, continued_lines
 from pkn_cli.failures import AlreadyTold, Exit, Failure, no_file
 from pkn_cli.folder_names import ask_about_names, folder_lines, into_option, names_option
@@ -423,7 +423,7 @@ def say_left_out(app: App, ignored: Sequence[IgnoredFile]) -> None:
         like = f"{short_path(others[0].path)}: {others[0].note}"
         _note(app, f"{count(len(others), 'path')} left out ({like}{', ...' if len(others) > 1 else ''})")
     if secrets or others:
-        _note(app, f"to include them: {app.typed('import PATH --all')}")
+        _note(app, f"to include them: {typed('import PATH --all')}")
 
 
 def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "import") -> None:
@@ -434,10 +434,10 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
         _few(app, lacking)
     _few(app, [f"{short_path(one.path)}: {one.note}, so it was left out" for one in summary.skipped])
     for path in summary.unasked:
-        way = app.typed(f"{verb} PATH --folder-names")
+        way = typed(f"{verb} PATH --folder-names")
         _note(app, f"readers do not see the subfolders of {short_path(path)}; to show their names: {way}")
     if summary.skipped:
-        _note(app, f"to import and share such a file: {app.typed('import FILE --again')}")
+        _note(app, f"to import and share such a file: {typed('import FILE --again')}")
     if not (asking or summary.dry_run):
         _say_moves(app, summary)
     left = [one for one in summary.left if not (one.moves or (asking and _is_too_wide(one)))]
@@ -445,23 +445,23 @@ def say_more(app: App, summary: ImportSummary, *, asking: bool, verb: str = "imp
         app,
         [
             f"{short_path(one.path)} is now for {_readers(one.now)}, but its earlier item is still for "
-            f"{_readers(one.audience)}; to retract that: {app.typed(f'retract {item_ref(one.id)}')}"
+            f"{_readers(one.audience)}; to retract that: {typed(f'retract {item_ref(one.id)}')}"
             for one in left
         ],
     )
     if 1 < len(left) <= _MOST_SAID:
         refs = " ".join(item_ref(one.id) for one in left)
-        _note(app, f"to retract them all at once: {app.typed(f'retract {refs}')}")
+        _note(app, f"to retract them all at once: {typed(f'retract {refs}')}")
     elif len(left) > _MOST_SAID:
-        _note(app, f"to see the earlier items: {app.typed(f'list --mine --to {left[0].audience}')}")
+        _note(app, f"to see the earlier items: {typed(f'list --mine --to {left[0].audience}')}")
     _few(
         app,
         [
             f"{short_path(one.path)} is gone, but its item stays; "
             + (
-                f"to put it into the trash: {app.typed(f'retract {item_ref(one.id)} --trash')}"
+                f"to put it into the trash: {typed(f'retract {item_ref(one.id)} --trash')}"
                 if one.in_circle
-                else f"to retract it: {app.typed(f'retract {item_ref(one.id)}')}"
+                else f"to retract it: {typed(f'retract {item_ref(one.id)}')}"
             )
             for one in summary.gone
         ],

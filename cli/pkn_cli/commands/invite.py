@@ -7,7 +7,7 @@ import click
 from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import age, ago
 from pkn_cli.output.foreign import harmless
@@ -82,7 +82,7 @@ def new(
     with StatusLine("asking your router for a port", enabled=not app.json):
         reply = app.client.json(INVITE, request)
     print_invitation(app, app.result(Invitation, reply))
-    app.note(old_versions_note(app))
+    app.note(old_versions_note())
 
 
 @invite.command(
@@ -97,7 +97,7 @@ def list_invitations(app: App) -> None:
     """
     found = app.answer(INVITATIONS).invitations
     if not found:
-        app.note(f"there are no invitations; to make one: {app.typed('invite')}")
+        app.note(f"there are no invitations; to make one: {typed('invite')}")
         return
     rows = [[one.number, _name(one), _state(one), ago(one.made)] for one in found]
     print_table(["number", "name", "state", "made"], rows, flexible=1, spare=(3,))
@@ -141,7 +141,7 @@ def show(app: App, number: int) -> None:
     raise Failure(
         ErrorCode.NO_SUCH_INVITATION,
         f"there is no invitation {number}",
-        f"{app.typed('invite list')} shows your invitations",
+        f"{typed('invite list')} shows your invitations",
     )
 
 
@@ -159,4 +159,4 @@ def remove(app: App, number: int) -> None:
         app.note(f"people who joined by it stay in {harmless(gone.circle)}")
     if gone.state is InvitationState.USED and gone.person:
         name = harmless(gone.petname or gone.name or "")
-        app.note(f"you still trust {name or 'the person who used it'}; {app.typed('untrust')} changes that")
+        app.note(f"you still trust {name or 'the person who used it'}; {typed('untrust')} changes that")

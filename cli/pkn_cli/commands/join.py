@@ -8,7 +8,7 @@ from pkn_cli import options
 from pkn_cli.asking import confirming
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import AlreadyTold
 from pkn_cli.output.amounts import age, count, moment
 from pkn_cli.output.foreign import harmless
@@ -76,31 +76,31 @@ def _join(app: App, invitation: str, name: str | None, *, yes: bool) -> None:
         person = found.person
         print_person(person, key=False)
         app.note("you trust each other now: each can read what the other publishes to trusted people")
-        app.note(old_versions_note(app))
-        app.note(f"to undo it: {app.typed(f'untrust {person_ref(person.id, person.petname)}')}")
+        app.note(old_versions_note())
+        app.note(f"to undo it: {typed(f'untrust {person_ref(person.id, person.petname)}')}")
     else:
         _print_problems(found)
     if found.state is not JoinState.JOINED:
         raise AlreadyTold(
             "not connected yet",
-            f"your daemon goes on trying until {moment(found.expires)}; {app.typed('join')} shows the state"
+            f"your daemon goes on trying until {moment(found.expires)}; {typed('join')} shows the state"
             "; if the inviter has left, ask for a new invitation",
         )
 
 
 def _welcome(app: App, circle: Circle) -> None:
-    name, typed = harmless(circle.name), system.shell_word(circle.name)
+    name, word = harmless(circle.name), system.shell_word(circle.name)
     others = count(len(circle.members) - circle.owner_left, "other person", "other people")
     app.say(f"You are in {name} now, with {others}")
-    app.note(f"its items are on their way: {app.typed(f'list --team {typed}')}")
+    app.note(f"its items are on their way: {typed(f'list --team {word}')}")
     if circle.reader:
         app.note("you are a reader there: you can comment and suggest changes, but not publish or edit")
         return
-    app.note(f"its people read what you publish with --to {typed}; the link made nobody trust anybody")
+    app.note(f"its people read what you publish with --to {word}; the link made nobody trust anybody")
     if can_ask() and click.confirm(f"Publish to {name} whenever you name no other readers?", err=True):
         app.client.call(SET_SETTING.of("default_audience"), SettingRequest(circle.name))
     else:
-        app.note(f"to publish there by default: {app.typed(f'config set default_audience {typed}')}")
+        app.note(f"to publish there by default: {typed(f'config set default_audience {word}')}")
 
 
 def _print_problems(found: Joining) -> None:
@@ -119,7 +119,7 @@ def _list(app: App) -> None:
         [[one.number, one.petname, age(one.expires), _state(one)] for one in found],
         flexible=3,
     )
-    app.note(f"to give one up: {app.typed('join --give-up N')}")
+    app.note(f"to give one up: {typed('join --give-up N')}")
 
 
 def _state(one: Joining) -> str:

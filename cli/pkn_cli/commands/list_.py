@@ -9,7 +9,7 @@ import click
 from pkn_cli import options
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.numbers import remember_items
 from pkn_cli.output.amounts import moment
@@ -120,7 +120,7 @@ def _show_trash(app: App, found: ItemList) -> None:
     ]
     print_table(["item", "title", team_word(), "trashed", "by"], rows, flexible=1)
     more = "" if found.cursor is None else "--limit N shows more; "
-    app.note(f"{more}to bring one back: {app.typed('retract --undo ITEM')}")
+    app.note(f"{more}to bring one back: {typed('retract --undo ITEM')}")
 
 
 def _as_tree(wanted: ListFilter, folder: str, limit: int) -> TreeRequest:

@@ -9,7 +9,7 @@ import click
 
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.editing import file_given
 from pkn_cli.failures import AlreadyTold, Failure
 from pkn_cli.output.amounts import count
@@ -101,7 +101,7 @@ def _discard(app: App, item: str, others: tuple[str, ...]) -> None:
     beside = set(detail.heads).difference(detail.shown)
     named = {app.client.call(ITEM.of(one), here).id for one in others} or beside
     if not named or not named <= beside:
-        hint = f"to see its versions: {app.typed(f'history {short_ref(item)}')}"
+        hint = f"to see its versions: {typed(f'history {short_ref(item)}')}"
         raise Failure(ErrorCode.CONFLICT, "there is no such version beside the current one", hint)
     refs = [one + FIRST_VERSION * (one == detail.item) for one in (*detail.shown, *sorted(named))]
     if detail.text_state is TextState.WHOLE:
@@ -151,5 +151,5 @@ def _by_hand(app: App, item: str, merged: Merged, title: str | None) -> tuple[ob
     raise Failure(
         "conflicts",
         f"{reason}; nothing was published, and the text is in {path}",
-        f"resolve them there, then: {app.typed(f'merge {short_ref(item)} {versions} --text {path}')}",
+        f"resolve them there, then: {typed(f'merge {short_ref(item)} {versions} --text {path}')}",
     )

@@ -76,7 +76,7 @@ def open_item(app: App, item: str) -> None:
     deletes.
     """
     detail = app.client.call(ITEM.of(item), ShowOptions(fetch=False))
-    name = _name(app, item, detail)
+    name = _name(item, detail)
     opener = _opener()
     _tidy()
     folder = Path(tempfile.mkdtemp(prefix=_PREFIX))
@@ -99,7 +99,7 @@ def open_item(app: App, item: str) -> None:
         app.say(f"{harmless(str(path))}  {size(detail.size)}")
 
 
-def _name(app: App, item: str, detail: ItemDetail) -> str:
+def _name(item: str, detail: ItemDetail) -> str:
     """Return a harmless file name with a suffix of its type.
 
     Raises:
@@ -107,14 +107,14 @@ def _name(app: App, item: str, detail: ItemDetail) -> str:
     """
     if not detail.size:
         raise Failure(
-            "no-payload", f"'{detail.title}' has no content", f"to read it: {app.typed(f'show {item}')}"
+            "no-payload", f"'{detail.title}' has no content", f"to read it: {typed(f'show {item}')}"
         )
     endings = _ENDINGS.get((detail.media_type or "").partition(";")[0].strip())
     if endings is None:
         raise Failure(
             "could-run",
             f"pkn does not open {detail.media_type or 'this type'}, because it could run",
-            f"to save it: {app.typed(f'get {item} --save')}",
+            f"to save it: {typed(f'get {item} --save')}",
         )
     name = Path(safe_name(detail.name or detail.title))
     ending = name.suffix.lower()

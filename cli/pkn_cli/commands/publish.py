@@ -104,12 +104,12 @@ def publish(
         keep_metadata=keep_metadata,
     )
     if len(what) <= 1:
-        _publish(app, common, _source(app, what[0]) if what else {"text": text_given((), "text")})
+        _publish(app, common, _source(what[0]) if what else {"text": text_given((), "text")})
         return
     failed = 0
     for name in what:
         try:
-            _publish(app, common, _source(app, name))
+            _publish(app, common, _source(name))
         except Failure as failure:
             # Wrong usage is wrong for all of them.
             if failure.code in _HOPELESS or failure.status is Exit.WRONG_USAGE:
@@ -134,7 +134,7 @@ def _publish(app: App, common: PublishRequest, source: dict[str, str]) -> None:
     published = read(Published, reply)
     print_published(app, published)
     if published.item != published.id and not published.unchanged:
-        app.note(f"it was published before; this is its next version: {app.typed(_history(published))}")
+        app.note(f"it was published before; this is its next version: {typed(_history(published))}")
 
 
 def _send_asking(app: App, common: PublishRequest, source: dict[str, str]) -> JsonObject:
@@ -159,7 +159,7 @@ def _history(published: Published) -> str:
     return f"history {item_ref(published.item)}"
 
 
-def _source(app: App, what: str) -> dict[str, str]:
+def _source(what: str) -> dict[str, str]:
     """Return the part of the request that says what to publish: a path, a URL, or `-` for standard input."""
     if what == "-":
         return {"text": "-"}
@@ -168,7 +168,7 @@ def _source(app: App, what: str) -> dict[str, str]:
         raise Failure(
             "is-a-folder",
             f"{what} is a folder with {_count_files(path)}",
-            f"import it with: {app.typed(f'import {what}')}",
+            f"import it with: {typed(f'import {what}')}",
         )
     if os.path.lexists(path):
         return {"path": path}

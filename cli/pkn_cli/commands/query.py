@@ -111,7 +111,7 @@ def query(
     elif result.meaning_may_help:
         from pkn_cli.output.meaning import offer
 
-        app.note(offer(app))
+        app.note(offer())
 
 
 def _final(app: App, request: QueryRequest) -> JsonObject:

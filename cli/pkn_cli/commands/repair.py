@@ -15,7 +15,7 @@ from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Exit, Failure, NotRunning, Starting
 from pkn_cli.offline import repair_offline, settings_offline
 from pkn_cli.output.amounts import count, moment
@@ -54,7 +54,7 @@ def repair(app: App, yes: bool) -> None:
         _tell(app, {**found, "started": False})
         return
     if not yes:
-        _ask(app, found["problem"])
+        _ask(found["problem"])
     with _turn(app):
         found = _repair(app)
         failure: Failure | None = None
@@ -115,13 +115,13 @@ def _refuses_writes(app: App) -> bool:
         return failure.code == "store-damaged"
 
 
-def _ask(app: App, problem: str | None) -> None:
+def _ask(problem: str | None) -> None:
     what = f"the database is damaged ({harmless(problem or 'as pknd says')})"
     if not can_ask():
         raise Failure(
             "usage",
             f"{what}, and there is no terminal to ask on",
-            f"repair it with: {app.typed('repair --yes')}",
+            f"repair it with: {typed('repair --yes')}",
             status=Exit.WRONG_USAGE,
         )
     confirm(f"{what[:1].upper()}{what[1:]}. Stop pknd and repair it?", otherwise="nothing was changed")
@@ -171,9 +171,9 @@ def _tell(app: App, found: JsonObject) -> None:
     _list("Missing items that you can import again", found["sources"])
     if found["trust_as_of"] is not None:
         as_of = moment(found["trust_as_of"])
-        app.say(f"Your list of trusted people is from {as_of}; to check it: {app.typed('people')}")
+        app.say(f"Your list of trusted people is from {as_of}; to check it: {typed('people')}")
     elif found["set_up_as_of_backup"]:
-        app.say(f"Your list of trusted people may be out of date; to check it: {app.typed('people')}")
+        app.say(f"Your list of trusted people may be out of date; to check it: {typed('people')}")
     app.say(f"The damaged files are in {harmless(found['saved'])}")
     app.say("They still contain retracted texts: delete them when nothing is missing any more")
 

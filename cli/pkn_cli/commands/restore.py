@@ -12,7 +12,7 @@ from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.client import JsonObject
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
@@ -59,7 +59,7 @@ def restore(app: App, file: str, yes: bool) -> None:
                 click.echo(harmless(f"{failure.message}; {failure.hint}"), err=True)
                 secret = _asked_secret("")
             elif failure.code == "home-in-use":
-                hint = f"stop your daemon first with {app.typed('down')}, or let the repair end"
+                hint = f"stop your daemon first with {typed('down')}, or let the repair end"
                 raise Failure(failure.code, failure.message, hint) from None
             else:
                 raise
@@ -76,7 +76,7 @@ def restore(app: App, file: str, yes: bool) -> None:
         app.advise(f"There is a newer backup, which lacks some files: {done['newer']}")
     if done["trusted"]:
         app.advise(f"You trusted these people then, which may be out of date: {', '.join(done['trusted'])}")
-    app.say(f"Next: {app.typed('up')} starts your daemon")
+    app.say(f"Next: {typed('up')} starts your daemon")
     tell_of_pause(app)
 
 

@@ -12,7 +12,7 @@ from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.command import command
 from pkn_cli.commenting import comment_named
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Exit, Failure, NotRunning
 from pkn_cli.numbers import is_number, numbered_item
 from pkn_cli.output.amounts import count
@@ -114,11 +114,11 @@ def retract(
             "--words -": words is not None,
         }
         named = (*what, *(() if circle is None else ("--team", circle)))
-        typed = " ".join([*map(system.shell_word, named), *(flag for flag, is_on in flags.items() if is_on)])
+        given = " ".join([*map(system.shell_word, named), *(flag for flag, is_on in flags.items() if is_on)])
         raise Failure(
             "usage",
-            f"retracting {typed} cannot be undone, and there is no terminal to ask on",
-            f"confirm with: {app.typed(f'retract {typed} --yes')}",
+            f"retracting {given} cannot be undone, and there is no terminal to ask on",
+            f"confirm with: {typed(f'retract {given} --yes')}",
             status=Exit.WRONG_USAGE,
         )
     what = tuple(_numbered(app, without_address(one)) for one in what)
@@ -237,9 +237,7 @@ def _print_one(app: App, done: Retracted, *, erase: bool, was_asked: bool) -> No
     else:
         app.say(f"{item_ref(done.id)}  {_deleted(done.act, done.versions)}")
     if done.moved_to is not None:
-        app.note(
-            f"its new item stays; to retract that too: {app.typed(f'retract {item_ref(done.moved_to)}')}"
-        )
+        app.note(f"its new item stays; to retract that too: {typed(f'retract {item_ref(done.moved_to)}')}")
     name_former_readers(app, done.former_readers)
     notes = () if was_asked else done.warnings if done.archived and not erase else done.notes
     for line in (*map(harmless, notes), *attachment_lines(done.attachments)):

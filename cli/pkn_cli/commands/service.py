@@ -5,7 +5,7 @@ from __future__ import annotations
 import click
 
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.service.manager import Manager, daemon_command, errors_file, manager_of
 from pkn_client.process import daemon_process
@@ -38,7 +38,7 @@ def install(app: App) -> None:
     """
     manager = manager_of(app.home)
     if not app.home.is_dir():
-        raise Failure("not-found", f"there is no home in {app.home} yet", f"make it with: {app.typed('up')}")
+        raise Failure("not-found", f"there is no home in {app.home} yet", f"make it with: {typed('up')}")
     manager.install(daemon_command(app.home), errors_file(app.home))
     if daemon_process(app.home) is None:
         from pkn_cli.starting import start_daemon
@@ -48,7 +48,7 @@ def install(app: App) -> None:
     if manager.file.suffix == ".service":
         app.note("to run it also while you are logged out: loginctl enable-linger")
     elif manager.file.suffix == ".plist":
-        app.note(f"macOS may deny a service the local network and your folders; {app.typed('doctor')} tells")
+        app.note(f"macOS may deny a service the local network and your folders; {typed('doctor')} tells")
 
 
 @service.command("remove", prints="that the service is not installed.", examples=["pkn service remove"])
@@ -70,4 +70,4 @@ def _show(app: App, manager: Manager) -> None:
     elif here:
         app.say(f"pknd starts whenever you log in: {manager.file}")
     else:
-        app.say(f"pknd starts only when you type {app.typed('up')}")
+        app.say(f"pknd starts only when you type {typed('up')}")

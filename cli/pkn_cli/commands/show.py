@@ -8,7 +8,7 @@ import click
 
 from pkn_cli.client import read
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import size
 from pkn_cli.output.detail import detail_lines, reference_of
@@ -103,22 +103,22 @@ def show(app: App, item: str, every: bool, page: int | None, local: bool, timeou
     _note_pages(app, detail, here.page)
     if source:
         app.note(
-            f"the content is a web page; to save it: {app.typed(f'get {reference_of(detail)} -o FILE.html')}"
+            f"the content is a web page; to save it: {typed(f'get {reference_of(detail)} -o FILE.html')}"
         )
     if detail.enclosures:
-        app.note(f"to download the recording: {app.typed(f'feed get {reference_of(detail)}')}")
+        app.note(f"to download the recording: {typed(f'feed get {reference_of(detail)}')}")
     if detail.lost_original is not None:
-        typed = app.typed(f"get {reference_of(detail)} -o FILE")
-        app.note(f"pkn: {detail.lost_original}; {typed} looks for a copy")
+        advice = typed(f"get {reference_of(detail)} -o FILE")
+        app.note(f"pkn: {detail.lost_original}; {advice} looks for a copy")
     elif _is_missing(detail):
         app.note("the text is not on this machine, and no online peer has it")
     elif detail.document_text or detail.missing_text:
         what = (
             detail.missing_text or f"this is the {'beginning' if detail.document_cut else 'text'} of the file"
         )
-        app.note(f"{what}; to open it: {app.typed(f'open {reference_of(detail)}')}")
+        app.note(f"{what}; to open it: {typed(f'open {reference_of(detail)}')}")
     elif detail.text_state is TextState.NONE and detail.size:
-        app.note(f"the content is not a text; to open it: {app.typed(f'open {reference_of(detail)}')}")
+        app.note(f"the content is not a text; to open it: {typed(f'open {reference_of(detail)}')}")
 
 
 def _note_pages(app: App, detail: ItemDetail, page: int) -> None:
@@ -129,8 +129,8 @@ def _note_pages(app: App, detail: ItemDetail, page: int) -> None:
         (len(detail.backlinks), detail.backlink_count, "links to it"),
     ):
         if shown < total:
-            typed = app.typed(f"show {reference_of(detail)} --page {following}")
-            more = f"; for older ones: {typed}" if (following - 1) * PAGE_LENGTH < total else ""
+            advice = typed(f"show {reference_of(detail)} --page {following}")
+            more = f"; for older ones: {advice}" if (following - 1) * PAGE_LENGTH < total else ""
             app.note(f"there are {total} {what}{more}")
 
 

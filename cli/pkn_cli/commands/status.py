@@ -10,7 +10,7 @@ import click
 
 from pkn_cli import options
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.output.amounts import ago, count, fetched, moment, size, span
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.meaning import state_line
@@ -49,7 +49,7 @@ def status(app: App, review: bool, yes: bool) -> None:
             ("you", harmless(about.name)),
             ("fingerprint", harmless(about.fingerprint)),
             ("recovered", _recovered(about.recovered)),
-            ("removed", _removed(app) if about.removed else ""),
+            ("removed", _removed() if about.removed else ""),
             ("clock", _clock(about.clock_off_s)),
             ("home", harmless(about.home)),
             ("pknd", f"{harmless(about.version)}, process {about.pid}, up {span(about.uptime_s)}"),
@@ -63,8 +63,8 @@ def status(app: App, review: bool, yes: bool) -> None:
                 f"{count(about.items, 'item')} in {count(about.records, 'record')} "
                 f"by {count(about.authors, 'person', 'people')}",
             ),
-            ("news", f"{count(about.news, 'item')}: {app.typed('news')}" if about.news else ""),
-            ("to read", f"{count(about.to_read, 'request')}: {app.typed('news')}" if about.to_read else ""),
+            ("news", f"{count(about.news, 'item')}: {typed('news')}" if about.news else ""),
+            ("to read", f"{count(about.to_read, 'request')}: {typed('news')}" if about.to_read else ""),
             (
                 "disk",
                 f"{size(about.own_bytes)} of yours, {size(about.held_bytes - about.index_bytes)} for others "
@@ -83,18 +83,18 @@ def status(app: App, review: bool, yes: bool) -> None:
         app.say()
         app.advise(
             "You have not written down your recovery words. If this disk is lost, they are the only way back "
-            f"to your identity: {app.typed('identity recovery-words')}"
+            f"to your identity: {typed('identity recovery-words')}"
         )
 
 
-def _removed(app: App) -> str:
-    return f"this machine is no longer one of your devices; {app.typed('doctor')} says what to do"
+def _removed() -> str:
+    return f"this machine is no longer one of your devices; {typed('doctor')} says what to do"
 
 
 def _starts(app: App) -> str:
     if installed(app.home) is not None:
         return "when you log in"
-    return f"when you type {app.typed('up')} (at each login: {app.typed('service install')})"
+    return f"when you type {typed('up')} (at each login: {typed('service install')})"
 
 
 def _recovered(recovered: Recovered | None) -> str:

@@ -8,7 +8,7 @@ import click
 
 from pkn_cli.asking import confirm, confirming
 from pkn_cli.command import DefaultGroup
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import count
 from pkn_cli.output.circle_work import work_lines
@@ -74,7 +74,7 @@ def new(app: App, name: str, people: tuple[str, ...], team: str | None) -> None:
     """
     _changed(app, app.answer(NEW_CIRCLE.of(name), CircleRequest(people, team=team)))
     if not people and team is None:
-        app.note(f"to let people join by a link: {app.typed(f'invite --team {system.shell_word(name)}')}")
+        app.note(f"to let people join by a link: {typed(f'invite --team {system.shell_word(name)}')}")
 
 
 @team.command(
@@ -96,11 +96,11 @@ def list_circles(app: App) -> None:
             flexible=2,
         )
     else:
-        app.note(f"no teams yet; to make one: {app.typed('team new NAME PERSON...')}")
+        app.note(f"no teams yet; to make one: {typed('team new NAME PERSON...')}")
     for one in found:
         _offers(app, one)
         if not (one.joined or one.continuations):
-            joining = app.typed(f"team join {system.shell_word(one.name)}")
+            joining = typed(f"team join {system.shell_word(one.name)}")
             app.note(f"{_called(one.owner)} has a team {one.name!r} with you; to be in it: {joining}")
 
 
@@ -125,7 +125,7 @@ def show(app: App, name: str) -> None:
         for line in work_lines(shown.work):
             app.say(line)
         for author in dict.fromkeys(one.author for one in shown.work.withheld if shown.admin):
-            accepting = app.typed(f"team accept {system.shell_word(name)} {key_ref(author)}")
+            accepting = typed(f"team accept {system.shell_word(name)} {key_ref(author)}")
             app.note(f"to let them count: {accepting}")
 
 
@@ -152,7 +152,7 @@ def add(app: App, name: str, people: tuple[str, ...], past: bool, called: str | 
         ),
     )
     if past:
-        app.note(old_versions_note(app))
+        app.note(old_versions_note())
 
 
 @team.command(
@@ -358,10 +358,10 @@ def _offers(app: App, shown: Circle) -> None:
         app.note(
             f"{_called(one.founder)} continues {shown.name!r} as its admin, and then decides who reads it"
         )
-        app.note(f"to come along: {app.typed(f'team join {name}')}")
-        app.note(f"to decline: {app.typed(f'team leave {name}')}")
+        app.note(f"to come along: {typed(f'team join {name}')}")
+        app.note(f"to decline: {typed(f'team leave {name}')}")
     if shown.owner_left and not (shown.continuations or any(one.admin for one in shown.members)):
-        continuing = app.typed(f"team continue {system.shell_word(shown.name)}")
+        continuing = typed(f"team continue {system.shell_word(shown.name)}")
         app.note(f"no admin is left; to become one: {continuing}")
 
 
@@ -386,8 +386,8 @@ def _print(app: App, shown: Circle) -> None:
     for one in shown.returning:
         who = f"{system.shell_word(shown.name)} {key_ref(one.id)}"
         app.note(f"{_called(one)}, a former member, asks to come back; their late changes would then count")
-        app.note(f"to agree: {app.typed(f'team add {who} --past')}")
-        app.note(f"to decline, and end the team's links: {app.typed(f'team remove {who}')}")
+        app.note(f"to agree: {typed(f'team add {who} --past')}")
+        app.note(f"to decline, and end the team's links: {typed(f'team remove {who}')}")
     if shown.outdated:
         app.note(
             f"with an older pkn, which needs the founder for keys: {', '.join(map(_called, shown.outdated))}"
@@ -395,7 +395,7 @@ def _print(app: App, shown: Circle) -> None:
     if shown.admin and shown.voided:
         again = f"team add {system.shell_word(shown.name)} --past {' '.join(one.id for one in shown.voided)}"
         app.note(f"out, since a removed admin or machine added them: {', '.join(map(_called, shown.voided))}")
-        app.note(f"to add them again: {app.typed(again)}")
+        app.note(f"to add them again: {typed(again)}")
 
 
 def _founder(shown: Circle) -> str:

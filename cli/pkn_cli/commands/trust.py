@@ -9,7 +9,7 @@ import click
 from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
 from pkn_cli.output.amounts import count, moment
 from pkn_cli.output.foreign import harmless
@@ -53,15 +53,15 @@ def trust(app: App, person: str, petname: str | None, yes: bool) -> None:
         app.note("they were blocked, and no longer are")
     if found.trust is not Trust.TRUSTED and not asking:
         app.note("they can read everything that you publish to trusted people, earlier items included")
-        app.note(old_versions_note(app))
+        app.note(old_versions_note())
     if found.trust is not Trust.TRUSTED and not now.granted:
         app.note("you get what they publish to trusted people once they trust you too")
     if before is not None and before.id != now.id and now.petname == before.petname:
         app.note(f"{key_ref(before.id)} no longer has that name; you do not trust that person")
     if not now.petname:
-        app.note(f"to give them a name: {app.typed(f'trust {key_ref(now.id)} NAME')}")
+        app.note(f"to give them a name: {typed(f'trust {key_ref(now.id)} NAME')}")
     elif petname is None and found.petname is None:
-        app.note(f"to change the name: {app.typed(f'trust {key_ref(now.id)} NAME')}")
+        app.note(f"to change the name: {typed(f'trust {key_ref(now.id)} NAME')}")
 
 
 def _found(app: App, person: str, *, by_claim: bool) -> Person:
@@ -85,7 +85,7 @@ def _ask(app: App, found: Person) -> None:
     # An older daemon has no such route.
     with suppress(Failure):
         _say_readable(app.client.call(READABLE))
-    click.echo(f"The {old_versions_note(app)}", err=True)
+    click.echo(f"The {old_versions_note()}", err=True)
     confirm("Are these the six words that they read to you?", otherwise="nothing was changed")
 
 

@@ -10,7 +10,7 @@ import click
 from pkn_cli.browser import open_page
 from pkn_cli.client import JsonObject, read
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.failures import Exit, Failure, NotRunning
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
@@ -89,7 +89,7 @@ def _start(app: App, options: list[str], *, recover: bool, new_key: bool, invita
         status = None
     if status is not None:
         if new_key:
-            raise Failure("conflict", "pknd is running", f"stop it first: {app.typed('down')}")
+            raise Failure("conflict", "pknd is running", f"stop it first: {typed('down')}")
         if invitation is not None:
             raise _not_joined(app, invitation)
         if recover:
@@ -101,7 +101,7 @@ def _start(app: App, options: list[str], *, recover: bool, new_key: bool, invita
         if options:
             app.note(
                 f"pknd is already running, so {' '.join(options[::2])} had no effect; "
-                f"to stop it: {app.typed('down')}"
+                f"to stop it: {typed('down')}"
             )
         _show(app, status, started=False)
         return
@@ -119,7 +119,7 @@ def _start(app: App, options: list[str], *, recover: bool, new_key: bool, invita
     if (reach := read(Status, status).reach) is not None and reach.port_waits:
         app.note(
             "once you invite, join or trust somebody, pkn asks your router to open a port; "
-            f"to prevent that: {app.typed('config set open_port false')}"
+            f"to prevent that: {typed('config set open_port false')}"
         )
 
 
@@ -138,7 +138,7 @@ def _not_joined(app: App, invitation: str) -> Failure:
     return Failure(
         "conflict",
         f"pknd is already running in {app.home}",
-        f"name a new home with --home; if this one is a copy of yours, stop it first: {app.typed('down')}",
+        f"name a new home with --home; if this one is a copy of yours, stop it first: {typed('down')}",
     )
 
 
@@ -161,8 +161,8 @@ def _recover(app: App, options: list[str]) -> None:
         "keep the words: the secret of your identity leaves this disk a day after a friend has sent back "
         "your list of trusted people"
     )
-    app.note(f"to get your items back, connect to a friend: {app.typed('connect HOST:PORT')}")
-    app.note(f"to see what came back, and from when it is: {app.typed('status')}")
+    app.note(f"to get your items back, connect to a friend: {typed('connect HOST:PORT')}")
+    app.note(f"to see what came back, and from when it is: {typed('status')}")
 
 
 def _options(name: str | None, listen: str | None, no_mdns: bool) -> list[str]:
@@ -196,7 +196,7 @@ def _asked_name(app: App) -> str:
         raise Failure(
             "usage",
             "the first start needs your name, as others will see it",
-            f"give it with: {app.typed('up')} --name NAME",
+            f"give it with: {typed('up')} --name NAME",
             status=Exit.WRONG_USAGE,
         )
     name: str = click.prompt("Your name, as others will see it", err=True)
@@ -214,11 +214,11 @@ def _show(app: App, status: JsonObject, *, started: bool, joined: bool = False) 
     state = "listens" if started else "is already running and listens"
     app.say(f"pknd {state} on {harmless(', '.join(about.listen)) or 'no address'}")
     if joined:
-        app.say(f"Next: {app.typed('status')} shows what has come, {app.typed('device list')} your machines")
+        app.say(f"Next: {typed('status')} shows what has come, {typed('device list')} your machines")
     elif not about.name and about.recovered is None:
-        app.say(f"Next: type your name into your page, which {app.typed('web')} opens")
+        app.say(f"Next: type your name into your page, which {typed('web')} opens")
     elif about.items == 0:
-        app.say(f"Next: {app.typed('publish FILE')} adds an item, {app.typed('peers')} shows who is near")
+        app.say(f"Next: {typed('publish FILE')} adds an item, {typed('peers')} shows who is near")
     else:
-        app.say(f"Next: {app.typed('query WORDS')} searches, {app.typed('peers')} shows who is near")
+        app.say(f"Next: {typed('query WORDS')} searches, {typed('peers')} shows who is near")
     sys.stdout.flush()

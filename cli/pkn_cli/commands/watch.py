@@ -167,7 +167,7 @@ def _print_matches(app: App, request: WatchRequest, *, ready: bool) -> None:
                 app.note(f"{count(missed, 'match', 'matches')} came too fast to be shown")
         sys.stdout.flush()
     raise Failure(
-        "cut-off", "pknd has stopped", f"start it with: {app.typed('up')}, and then run this command again"
+        "cut-off", "pknd has stopped", f"start it with: {typed('up')}, and then run this command again"
     )
 
 
@@ -209,8 +209,7 @@ def list_watches(app: App) -> None:
         )
     elif not found:
         app.note(
-            f"no question is saved; to save one (at most {MOST_WATCHES}): "
-            f"{app.typed('watch WORDS --save NAME')}"
+            f"no question is saved; to save one (at most {MOST_WATCHES}): {typed('watch WORDS --save NAME')}"
         )
 
 
@@ -222,11 +221,11 @@ def _options(one: Watch) -> str:
         *([("kind", one.kind)] if one.kind else []),
         *([("since", _day(one.since))] if one.since is not None else []),
     ]
-    typed = one.query.split()
+    words = one.query.split()
 
     def is_typed(name: str, value: str) -> bool:
         begin = f"tag:{value}" if name == "tag" else f"{name}:"
-        return any(word.startswith(begin) for word in typed)
+        return any(word.startswith(begin) for word in words)
 
     return harmless(" ".join(f"{name}:{value}" for name, value in filters if not is_typed(name, value)))
 

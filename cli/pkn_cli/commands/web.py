@@ -8,7 +8,7 @@ import click
 
 from pkn_cli.browser import open_page
 from pkn_cli.command import command
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.output.amounts import age, moment
 from pkn_cli.output.qr import qr_code
 from pkn_cli.output.tables import print_table
@@ -76,7 +76,7 @@ def _print_pairing(app: App, pairing: Pairing) -> None:
 
 def _print_phones(app: App, phones: Sequence[Phone]) -> None:
     if not phones:
-        app.note(f"no browser is paired; to pair one: {app.typed('web --phone')}")
+        app.note(f"no browser is paired; to pair one: {typed('web --phone')}")
         return
     print_table(
         ["number", "name", "paired", "last used", "address"],
@@ -85,6 +85,4 @@ def _print_phones(app: App, phones: Sequence[Phone]) -> None:
     )
     for one in phones:
         if not one.reachable:
-            app.note(
-                f"the page is not at {one.address} now; pair {one.name} again: {app.typed('web --phone')}"
-            )
+            app.note(f"the page is not at {one.address} now; pair {one.name} again: {typed('web --phone')}")

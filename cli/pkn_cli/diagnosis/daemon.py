@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from importlib.metadata import version
 from ipaddress import ip_address
 from pathlib import Path
 
+from pkn_cli.context import typed
 from pkn_cli.diagnosis.finding import Finding
 from pkn_cli.diagnosis.machine import opening
 from pkn_cli.output.amounts import count, span
@@ -14,10 +15,8 @@ from pkn_protocol.control.people import Announcement, Found, Peers, PeerState
 from pkn_protocol.control.status import Status
 from pkn_system import system
 
-Typed = Callable[[str], str]
 
-
-def state(status: Status, typed: Typed) -> Iterator[Finding]:
+def state(status: Status) -> Iterator[Finding]:
     """Check version, database and clock."""
     installed = version("pknd")
     if status.version != installed:
@@ -43,7 +42,7 @@ def state(status: Status, typed: Typed) -> Iterator[Finding]:
         yield Finding("problem", problem, f"{typed('log')} says more")
 
 
-def removal(typed: Typed) -> Finding:
+def removal() -> Finding:
     """Explain why a removed machine has no peers."""
     return Finding(
         "device",
@@ -53,7 +52,7 @@ def removal(typed: Typed) -> Finding:
     )
 
 
-def network(known: Peers, typed: Typed, *, root: Path = Path("/")) -> Iterator[Finding]:
+def network(known: Peers, *, root: Path = Path("/")) -> Iterator[Finding]:
     """Check whether peers can find and reach this machine."""
     online = count(sum(peer.state is PeerState.ONLINE for peer in known.peers), "peer")
     hosts = [address.rpartition(":")[0].strip("[]") for address in known.listen]

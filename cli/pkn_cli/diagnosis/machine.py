@@ -5,7 +5,6 @@ from __future__ import annotations
 import shutil
 import sys
 import time
-from collections.abc import Callable
 from importlib.util import find_spec
 from pathlib import Path
 
@@ -64,7 +63,7 @@ def clock(home: Path) -> Finding:
     return Finding("clock", moment(int(now * 1000)))
 
 
-def service(manager: Manager | None, typed: Callable[[str], str]) -> Finding:
+def service(manager: Manager | None) -> Finding:
     """Check that the installed service names a program that exists."""
     if manager is None:
         return Finding("service", f"none; {typed('service install')} starts your daemon at each login")

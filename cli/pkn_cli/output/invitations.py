@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.output.amounts import ago, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.qr import qr_code
@@ -26,7 +26,7 @@ def print_invitation(app: App, one: Invitation) -> None:
             if one.suspended
             else f"{was} {ago(one.used or one.expires)}"
         )
-        again = app.typed("device invite" if one.kind == "device" else "invite")
+        again = typed("device invite" if one.kind == "device" else "invite")
         if one.circle is not None:
             again += f" --team {system.shell_word(one.circle)}{' --reader' if one.reader else ''}"
         app.note(f"it {event}; to make another one: {again}")
@@ -42,7 +42,7 @@ def print_invitation(app: App, one: Invitation) -> None:
         app.note(f"each person types: pkn join LINK; it works many times, until {moment(one.expires)}")
         if one.reader:
             app.note("they join as readers, who comment and suggest but cannot edit")
-        ending = app.typed(f"invite remove {one.number}")
+        ending = typed(f"invite remove {one.number}")
         app.note(f"anybody who has it can read all of {harmless(one.circle)}; to end it: {ending}")
     else:
         app.note(
@@ -53,6 +53,4 @@ def print_invitation(app: App, one: Invitation) -> None:
     if one.local:
         app.note("only people on this machine can use it: your daemon listens on no other address")
     if not code and is_terminal(sys.stdout):
-        app.note(
-            f"the window is too small for the QR code; enlarge it: {app.typed(f'invite show {one.number}')}"
-        )
+        app.note(f"the window is too small for the QR code; enlarge it: {typed(f'invite show {one.number}')}")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.progress import StatusLine
@@ -14,9 +14,9 @@ from pkn_protocol.control.status import STATUS
 _POLL_SECONDS = 0.2
 
 
-def offer(app: App) -> str:
+def offer() -> str:
     return (
-        f"to find texts that use other words: {app.typed('config set meaning english')} "
+        f"to find texts that use other words: {typed('config set meaning english')} "
         f"(downloads {size(MODEL_BYTES['english'])}; multilingual: {size(MODEL_BYTES['multilingual'])})"
     )
 
@@ -50,4 +50,4 @@ def wait_for_model(app: App) -> None:
         app.note(f"{harmless(state.problem)}; search by words goes on, and the same command tries again")
     elif state.done < state.total:
         left = count(state.total - state.done, "item")
-        app.note(f"reading {left} in the background; {app.typed('status')} shows the progress")
+        app.note(f"reading {left} in the background; {typed('status')} shows the progress")

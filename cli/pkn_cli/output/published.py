@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pkn_cli.context import App
+from pkn_cli.context import App, typed
 from pkn_cli.output.amounts import count, size
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
@@ -30,7 +30,7 @@ def print_published(app: App, item: Published) -> None:
         and item.kind != "comment"
         and not item.unchanged
     ):
-        drop = app.typed(f"history {item_ref(item.item or item.id)} --drop-old")
+        drop = typed(f"history {item_ref(item.item or item.id)} --drop-old")
         app.note(f"its old versions stay readable; to drop them: {drop}")
 
 
@@ -52,7 +52,7 @@ def _print(app: App, written: Published | Remark, reference: str, parts: list[st
         app.note(f"pkn: {warning}")
     if written.audience == "trusted" and written.readers == 0:
         app.note(
-            f"only you can read it, because you trust nobody yet; to change that: {app.typed('trust PERSON')}"
+            f"only you can read it, because you trust nobody yet; to change that: {typed('trust PERSON')}"
             ", or publish with --to TEAM"
         )
 
@@ -67,8 +67,6 @@ def _readers(item: Published | Remark) -> str:
     return f"to {harmless(item.audience)}: {count(item.readers, 'person', 'people')}"
 
 
-def old_versions_note(app: App) -> str:
+def old_versions_note() -> str:
     """Word the warning for the moment when earlier items get a new reader."""
-    return (
-        f"old versions of edited items are readable too; to drop them: {app.typed('history ITEM --drop-old')}"
-    )
+    return f"old versions of edited items are readable too; to drop them: {typed('history ITEM --drop-old')}"

@@ -80,18 +80,18 @@ def print_to_read(app: App, requests: Sequence[ReadRequest]) -> None:
         if one.waits:
             app.advise(f"{ref}  {_request_words(one, title_of(one.title))}")
         if one.shut_out:
-            app.advise(f"{ref}  {shut_out_words(app, one.item, one.shut_out, title_of(one.title))}")
+            app.advise(f"{ref}  {shut_out_words(one.item, one.shut_out, title_of(one.title))}")
     if any(one.waits for one in requests):
-        app.note(f"a request stays until you sign: {app.typed('comment ITEM --read')}")
+        app.note(f"a request stays until you sign: {typed('comment ITEM --read')}")
 
 
-def sharing_advice(app: App, item: str) -> str:
-    return f"to send it with the present text: {app.typed(f'comment {item_ref(item)} --remind --share')}"
+def sharing_advice(item: str) -> str:
+    return f"to send it with the present text: {typed(f'comment {item_ref(item)} --remind --share')}"
 
 
-def shut_out_words(app: App, item: str, people: Sequence[Contributor], title: str = "it") -> str:
+def shut_out_words(item: str, people: Sequence[Contributor], title: str = "it") -> str:
     problem = f"{_names(people)} joined without the past, and cannot open the request to read {title}"
-    return f"{problem}; {sharing_advice(app, item)}"
+    return f"{problem}; {sharing_advice(item)}"
 
 
 def print_record(app: App, record: SignOffRecord) -> None:
@@ -108,13 +108,13 @@ def print_record(app: App, record: SignOffRecord) -> None:
     print_table(["name", "state", "when", "text"], rows, flexible=3)
     app.note(CLAIMED_TIMES)
     if request is not None and request.shut_out:
-        app.note(shut_out_words(app, record.item, request.shut_out))
+        app.note(shut_out_words(record.item, request.shut_out))
     if request is not None and not (request.ended or request.text.is_current):
-        app.note(f"the text has changed; to ask again: {app.typed(f'comment {ref} --please-read')}")
+        app.note(f"the text has changed; to ask again: {typed(f'comment {ref} --please-read')}")
     for one in record.requests:
         if request is not None and one.id != request.id:
-            typed = app.typed(f"history {ref} --signed --request {item_ref(one.id)}")
-            app.note(f"for {one.text.words}, asked by {_name(one.asker)}, {moment(one.time)}: {typed}")
+            command = typed(f"history {ref} --signed --request {item_ref(one.id)}")
+            app.note(f"for {one.text.words}, asked by {_name(one.asker)}, {moment(one.time)}: {command}")
 
 
 def _row(one: Signer) -> list[str]:
