@@ -9,6 +9,7 @@ import click
 from pkn_cli.context import typed
 from pkn_cli.output.amounts import count
 from pkn_cli.output.foreign import harmless
+from pkn_protocol.amounts import short_list
 from pkn_protocol.control.work import ImportSummary
 
 _NAMED = 4
@@ -46,5 +47,4 @@ def folder_lines(summary: ImportSummary) -> Iterator[str]:
 
 
 def some_names(names: list[str]) -> str:
-    more = f" and {len(names) - _NAMED} more" if names[_NAMED:] else ""
-    return harmless(", ".join(names[:_NAMED])) + more
+    return harmless(short_list(names, _NAMED))

@@ -12,6 +12,7 @@ from pkn_protocol.control.moments import minutes_of
 
 KINDS = tuple(kind.value for kind in Kind)
 AUDIENCES = "AUDIENCE is trusted, public, private, a team or a person."
+_MOST_SECONDS = 600.0
 _Decorator = Callable[[Callable[..., None]], Callable[..., None]]
 
 
@@ -86,6 +87,12 @@ def to(name: str, *, default: str | None = None, **settings: Any) -> _Decorator:
 
 def team(help_text: str = "Only what is in this team.") -> _Decorator:
     return _all(click.option("--team", "--circle", "circle", metavar="TEAM", help=help_text))
+
+
+def timeout(awaited: str, default: float, most: float = _MOST_SECONDS) -> _Decorator:
+    text = f"Wait at most S seconds for {awaited} (default {default:.0f})."
+    seconds = click.FloatRange(0.001, most)
+    return _all(click.option("--timeout", type=seconds, default=default, metavar="S", help=text))
 
 
 def yes(help_text: str = "Do not ask.") -> _Decorator:

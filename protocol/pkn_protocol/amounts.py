@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 _UNITS = ("kB", "MB", "GB", "TB", "PB")
 
 
@@ -21,3 +23,8 @@ def count(number: int, one: str, many: str | None = None) -> str:
     """Write `1 item`, `1,200 items`, `2 addresses`."""
     many = many or (f"{one}es" if one.endswith(("s", "sh")) else f"{one}s")
     return f"{number:,} {one if number == 1 else many}"
+
+
+def short_list(names: Sequence[str], most: int) -> str:
+    """Write `Anna, Bruno and 3 more`."""
+    return ", ".join(names[:most]) + (f" and {len(names) - most} more" if len(names) > most else "")

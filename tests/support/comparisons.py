@@ -7,7 +7,7 @@ from collections import Counter
 import pytest
 
 from pkn_protocol.channel.messages import Message, Same
-from pknd.network.channel.peer_connection import PeerConnection
+from pknd.network.channel.connection import Connection
 from pknd.network.sync.service import Sync
 from tests.support.harness import wait_for
 from tests.support.inside_node import Background, InsideNode
@@ -20,7 +20,7 @@ class Comparisons:
         self._same = Counter[Sync]()
         receive = Sync.receive
 
-        async def counting(sync: Sync, connection: PeerConnection, message: Message) -> None:
+        async def counting(sync: Sync, connection: Connection, message: Message) -> None:
             self._same[sync] += isinstance(message, Same) and connection.peer.agent == "pkn/0.3.0"
             await receive(sync, connection, message)
 

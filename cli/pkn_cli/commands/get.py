@@ -10,6 +10,7 @@ from pathlib import Path
 
 import click
 
+from pkn_cli import options
 from pkn_cli.asking import confirm
 from pkn_cli.client import Content
 from pkn_cli.command import command
@@ -25,7 +26,6 @@ from pkn_cli.saving import mark_download, safe_name, save, save_new
 from pkn_protocol.control.items import ITEM, PAYLOAD, ShowOptions, Wait
 from pkn_system import system
 
-_MOST_SECONDS = 600.0
 _DEFAULT_SECONDS = 30.0
 _TEXTS = frozenset({"application/json", "application/xml", "application/yaml", "application/toml"})
 
@@ -47,13 +47,7 @@ _TEXTS = frozenset({"application/json", "application/xml", "application/yaml", "
     help="Write to FILE, completely or not at all.",
 )
 @click.option("--force", is_flag=True, help="Overwrite FILE.")
-@click.option(
-    "--timeout",
-    type=click.FloatRange(0.001, _MOST_SECONDS),
-    default=_DEFAULT_SECONDS,
-    metavar="S",
-    help=f"Wait at most S seconds for the first byte (default {_DEFAULT_SECONDS:.0f}).",
-)
+@options.timeout("the first byte", _DEFAULT_SECONDS)
 def get(app: App, item: str, own_name: bool, output: str | None, force: bool, timeout: float) -> None:
     """Get the original content of an item.
 

@@ -52,13 +52,7 @@ from pkn_protocol.control.query import (
 @click.option("--as-typed", is_flag=True, help="Correct no word, and keep a phrase that no item has.")
 @click.option("--words-only", is_flag=True, help="Leave out search by meaning, if it is on.")
 @click.option("--explain", is_flag=True, help="Show how each score was made.")
-@click.option(
-    "--timeout",
-    type=click.FloatRange(0.001, MOST_TIMEOUT_MS / 1000),
-    default=DEFAULT_TIMEOUT_MS / 1000,
-    metavar="S",
-    help=f"Wait at most S seconds for peers (default {DEFAULT_TIMEOUT_MS // 1000}).",
-)
+@options.timeout("peers", DEFAULT_TIMEOUT_MS / 1000, MOST_TIMEOUT_MS / 1000)
 def query(
     app: App,
     words: tuple[str, ...],

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import click
 
+from pkn_cli import options
 from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
@@ -32,7 +33,6 @@ from pkn_protocol.control.work import Progress
 from pkn_protocol.file_formats import document_format
 
 _DEFAULT_SECONDS = 5.0
-_MOST_SECONDS = 600.0
 # Code of an error that the item's detail explains better.
 _LOST = "original-changed"
 # HTML source is not shown.
@@ -54,13 +54,7 @@ _NO_CIRCLES = ("public", "trusted", "private")
     help="Show the Nth 50 comments and links to it, counted from the newest.",
 )
 @click.option("--local", is_flag=True, help="Do not ask peers for a missing text.")
-@click.option(
-    "--timeout",
-    type=click.FloatRange(0.001, _MOST_SECONDS),
-    default=_DEFAULT_SECONDS,
-    metavar="S",
-    help=f"Wait at most S seconds for a text from peers (default {_DEFAULT_SECONDS:.0f}).",
-)
+@options.timeout("a text from peers", _DEFAULT_SECONDS)
 def show(app: App, item: str, every: bool, page: int | None, local: bool, timeout: float) -> None:
     """Show an item and its text.
 

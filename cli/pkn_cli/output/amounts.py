@@ -29,9 +29,9 @@ def age(time_ms: int, now_ms: int | None = None) -> str:
     return span(seconds) if seconds >= 0 else f"in {span(-seconds)}"
 
 
-def ago(time_ms: int, now_ms: int | None = None) -> str:
+def ago(time_ms: int) -> str:
     """Write `3 d ago`, or `in 3 h`."""
-    text = age(time_ms, now_ms)
+    text = age(time_ms)
     return text if text.startswith("in ") else f"{text} ago"
 
 

@@ -282,16 +282,7 @@ def _range(typed: str) -> tuple[bytes, bytes]:
         )
     if len(text) > _CID_CHARS:
         raise DomainError(ErrorCode.BAD_REFERENCE, f"{typed!r} is too long for a reference")
-    try:
-        low = _decoded(text.ljust(_CID_CHARS, "a"))
-        high = _decoded(text.ljust(_CID_CHARS, "7"))
-    except ValueError:
-        raise DomainError(
-            ErrorCode.BAD_REFERENCE,
-            f"{typed!r} is not a reference",
-            Notice("references have only the letters a to z and the digits 2 to 7", _by_title(typed)),
-        ) from None
-    return low, high
+    return _decoded(text.ljust(_CID_CHARS, "a")), _decoded(text.ljust(_CID_CHARS, "7"))
 
 
 def _by_title(typed: str) -> NextStep:

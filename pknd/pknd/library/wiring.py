@@ -38,7 +38,7 @@ from pknd.library.search.service import Queries
 from pknd.library.search.shared_items import SharedItems
 from pknd.library.sign_offs.service import SignOffs
 from pknd.library.sources.duplicates import DuplicateItems
-from pknd.network.channel.peer_connection import PeerConnection
+from pknd.network.channel.connection import Connection
 from pknd.network.handlers import PeerHandlers
 from pknd.network.reach.holders import reach_device
 from pknd.network.sync.intake import Taken
@@ -86,7 +86,7 @@ class LibraryWing:
         self.meaning = meaning = Meaning(env.store, config, network.retention.has_room)
         self.queries = Queries(env, config, people, channel, sync, fetcher, holders, meaning)
         self.discovering = discovering = Discovering(env, config, people, holders, meaning)
-        self.gatherer = gatherer = Gatherer(env, config, people, holders, discovering.may_know)
+        gatherer = Gatherer(env, config, people, holders, discovering.may_know)
         self.news = NewsFeed(env, config, people, gatherer, holders, lambda: self.sign_offs.to_read())
         self.watching = Watching(env, people)
         self.identity = Identity(env, storage.home.keys, publisher, people)
@@ -142,7 +142,7 @@ class LibraryWing:
         for part in (self.index_media, self.media, self.web_page_fetcher):
             await asyncio.to_thread(part.close)
 
-    def _fetch_shared(self, taken: Taken, connection: PeerConnection | None) -> None:
+    def _fetch_shared(self, taken: Taken, connection: Connection | None) -> None:
         if connection is not None:
             self._network.late_writes.begin(self.shared.arrived(taken.cited, connection))
 

@@ -12,7 +12,6 @@ import pytest
 from pkn_protocol.channel import messages as m
 from pkn_protocol.control.circles import CIRCLE
 from pknd.network.channel.connection import Connection
-from pknd.network.channel.peer_connection import PeerConnection
 from pknd.network.sync.changes import ChangeExchange
 from tests.support.comparisons import Comparisons
 from tests.support.harness import AnyNode, running, wait_for
@@ -56,12 +55,12 @@ def connection_to(old: AnyNode, node: InsideNode) -> Connection:
 
 
 @pytest.fixture
-def replies(monkeypatch: pytest.MonkeyPatch) -> list[tuple[PeerConnection, m.Changes]]:
+def replies(monkeypatch: pytest.MonkeyPatch) -> list[tuple[Connection, m.Changes]]:
     """Collect what the new daemons reply to `changed` and `pull`."""
     found, answer = [], ChangeExchange.answer
 
     async def collecting(
-        exchange: ChangeExchange, connection: PeerConnection, request: m.Changed | m.Pull
+        exchange: ChangeExchange, connection: Connection, request: m.Changed | m.Pull
     ) -> AsyncIterator[m.Changes]:
         async for reply in answer(exchange, connection, request):
             found.append((connection, reply))
@@ -75,7 +74,7 @@ def replies(monkeypatch: pytest.MonkeyPatch) -> list[tuple[PeerConnection, m.Cha
 def test_an_admin_on_the_last_release_strikes_back_and_does_not_keep_the_team(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
-    replies: list[tuple[PeerConnection, m.Changes]],
+    replies: list[tuple[Connection, m.Changes]],
     has_dario_heard: bool,
 ) -> None:
     comparisons = Comparisons(monkeypatch)

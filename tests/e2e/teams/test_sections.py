@@ -14,7 +14,7 @@ from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.invitations import InviteRequest, JoinRequest
 from pkn_protocol.control.work import ImportSummary
 from pknd.base.errors import DomainError
-from pknd.network.channel.peer_connection import PeerConnection
+from pknd.network.channel.connection import Connection
 from pknd.social.circles.team_pulls import Outcome
 from tests.support.harness import AnyNode, running, wait_for
 from tests.support.inside import Inside
@@ -144,7 +144,7 @@ async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continue
     # His program ignores the team, and so never closes the section by itself.
     pull = bruno.daemon.network.changes._pull
 
-    async def pull_the_section(connection: PeerConnection, circle: str, *, wanted: bool = False) -> Outcome:
+    async def pull_the_section(connection: Connection, circle: str, *, wanted: bool = False) -> Outcome:
         return await pull(connection, circle, wanted=wanted) if circle.endswith("/board") else Outcome()
 
     monkeypatch.setattr(bruno.daemon.network.changes, "_pull", pull_the_section)

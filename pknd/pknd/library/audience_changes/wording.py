@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 
-from pkn_protocol.amounts import count
+from pkn_protocol.amounts import count, short_list
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import TOP
@@ -240,5 +240,4 @@ def _titles(items: Iterable[Held]) -> str:
 
 
 def _few(names: list[str]) -> str:
-    more = f" and {len(names) - _MOST_NAMED} more" if len(names) > _MOST_NAMED else ""
-    return ", ".join(names[:_MOST_NAMED]) + more
+    return short_list(names, _MOST_NAMED)

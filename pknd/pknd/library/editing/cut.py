@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import sqlite3
 from dataclasses import replace
 from pathlib import Path
 
@@ -51,7 +50,6 @@ def capture_cutting(held: Held, request: CutRequest) -> Captured:
 
 
 def cutting_draft(
-    db: sqlite3.Connection,
     held: Held,
     captured: Captured,
     request: CutRequest,

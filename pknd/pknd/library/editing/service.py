@@ -156,7 +156,7 @@ class Editing:
         captured = await asyncio.to_thread(capture_cutting, held, request)
         captured = with_circle(captured, self._people.view, request.audience)
         draft, notes = await store.read(
-            lambda db: cutting_draft(db, held, captured, request, people=self._people.view, default=default)
+            lambda db: cutting_draft(held, captured, request, people=self._people.view, default=default)
         )
         await asyncio.to_thread(check_secret, request.path, request.text, draft.audience)
         [made] = await self._publisher.publish([draft])

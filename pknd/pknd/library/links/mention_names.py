@@ -7,12 +7,12 @@ from collections import defaultdict
 from collections.abc import Collection, Iterator
 from difflib import get_close_matches
 from itertools import pairwise
-from unicodedata import normalize
 
 from pkn_protocol.control.comments import Mention
 from pkn_protocol.records.ids import AuthorId, did_key
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.at_signs import NAME_END, at_signs
+from pknd.social.trust.member_names import folded
 from pknd.social.trust.view import PeopleView
 
 KEY_CHARS = 6
@@ -116,7 +116,3 @@ def mentions_in(
     # The only candidates are `keys`: the people whom the sender listed as mentioned.
     found = Names(view, keys, audience or "").in_text(text)
     return tuple({Mention(one.written, did_key(one.people[0])): 0 for one in found if len(one.people) == 1})
-
-
-def folded(name: str) -> str:
-    return normalize("NFKC", " ".join(name.split())).casefold()

@@ -16,9 +16,10 @@ from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.syntax.comments import without_comments
-from pknd.library.links.mention_names import Named, Names, folded
+from pknd.library.links.mention_names import Named, Names
 from pknd.library.references import find_item
 from pknd.social.trust.audiences import find_audience
+from pknd.social.trust.member_names import folded
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment

@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
+from pkn_protocol.amounts import short_list
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
@@ -75,5 +76,4 @@ def _fewer(view: PeopleView, origin: Origin, target: ItemState) -> str | None:
 
 
 def _some(names: Sequence[str]) -> str:
-    more = f" and {len(names) - _MOST_NAMED} more" if names[_MOST_NAMED:] else ""
-    return ", ".join(f'"{name}"' for name in names[:_MOST_NAMED]) + more
+    return short_list([f'"{name}"' for name in names], _MOST_NAMED)

@@ -17,8 +17,8 @@ from pknd.base.wakeup import Wakeup
 from pknd.library.live.page import is_member, is_writer
 from pknd.network.channel.budgets import Bucket
 from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic

@@ -17,7 +17,6 @@ from pkn_protocol.control.news import (
     REVIVED,
     TRASHED,
 )
-from pkn_protocol.pages.history import History
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import Drop, read_drop
@@ -25,14 +24,13 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ITEM_KINDS, Record
 from pkn_protocol.records.places import KIND as PLACE
 from pknd.library.editing.erasing_plans import ERASED_TITLE
-from pknd.library.versions.item_text import held_versions
+from pknd.library.versions.item_text import held_versions, whole_history
 from pknd.storage.store.news.arrivals import Came
 from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.kept_copies import copy_of
 from pknd.storage.store.records.lookup import decoded, get_row
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import number_of
-from pknd.storage.store.records.versions import records_of
 
 
 class Event(NamedTuple):
@@ -85,7 +83,7 @@ def _is_late(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
     drops = [read_drop(decoded(block)) for (block,) in db.execute(query, (version.item_id, DROP, me))]
     if not drops:
         return False
-    history = _history(db, version.item_id)
+    history = whole_history(db, version.item_id)
     past = history.upto([version.id])
 
     def is_missed(drop: Drop) -> bool:
@@ -104,7 +102,7 @@ def _revival(db: sqlite3.Connection, record: Record, state: ItemState, me: Autho
     trash = state.trash
     if record.is_item and _follows_later_edit(db, record, trash.heads):
         return None
-    history = _history(db, state.item)
+    history = whole_history(db, state.item)
     if trash.author is None or not set(trash.heads) <= history.versions.keys() | history.dropped:
         return None
     trashed = history.upto(trash.heads)
@@ -129,9 +127,3 @@ def _follows_later_edit(db: sqlite3.Connection, version: Record, trashed: Sequen
     last = max((number_of(db, one.record) for one in heads), default=0)
     parents = held_versions(db, version.replaces[:1])
     return len(heads) == len(trashed) and any(number_of(db, one.record) > last for one in parents)
-
-
-def _history(db: sqlite3.Connection, item: Cid) -> History:
-    records = [one.record for one in records_of(db, item)]
-    drops = [read_drop(one) for one in records if one.kind == DROP and one.understood]
-    return History([one for one in records if one.is_item], drops)

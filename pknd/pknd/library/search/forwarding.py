@@ -16,8 +16,9 @@ from pkn_protocol.search.documents import text_score
 from pkn_protocol.search.fanout import FORWARDED_MS
 from pknd.library.search.peer_query import PeerHit, ask_peer, query_of, seen_hash
 from pknd.library.search.query_filters import taken_back
+from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 
@@ -55,7 +56,7 @@ class Forwarder:
         """
         return self._passed_on.get(cid)
 
-    async def forward(self, connection: PeerConnection, ask: m.Ask) -> tuple[list[m.AnswerHit], int]:
+    async def forward(self, connection: Connection, ask: m.Ask) -> tuple[list[m.AnswerHit], int]:
         """Forward a query to other peers. Return their hits, and the number of peers asked."""
         others = self._others(connection, ask)
         if not others or not self._seen.is_new(ask.query_id):
@@ -86,7 +87,7 @@ class Forwarder:
         ordered = sorted(hits.values(), key=lambda hit: (-hit.score, hit.id))
         return ordered[: ask.limit], len(others)
 
-    async def _heard(self, others: Sequence[PeerConnection], message: m.Ask) -> list[PeerHit]:
+    async def _heard(self, others: Sequence[Connection], message: m.Ask) -> list[PeerHit]:
         """Ask `others` and collect their hits. After the first answer, wait only briefly for slow peers."""
         began = self._env.monotonic()
         waiting = {asyncio.create_task(self._ask(other, message)) for other in others}
@@ -105,7 +106,7 @@ class Forwarder:
             await asyncio.gather(*waiting, return_exceptions=True)
         return heard
 
-    def _others(self, connection: PeerConnection, ask: m.Ask) -> Sequence[PeerConnection]:
+    def _others(self, connection: Connection, ask: m.Ask) -> Sequence[Connection]:
         if ask.hops <= 0 or ask.nodes <= 0:
             return ()
         near, asked = self._people.view.near, set(ask.seen)
@@ -118,7 +119,7 @@ class Forwarder:
         ]
         return sorted(others, key=lambda other: other.rtt_ms or 0.0)[: ask.nodes]
 
-    async def _ask(self, connection: PeerConnection, message: m.Ask) -> list[PeerHit]:
+    async def _ask(self, connection: Connection, message: m.Ask) -> list[PeerHit]:
         found: list[PeerHit] = []
         with suppress(ConnectionClosed, TimeoutError):
             async for part, _ in ask_peer(

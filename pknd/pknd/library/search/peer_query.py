@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator, Iterable, Sequence
 from contextlib import aclosing
 from hashlib import blake2b
 
@@ -20,8 +20,8 @@ from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.whole import heard
 from pkn_protocol.values import value_class
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.fetching import fetch_records
-from pknd.network.channel.peer_connection import PeerConnection
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Filter, get
 from pknd.storage.store.records.removed_devices import is_void
@@ -100,7 +100,7 @@ def query_of(ask: m.Ask) -> tuple[Query, Statistics]:
 
 
 async def ask_peer(
-    env: Environment, connection: PeerConnection, message: m.Ask, *, timeout_s: float
+    env: Environment, connection: Connection, message: m.Ask, *, timeout_s: float
 ) -> AsyncGenerator[tuple[list[PeerHit], bool], None]:
     """Ask a peer, and yield its hits in up to two parts, each with a flag for whether another may follow.
 
@@ -138,7 +138,7 @@ def within_budget(hits: Sequence[m.AnswerHit], ask: m.Ask) -> list[m.AnswerHit]:
 
 
 async def _found(
-    env: Environment, connection: PeerConnection, hits: Sequence[m.AnswerHit], timeout_s: float
+    env: Environment, connection: Connection, hits: Sequence[m.AnswerHit], timeout_s: float
 ) -> list[PeerHit]:
     held = await env.store.read(
         lambda db: {hit.id: found.record for hit in hits if (found := get(db, hit.id)) is not None}
@@ -158,7 +158,7 @@ async def _found(
 
 
 async def _fetch_hits(
-    connection: PeerConnection, ids: Sequence[Cid], timeout_s: float
+    connection: Connection, ids: Sequence[Cid], timeout_s: float
 ) -> dict[Cid, tuple[Record, bytes]]:
     blocks: list[bytes] = []
     for start in range(0, len(ids), m.MOST_FETCHED):
@@ -168,8 +168,7 @@ async def _fetch_hits(
     return await asyncio.to_thread(_verified, blocks, set(ids))
 
 
-def _verified(blocks: Sequence[bytes], wanted: set[Cid]) -> dict[Cid, tuple[Record, bytes]]:
-    """Return the valid, public `wanted` records, each with its signer's encoded `device` record."""
+def valid_records(blocks: Iterable[bytes]) -> list[Record]:
     records: list[Record] = []
     for block in blocks:
         try:
@@ -178,6 +177,12 @@ def _verified(blocks: Sequence[bytes], wanted: set[Cid]) -> dict[Cid, tuple[Reco
         except (RecordError, BadEncoding):
             continue
         records.append(record)
+    return records
+
+
+def _verified(blocks: Sequence[bytes], wanted: set[Cid]) -> dict[Cid, tuple[Record, bytes]]:
+    """Return the valid, public `wanted` records, each with its signer's encoded `device` record."""
+    records = valid_records(blocks)
     joined = {(r.author, r.body.device): r.block for r in records if isinstance(r.body, Device)}
     return {
         r.id: (r, joined[(r.author, r.by)])

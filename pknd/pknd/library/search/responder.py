@@ -10,8 +10,8 @@ from pknd.library.search.forwarding import Forwarder
 from pknd.library.search.local import LocalHit, search
 from pknd.library.search.peer_query import query_of, within_budget
 from pknd.library.search.texts import Texts
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_connection import PeerConnection
 from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView
@@ -39,7 +39,7 @@ class Responder:
         self._texts = Texts(env.store.files, for_peers=True)
         self.forwarder = Forwarder(env, people, network)
 
-    async def answer(self, connection: PeerConnection, ask: m.Ask) -> AsyncIterator[m.Answers]:
+    async def answer(self, connection: Connection, ask: m.Ask) -> AsyncIterator[m.Answers]:
         """Yield the local hits that the asking peer may see. Then forward its query, and yield the new hits.
 
         A stranger's query is not forwarded. Otherwise any stranger could send queries to all of the user's
@@ -54,7 +54,7 @@ class Responder:
             new = within_budget([hit for hit in more if hit.id not in known], ask)
             yield m.Answers(tuple(new), asked)
 
-    def _own(self, db: sqlite3.Connection, connection: PeerConnection, ask: m.Ask) -> list[m.AnswerHit]:
+    def _own(self, db: sqlite3.Connection, connection: Connection, ask: m.Ask) -> list[m.AnswerHit]:
         query, statistics = query_of(ask)
         view = self._people.view
         wanted = Filter(ask.tags, ask.author, ask.kind, ask.since, None, self._env.now(), authors_tags=True)

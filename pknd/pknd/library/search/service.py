@@ -43,8 +43,8 @@ from pknd.library.search.texts import Texts, once_read
 from pknd.library.search.understanding import understand
 from pknd.library.search.unread_documents import has_unread
 from pknd.library.search.whole_codes import with_whole_codes
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView, PeopleView

@@ -7,13 +7,13 @@ import sqlite3
 from collections.abc import Sequence
 
 from pkn_protocol.channel import messages as m
-from pkn_protocol.records.cbor import BadEncoding
-from pkn_protocol.records.codec import RecordError, decode_record, verify_record
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Device, Record, Retraction, Share
 from pkn_protocol.trust.quotas import SMALL_CAP_BYTES, Caps
+from pknd.library.search.peer_query import valid_records
+from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.fetching import fetch_records
-from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.batch import Arrival, ingest_many
@@ -40,18 +40,18 @@ class SharedItems:
         self._env = env
         self._people = people
 
-    async def arrived(self, records: Sequence[Record], connection: PeerConnection) -> None:
+    async def arrived(self, records: Sequence[Record], connection: Connection) -> None:
         """Fetch the shared items that are missing, if the newly received `records` include a share."""
         if any(record.kind == "share" for record in records):
             await self._fetch(connection, await self._env.store.read(_missing))
 
-    async def met(self, connection: PeerConnection) -> None:
+    async def met(self, connection: Connection) -> None:
         """Fetch the strangers' items that a newly connected person has shared, or their retractions."""
         author = connection.peer.author
         if author in self._people.view.neighbours:
             await self._fetch(connection, await self._env.store.read(lambda db: _shared_by(db, author)))
 
-    async def _fetch(self, connection: PeerConnection, shares: Sequence[Share]) -> None:
+    async def _fetch(self, connection: Connection, shares: Sequence[Share]) -> None:
         wanted = tuple(dict.fromkeys(share.about for share in shares))
         if not wanted:
             return
@@ -78,12 +78,7 @@ class SharedItems:
         """
         blocked = self._people.view.blocked
         found = []
-        for block in blocks:
-            try:
-                record = decode_record(block)
-                verify_record(record)
-            except (RecordError, BadEncoding):
-                continue
+        for record in valid_records(blocks):
             asked = record.is_item and record.audience is None and record.id in wanted
             if record.author not in blocked and (asked or isinstance(record.body, Device | Retraction)):
                 found.append(Arrival(record))

@@ -186,7 +186,7 @@ def plan(
                 if isinstance(ready, ToWrite):
                     check(again.record.audience or PUBLIC, ready.draft.audience)
                 return ready
-            return _new_bookmark(db, given, request, default, default_lang)
+            return _new_bookmark(given, request, default, default_lang)
         audience = audience_of(request.audience, captured.audience, default)
         if request.path is not None:
             check(SavedFiles(db).limit(db, captured, None) or PUBLIC, audience)
@@ -227,9 +227,7 @@ def plan(
     return ToWrite(draft, tuple(notes))
 
 
-def _new_bookmark(
-    db: sqlite3.Connection, given: Given, request: PublishRequest, default: str, default_lang: str
-) -> ToWrite:
+def _new_bookmark(given: Given, request: PublishRequest, default: str, default_lang: str) -> ToWrite:
     captured, web_page = given.captured, given.web_page
     audience = audience_of(request.audience, captured.audience, default)
     notes = [] if web_page.problem is None else [f"saved without the page's text: {web_page.problem}"]
@@ -253,7 +251,7 @@ def _bookmark_again(
     item, record, web_page = before.record.body, before.record, given.web_page
     was = record.audience or PUBLIC
     if audience_of(request.audience, given.captured.audience, was) != was or not isinstance(item, Item):
-        other = _new_bookmark(db, given, request, was, default_lang)
+        other = _new_bookmark(given, request, was, default_lang)
         behind = _left_behind(item, other.draft.captured) if isinstance(item, Item) else ()
         stays = _note_on_other(audience_label(people, was), record.item_id)
         return replace(other, notes=(*other.notes, *behind, stays))

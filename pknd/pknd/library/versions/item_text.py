@@ -109,6 +109,10 @@ def _history(db: sqlite3.Connection, item: Cid, versions: Collection[Cid]) -> Hi
         for cid in versions:
             recent.load(cid)
         return recent
+    return whole_history(db, item)
+
+
+def whole_history(db: sqlite3.Connection, item: Cid) -> History:
     records = [one.record for one in records_of(db, item)]
     drops = [read_drop(one) for one in records if one.kind == DROP and one.understood]
     return History([one for one in records if one.is_item], drops)

@@ -19,9 +19,9 @@ from pkn_protocol.records.payload import BLOCK_BYTES
 from pkn_protocol.records.walk import BadBlock
 from pknd.base import log
 from pknd.network.channel.blocks import token_text
+from pknd.network.channel.errors import ConnectionClosed, SourceBusy
 from pknd.network.channel.lanes import Lanes
 from pknd.network.channel.limits import PIECE_BYTES, Limits
-from pknd.network.channel.peer_connection import ConnectionClosed, SourceBusy
 from pknd.network.channel.pinned import BlockSource, Idle, PinnedConnection, WrongCertificate
 from pknd.network.channel.receiving import InMemory, Receiving
 from pknd.network.channel.tls import client_context

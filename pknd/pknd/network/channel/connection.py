@@ -18,10 +18,10 @@ from pkn_protocol.values import value_class
 from pknd.base import log
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.budgets import Meter
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.frames import FrameSocket, SocketEnded
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.mailbox import Mailbox
-from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.channel.receiving import Receiving
 from pknd.network.channel.requests import OwnRequests, PeerRequests
 from pknd.network.channel.route import Route, Way
@@ -142,9 +142,11 @@ class Connection:
         return self.rtt_ms is not None and self.rtt_ms < self._limits.bulk_close_ms
 
     async def send(self, message: m.Message) -> None:
+        """Queue a message, and wait while the peer reads slowly. Raises ConnectionClosed."""
         await self._put(m.Envelope(message))
 
     async def request(self, message: m.Message, *, timeout_s: float) -> m.Message:
+        """Raises ConnectionClosed, TimeoutError."""
         async with contextlib.aclosing(self._own.stream(message, timeout_s)) as replies:
             async for reply in replies:
                 return reply
@@ -156,6 +158,7 @@ class Connection:
         return self._own.stream(message, timeout_s)
 
     async def fetch_block(self, cid: Cid, *, most_bytes: int) -> bytes | None:
+        """Fetch and check a block; None if the peer does not give it. Raises ConnectionClosed, BadBlock."""
         if self.closed:
             raise ConnectionClosed("the connection is gone")
         block = await self._fetch(self, cid, most_bytes)
@@ -163,6 +166,7 @@ class Connection:
         return block
 
     async def receive_block(self, cid: Cid, into: Receiving) -> bool:
+        """Complete a partly received block. `receive` in bulk.py describes the result and the errors."""
         if self.closed:
             raise ConnectionClosed("the connection is gone")
         try:

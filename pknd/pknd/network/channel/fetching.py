@@ -7,15 +7,15 @@ from contextlib import aclosing
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.limits import RECORD_BYTES
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.limits import KIB
-from pknd.network.channel.peer_connection import PeerConnection
 
 BYTES_A_RECORD = 2 * RECORD_BYTES
 """Room for each record that is asked for, and for the devices of its author."""
 
 
 async def fetch_records(
-    connection: PeerConnection, fetch: m.Fetch, *, timeout_s: float
+    connection: Connection, fetch: m.Fetch, *, timeout_s: float
 ) -> AsyncGenerator[m.Records, None]:
     """Give the parts of a peer's answer. The last one has `more` if the answer was longer than it may be.
 

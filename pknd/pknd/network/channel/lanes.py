@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from typing import Protocol
 
 from pknd.base.threads import background_threads, over
-from pknd.network.channel.peer_connection import ConnectionClosed
+from pknd.network.channel.errors import ConnectionClosed
 
 
 class Transfer(Protocol):

@@ -33,11 +33,11 @@ from pknd.network.channel.budgets import Bucket, Meter
 from pknd.network.channel.bulk import BulkClient
 from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.channel.dial import NONCE_BYTES, DialClient
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.frames import MOST_FRAME_BYTES, FrameSocket, SocketEnded
 from pknd.network.channel.greeting import greet_client, refuse
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.listener import Guest, Listener
-from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.channel.pinned import BlockSource
 from pknd.network.channel.ports import PortInUse as PortInUse
 from pknd.network.channel.ports import listening_sockets

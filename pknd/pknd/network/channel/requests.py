@@ -10,9 +10,9 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.control.status import LogLevel
 from pknd.base import log
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.mailbox import Mailbox
-from pknd.network.channel.peer_connection import ConnectionClosed
 
 Put = Callable[[m.Envelope], Awaitable[None]]
 PutFirst = Callable[[m.Envelope], bool]

@@ -12,7 +12,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import Cid
 from pknd.base import log
 from pknd.base.threads import background_threads
-from pknd.network.channel.peer_connection import PeerConnection
+from pknd.network.channel.connection import Connection
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.blocks import get_block, scopes_using, uses_in_rows
 from pknd.storage.store.contents.originals import OriginalChanged, cids_of_lost_originals
@@ -28,7 +28,7 @@ _MOST_SCOPES = 8
 class BlockProvider:
     """Provider of blocks. `may_see` tells whether a peer may have records of a scope."""
 
-    def __init__(self, env: Environment, may_see: Callable[[PeerConnection, bytes], bool]) -> None:
+    def __init__(self, env: Environment, may_see: Callable[[Connection, bytes], bool]) -> None:
         self._env = env
         self._may_see = may_see
         self._threads = background_threads(_READ_AT_ONCE, "pkn-give")
@@ -36,7 +36,7 @@ class BlockProvider:
         self._scopes: list[bytes] = []
         """Scopes of the blocks that were given last."""
 
-    async def which(self, connection: PeerConnection, have: m.Have) -> m.Holds:
+    async def which(self, connection: Connection, have: m.Have) -> m.Holds:
         """Tell the peer which blocks it can have. A block that it may not see counts as missing."""
 
         def work(db: sqlite3.Connection) -> list[set[bytes]]:
@@ -46,7 +46,7 @@ class BlockProvider:
         scopes = await self._env.store.read(work)
         return m.Holds(bytes(self._is_open(connection, found) for found in scopes))
 
-    async def give(self, connection: PeerConnection, cid: Cid) -> bytes | None:
+    async def give(self, connection: Connection, cid: Cid) -> bytes | None:
         """Return a block if the peer may see a record that needs it.
 
         For others it counts as missing. It is not even read, so the time of the answer tells nothing.
@@ -79,7 +79,7 @@ class BlockProvider:
             self._cache.popitem(last=False)
         return block
 
-    async def give_small(self, connection: PeerConnection, get: m.Get) -> m.Blocks:
+    async def give_small(self, connection: Connection, get: m.Get) -> m.Blocks:
         """Return the small blocks that the peer may have, as many as fit into one reply."""
         store = self._env.store
         uses = await store.read(lambda db: uses_in_rows(db, get.cids))
@@ -97,5 +97,5 @@ class BlockProvider:
         """End the threads. Call this before the store is closed."""
         await asyncio.to_thread(self._threads.shutdown, cancel_futures=True)
 
-    def _is_open(self, connection: PeerConnection, scopes: set[bytes]) -> bool:
+    def _is_open(self, connection: Connection, scopes: set[bytes]) -> bool:
         return any(self._may_see(connection, scope) for scope in scopes)

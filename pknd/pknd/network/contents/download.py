@@ -16,7 +16,8 @@ from pkn_protocol.records.model import Payload
 from pkn_protocol.records.payload import BLOCK_BYTES, BadManifest, stored_size
 from pkn_protocol.records.walk import BadBlock, WantedBlock, check_length, check_place
 from pknd.base import log
-from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection, SourceBusy
+from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed, SourceBusy
 from pknd.network.contents.block_writer import BlockWriter, ReceivedBlock
 from pknd.network.contents.fetched_item import FetchedItem
 from pknd.network.contents.missing_blocks import MissingBlocks
@@ -73,7 +74,7 @@ class ContentDownload:
     def __init__(
         self,
         env: Environment,
-        connections: Callable[[], Sequence[PeerConnection]],
+        connections: Callable[[], Sequence[Connection]],
         held: Held,
         payload: Payload,
         absent: Callable[[DeviceId], None] = lambda device: None,
@@ -93,10 +94,10 @@ class ContentDownload:
         self._payload = payload
         self._absent = absent
         self._missing = MissingBlocks(env, self._item, payload)
-        self._schedule: Schedule[PeerConnection] = Schedule()
+        self._schedule: Schedule[Connection] = Schedule()
         self._writer = BlockWriter(env, self._item, self._on_kept)
-        self._met: set[PeerConnection] = set()
-        self._fetching: dict[tuple[PeerConnection, Cid], _BlockFetch] = {}
+        self._met: set[Connection] = set()
+        self._fetching: dict[tuple[Connection, Cid], _BlockFetch] = {}
         self._asking: set[asyncio.Task[None]] = set()
         self._wake = env.store.changes.wakeup(Topic.CONNECTIONS)
         self._connects = 0
@@ -201,7 +202,7 @@ class ContentDownload:
 
     def _do(
         self,
-        effect: AskHolder[PeerConnection] | FetchFrom[PeerConnection] | GiveUp[PeerConnection],
+        effect: AskHolder[Connection] | FetchFrom[Connection] | GiveUp[Connection],
         tasks: asyncio.TaskGroup,
     ) -> None:
         match effect:
@@ -219,7 +220,7 @@ class ContentDownload:
                     fetching.given_up = True
                     fetching.task.cancel()
 
-    async def _ask(self, connection: PeerConnection, cids: tuple[Cid, ...]) -> None:
+    async def _ask(self, connection: Connection, cids: tuple[Cid, ...]) -> None:
         held: Sequence[bool] = ()
         try:
             reply = await connection.request(m.Have(cids), timeout_s=_HAVE_S)
@@ -231,7 +232,7 @@ class ContentDownload:
         self._schedule.told(connection, cids, held, self._env.monotonic())
         self._wake.set()
 
-    async def _fetch(self, connection: PeerConnection, wanted: WantedBlock) -> None:
+    async def _fetch(self, connection: Connection, wanted: WantedBlock) -> None:
         """Fetch one block, and tell the schedule what became of it."""
         key = connection, wanted.cid
         loss: Loss | None = Loss.BROKEN
@@ -261,7 +262,7 @@ class ContentDownload:
             self._schedule.lost(connection, wanted.cid, loss, self._env.monotonic())
         self._wake.set()
 
-    def _on_ended(self, connection: PeerConnection, cid: Cid, task: asyncio.Task[None]) -> None:
+    def _on_ended(self, connection: Connection, cid: Cid, task: asyncio.Task[None]) -> None:
         """A fetch that was given up before its task began never came to tell the schedule so."""
         fetching = self._fetching.get((connection, cid))
         if fetching is None or fetching.task is not task:
@@ -270,7 +271,7 @@ class ContentDownload:
         self._schedule.lost(connection, cid, Loss.GIVEN_UP, self._env.monotonic())
         self._wake.set()
 
-    async def _from(self, connection: PeerConnection, wanted: WantedBlock) -> Loss | None:
+    async def _from(self, connection: Connection, wanted: WantedBlock) -> Loss | None:
         """None: it came, and can stand in its place."""
         if wanted.most_bytes <= IN_ROW_BYTES:
             block = await connection.fetch_block(wanted.cid, most_bytes=BLOCK_BYTES)
@@ -296,7 +297,7 @@ class ContentDownload:
         self._came(connection, ReceivedBlock(wanted.cid, into), max(0, into.length - into.had))
         return None
 
-    def _came(self, connection: PeerConnection, arrival: ReceivedBlock, fetched: int) -> None:
+    def _came(self, connection: Connection, arrival: ReceivedBlock, fetched: int) -> None:
         now = self._env.monotonic()
         self._schedule.came(connection, arrival.cid, fetched, now)
         if now >= self._rejoin_at:
@@ -324,5 +325,5 @@ def _first(group: BaseExceptionGroup[Exception]) -> BaseException:
     return _first(error) if isinstance(error, BaseExceptionGroup) else error
 
 
-def _name(connection: PeerConnection) -> str:
+def _name(connection: Connection) -> str:
     return connection.peer.device.hex()[:16]

@@ -8,7 +8,6 @@ import sqlite3
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import aclosing, asynccontextmanager
 from functools import partial
-from typing import Protocol
 
 from pkn_protocol.channel.messages import MOST_HAVE
 from pkn_protocol.control.status import LogLevel
@@ -20,12 +19,13 @@ from pkn_protocol.search.believed import document_of, is_text
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.tasks import Tasks
+from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_connection import PeerConnection
 from pknd.network.contents.download import ContentDownload
 from pknd.network.contents.fetched_item import ItemGone
 from pknd.network.contents.small_contents import SmallContent, SmallContents, in_requests
 from pknd.network.contents.withheld_texts import WithheldTexts, gone_of
+from pknd.network.retention import Retention
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
@@ -65,17 +65,6 @@ _MOST_PASSED = 50_000
 _TOPICS = (Topic.MISSING_CONTENTS, Topic.REMARKS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS)
 
 
-class Room(Protocol):
-    """Room on the disk for other people's contents."""
-
-    async def has_room(self, size: int = ..., share: float = ...) -> bool:
-        """Tell whether `size` more bytes may be fetched unasked, within a share of the room."""
-        ...
-
-    async def make_room(self, size: int) -> None:
-        """Make room for so many bytes; raise DomainError if they do not fit."""
-
-
 class SharedDownload:
     """Download with several followers. It goes on without them if `goes_on` is set."""
 
@@ -111,7 +100,7 @@ class Fetcher:
         env: Environment,
         people: CurrentView,
         network: Network,
-        room: Room,
+        room: Retention,
         caught_up: Callable[[float], Awaitable[object]],
         reach_holder: Callable[[Record], Awaitable[None]],
     ) -> None:
@@ -135,7 +124,7 @@ class Fetcher:
         self._is_at_new = False
         self.withheld = WithheldTexts(BACKGROUND_EVERY_S)
 
-    def _connections(self) -> Sequence[PeerConnection]:
+    def _connections(self) -> Sequence[Connection]:
         return list(self._network.connections.values())
 
     @property

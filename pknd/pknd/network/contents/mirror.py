@@ -16,11 +16,13 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pknd.base import log
 from pknd.base.errors import DomainError
+from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
-from pknd.network.contents.fetcher import BACKGROUND_BYTES, Fetcher, Room
+from pknd.network.contents.fetcher import BACKGROUND_BYTES, Fetcher
 from pknd.network.contents.mirror_plan import LIFETIME_MS, Duty, MirrorPlan, plan_mirror
 from pknd.network.contents.small_contents import in_requests
+from pknd.network.retention import Retention
 from pknd.social.circles.departures import write_sealed
 from pknd.social.circles.membership import writing_key
 from pknd.social.circles.work_report import circle_alerts
@@ -92,7 +94,7 @@ class ContentMirror:
         people: CurrentView,
         network: Network,
         fetcher: Fetcher,
-        room: Room,
+        room: Retention,
         announce: Callable[[Sequence[Record]], None],
     ) -> None:
         self._env = env
@@ -108,7 +110,7 @@ class ContentMirror:
         """Texts that did not fit, each with its circle."""
         self._pause = _PAUSE_SECONDS
         self._settings = config.config
-        self._neighbours: WeakSet[PeerConnection] = WeakSet()
+        self._neighbours: WeakSet[Connection] = WeakSet()
         self._wake = env.store.changes.wakeup(
             Topic.ITEMS, Topic.REMARKS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS
         )

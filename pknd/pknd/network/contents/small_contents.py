@@ -11,7 +11,8 @@ from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.records.ids import Cid, is_raw_cid, raw_cid
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.records.payload import stored_size
-from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
+from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.storage.store.contents.blocks import put_payloads
 from pknd.storage.store.store import Store
 
@@ -51,10 +52,10 @@ class SmallContents:
 
     def __init__(self, store: Store) -> None:
         self._store = store
-        self._unable: WeakSet[PeerConnection] = WeakSet()
+        self._unable: WeakSet[Connection] = WeakSet()
         """Connections that do not know the request, or did not answer it in time."""
 
-    async def fetch(self, wanted: Sequence[SmallContent], connections: Sequence[PeerConnection]) -> list[int]:
+    async def fetch(self, wanted: Sequence[SmallContent], connections: Sequence[Connection]) -> list[int]:
         """Fetch a part of `in_requests`, and return the rows of the records whose content is here now.
 
         Raises:
@@ -78,7 +79,7 @@ class SmallContents:
             return []
         return await self._store.write(lambda db: put_payloads(db, self._store.files, payloads))
 
-    async def _ask(self, connection: PeerConnection, cids: Set[Cid]) -> dict[Cid, bytes]:
+    async def _ask(self, connection: Connection, cids: Set[Cid]) -> dict[Cid, bytes]:
         if not cids or connection in self._unable:
             return {}
         try:

@@ -18,7 +18,7 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.connection import Connection
-from pknd.network.channel.peer_connection import ConnectionClosed
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.devices.own_state import OwnState
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment

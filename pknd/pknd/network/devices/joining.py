@@ -23,8 +23,8 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.version import VERSION
 from pknd.network.channel.connection import Connection, ConnectionEnd
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.invitations.accepting import checked_invitation
 from pknd.network.invitations.introducers import dial_through
 from pknd.network.invitations.joining import ANSWER_SECONDS, CLOCKS_DIFFER_MS, EXPIRED

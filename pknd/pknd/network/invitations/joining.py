@@ -30,8 +30,8 @@ from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.base.wakeup import Wakeup
 from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.invitations.admission import Spend, trust_by_invitation
 from pknd.network.invitations.circles import NeedsConsent, enter_circle, referred_to, was_member
 from pknd.network.invitations.introducers import Introducers

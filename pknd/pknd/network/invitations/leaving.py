@@ -11,8 +11,8 @@ from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.teams.team import AnyCircle
 from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.social.circles.membership import membership
 from pknd.social.circles.older_members import seen_older
 from pknd.social.circles.returns import needs_admin, note_request

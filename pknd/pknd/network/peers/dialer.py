@@ -13,7 +13,7 @@ from pkn_protocol.gossip.neighbourhood import NeighbourCandidate, Neighbourhood,
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.base import log
 from pknd.base.wakeup import Wakeup
-from pknd.network.channel.peer_connection import PeerConnection
+from pknd.network.channel.connection import Connection
 from pknd.network.peers.dial_outcome import DialOutcome, outcome_of
 from pknd.network.peers.dial_plan import Address, Dial, DialPlan, Key
 from pknd.network.peers.mdns import MOST_FOUND, FoundInstance, blinded_id
@@ -29,7 +29,7 @@ class Connections(Protocol):
 
     def is_connected(self, device: DeviceId) -> bool: ...
 
-    async def dial(self, host: str, port: int, *, expected: DeviceId | None) -> PeerConnection:
+    async def dial(self, host: str, port: int, *, expected: DeviceId | None) -> Connection:
         """Connect to a device; raises ChannelError, OSError, TimeoutError."""
         ...
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from pkn_protocol.amounts import short_list
 from pkn_protocol.control.reach import Reachability
 from pkn_protocol.control.steps import NextStep, Notice, NoticeCode, Step
 from pkn_protocol.reach.addresses import is_public
@@ -65,8 +66,7 @@ class ReachReport:
         if NoticeCode.SECOND_ROUTER.marks(problem):
             forward = "ask your provider for a public address or IPv6"
         if introducers:
-            more = len(introducers) - _MOST_NAMED
-            names = ", ".join(introducers[:_MOST_NAMED]) + (f" and {more} more" if more > 0 else "")
+            names = short_list(introducers, _MOST_NAMED)
             is_slow = friends.goes_direct and any(
                 connection.is_relayed for connection in self.network.connections.values()
             )

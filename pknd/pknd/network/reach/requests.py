@@ -10,7 +10,7 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pknd.network.channel.budgets import Bucket
 from pknd.network.channel.connection import Connection
-from pknd.network.channel.peer_connection import ConnectionClosed
+from pknd.network.channel.errors import ConnectionClosed
 
 Request: TypeAlias = m.Introduce | m.Meet | m.Relay | m.Come
 

@@ -13,8 +13,8 @@ from pkn_protocol.reach.addresses import is_ipv6, is_public
 from pknd.base import log
 from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.channel.route import Way
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates

@@ -22,8 +22,9 @@ from pkn_protocol.teams.log import MOST_CHANGES
 from pkn_protocol.teams.team import Team
 from pknd.base import log
 from pknd.base.tasks import Tasks
+from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
 from pknd.social.circles.resealing import resealing_due, seal_again
 from pknd.social.circles.sections import automatic_removals, remove_due_people
 from pknd.social.circles.team_pulls import Outcome, Pulled, answer_pull, people_to_tell, take_pulled
@@ -57,7 +58,7 @@ class ChangeExchange:
         self._env = env
         self._people = people
         self._network = network
-        self._turns: WeakKeyDictionary[PeerConnection, asyncio.Lock] = WeakKeyDictionary()
+        self._turns: WeakKeyDictionary[Connection, asyncio.Lock] = WeakKeyDictionary()
         self._strangers = asyncio.Semaphore(2)
         """Their answers wait in memory until the last change shows whether they are members."""
         self._upkeep = env.store.changes.wakeup(Topic.PEOPLE)
@@ -105,7 +106,7 @@ class ChangeExchange:
                     )
 
     @asynccontextmanager
-    async def serving(self, connection: PeerConnection) -> AsyncIterator[None]:
+    async def serving(self, connection: Connection) -> AsyncIterator[None]:
         """Tell a peer of changes while the block runs."""
         async with asyncio.TaskGroup() as tasks:
             telling = tasks.create_task(self._keep_telling(connection))
@@ -116,7 +117,7 @@ class ChangeExchange:
         """Exchange changes with the connected members, and return those with whom that is done."""
         team, done = self._people.view.teams.get(circle), set()
 
-        async def exchange(connection: PeerConnection) -> None:
+        async def exchange(connection: Connection) -> None:
             with suppress(ConnectionClosed, TimeoutError):
                 async with asyncio.timeout(_COMPARE_SECONDS):
                     if await self._tell(connection, circle) and await self.pull(connection, circle):
@@ -130,9 +131,7 @@ class ChangeExchange:
         )
         return done
 
-    async def answer(
-        self, connection: PeerConnection, request: m.Changed | m.Pull
-    ) -> AsyncIterator[m.Changes]:
+    async def answer(self, connection: Connection, request: m.Changed | m.Pull) -> AsyncIterator[m.Changes]:
         if isinstance(request, m.Changed):
             with suppress(TimeoutError):
                 yield m.Changes(refused=(await self._pull(connection, request.circle)).refused)
@@ -147,7 +146,7 @@ class ChangeExchange:
             yield m.Changes(keys=whole.keys[at : at + m.MOST_FETCHED], more=True)
         yield m.Changes(member=whole.member)
 
-    async def pull(self, connection: PeerConnection, circle: str, *, wanted: bool = False) -> bool:
+    async def pull(self, connection: Connection, circle: str, *, wanted: bool = False) -> bool:
         """Take what a peer has of a circle, and return whether this was a comparison with a member.
 
         Raises:
@@ -155,7 +154,7 @@ class ChangeExchange:
         """
         return (await self._pull(connection, circle, wanted=wanted)).compared
 
-    async def _pull(self, connection: PeerConnection, circle: str, *, wanted: bool = False) -> Outcome:
+    async def _pull(self, connection: Connection, circle: str, *, wanted: bool = False) -> Outcome:
         view, author = self._people.view, connection.peer.author
         place = nullcontext() if wanted or author in view.neighbours else self._strangers
         async with asyncio.timeout(_PULL_SECONDS), self._turns.setdefault(connection, asyncio.Lock()), place:
@@ -188,7 +187,7 @@ class ChangeExchange:
         }
         return Pulled(circle, changes, opened, any(one.member for one in replies))
 
-    async def _take(self, connection: PeerConnection, pulled: Pulled, *, wanted: bool) -> Outcome:
+    async def _take(self, connection: Connection, pulled: Pulled, *, wanted: bool) -> Outcome:
         outcome = await self._env.store.write(
             lambda db: take_pulled(db, self._env, connection.peer, pulled, wanted=wanted)
         )
@@ -197,7 +196,7 @@ class ChangeExchange:
         self._upkeep.set()
         return outcome
 
-    async def _keep_telling(self, connection: PeerConnection) -> None:
+    async def _keep_telling(self, connection: Connection) -> None:
         changed, told = self._env.store.changes.wakeup(Topic.PEOPLE), dict[str, object]()
         again, retry = self._env.monotonic() + _AGAIN_SECONDS, _RETRY_SECONDS
         with suppress(ConnectionClosed):
@@ -228,7 +227,7 @@ class ChangeExchange:
             return None
         return heads, len(team.readable_by(person)), self._people.may_get_key(team.id, person)
 
-    async def _tell(self, connection: PeerConnection, circle: str) -> m.Changes | None:
+    async def _tell(self, connection: Connection, circle: str) -> m.Changes | None:
         """Have a peer pull, and return its reply if it did. Raises ConnectionClosed."""
         store, person = self._env.store, connection.peer.author
         try:
@@ -243,7 +242,7 @@ class ChangeExchange:
         return reply
 
 
-async def _replies(connection: PeerConnection, request: m.Pull) -> list[m.Changes]:
+async def _replies(connection: Connection, request: m.Pull) -> list[m.Changes]:
     found, size = [], 0
     async with aclosing(connection.stream(request, timeout_s=_PULL_SECONDS)) as replies:
         async for reply in replies:

@@ -17,7 +17,7 @@ from pkn_protocol.records.rosters import ROSTER_FIELD
 from pkn_protocol.teams.team import AnyCircle
 from pkn_protocol.trust.quotas import Caps
 from pknd.base import log
-from pknd.network.channel.peer_connection import PeerConnection
+from pknd.network.channel.connection import Connection
 from pknd.social.circles.membership import membership
 from pknd.social.circles.rosters import farewells_for, keys_for, past_rosters, take_rosters
 from pknd.social.people.service import People
@@ -48,7 +48,7 @@ class GrantKeeper:
 
     async def grants_for(
         self,
-        connection: PeerConnection,
+        connection: Connection,
         has_proven: Callable[[bytes], bool] = lambda tag: False,
         given: set[bytes] | None = None,
     ) -> Sequence[bytes]:
@@ -112,7 +112,7 @@ class GrantKeeper:
             grants = await self._env.store.read(admitting)
         return grants
 
-    async def take(self, blocks: Sequence[bytes], connection: PeerConnection) -> bool:
+    async def take(self, blocks: Sequence[bytes], connection: Connection) -> bool:
         """Open what the peer granted to this device; whether a key, a member or a removal was new."""
         # In the order of the messages: removals stand before the keys.
         async with self._taking:
@@ -138,7 +138,7 @@ class GrantKeeper:
 
         return await self._env.store.write(work)
 
-    async def _take(self, blocks: Sequence[bytes], connection: PeerConnection) -> bool:
+    async def _take(self, blocks: Sequence[bytes], connection: Connection) -> bool:
         # An earlier release repeats all keys until each is proven.
         past = await self._env.store.read(past_rosters)
         tags = set(past.values())

@@ -13,7 +13,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.sync.effects import Close, Send
 from pkn_protocol.sync.facts import ConnectionId
 from pknd.base.wakeup import Wakeup
-from pknd.network.channel.peer_connection import PeerConnection
+from pknd.network.channel.connection import Connection
 from pknd.network.sync.store_reads import PassedOn
 
 MOST_WAITING = 1024
@@ -25,7 +25,7 @@ PROOFS_SECONDS = 2.0
 class SyncPeer:
     """Made when a connection is first heard of. `run` sends as long as the connection lives."""
 
-    def __init__(self, conn: ConnectionId, connection: PeerConnection) -> None:
+    def __init__(self, conn: ConnectionId, connection: Connection) -> None:
         self.conn = conn
         self.connection = connection
         self.in_step = asyncio.Event()

@@ -28,9 +28,10 @@ from pknd.base import log
 from pknd.base.listeners import Listeners
 from pknd.base.tasks import Tasks
 from pknd.base.wakeup import Wakeup
+from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.fetching import fetch_records
 from pknd.network.channel.network import Network
-from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
 from pknd.network.sync.grants import GrantKeeper
 from pknd.network.sync.intake import NO_ROOM, Checked, Intake, Taken, may_bring
 from pknd.network.sync.late_retractions import is_late_retraction, sealed_of, send_late_retractions
@@ -81,9 +82,9 @@ class Sync:
         self._epochs: dict[bytes, Epoch] = {}
         self._floors: Mapping[AuthorId, Floor] = {}
         self._numbers = itertools.count(1)
-        self._by_connection: WeakKeyDictionary[PeerConnection, SyncPeer] = WeakKeyDictionary()
+        self._by_connection: WeakKeyDictionary[Connection, SyncPeer] = WeakKeyDictionary()
         self._served: dict[int, SyncPeer] = {}
-        self.received = Listeners[[Taken, PeerConnection | None]]()
+        self.received = Listeners[[Taken, Connection | None]]()
         """Told of the records from a peer or a bundle, once they are on disk."""
         self._wake_at: int | None = None
         self._woken = Wakeup()
@@ -210,15 +211,15 @@ class Sync:
             return frozenset()
         return frozenset(a for a in self._people.view.near if self._node.brings(peer.conn, a))
 
-    def may_see(self, connection: PeerConnection, scope: bytes) -> bool:
+    def may_see(self, connection: Connection, scope: bytes) -> bool:
         """Whether a peer may have records and blocks of a scope."""
         return self._node.may_see(self._peer(connection).conn, scope)
 
-    async def wait_for_proofs(self, connection: PeerConnection) -> None:
+    async def wait_for_proofs(self, connection: Connection) -> None:
         """Wait until `may_see` knows a new peer. A request for a block can overtake the peer's proofs."""
         await self._peer(connection).wait_for_proofs()
 
-    async def serve(self, connection: PeerConnection) -> None:
+    async def serve(self, connection: Connection) -> None:
         """Keep in step with a peer until its connection ends."""
         peer = self._peer(connection)
         if connection.peer.author not in self._people.view.distances:
@@ -238,7 +239,7 @@ class Sync:
                 records_out=peer.records_out,
             )
 
-    async def receive(self, connection: PeerConnection, message: m.Message) -> None:
+    async def receive(self, connection: Connection, message: m.Message) -> None:
         """Take a message, one at a time; waits for `serve` to have begun, and while there is much to do."""
         peer = self._peer(connection)
         await peer.started.wait()
@@ -250,7 +251,7 @@ class Sync:
             peer.proofs_heard.set()
 
     async def give_records(
-        self, connection: PeerConnection, fetch: m.Fetch, passed_on: PassedOn
+        self, connection: Connection, fetch: m.Fetch, passed_on: PassedOn
     ) -> AsyncIterator[m.Records]:
         """The replies to a request for records."""
         peer = self._peer(connection)
@@ -293,7 +294,7 @@ class Sync:
         self._do(self._node.connected(peer.conn, meeting, self._env.now()))
         peer.spawn(send_late_retractions(self._env.store, peer, partial(self._node.may_see, peer.conn)))
 
-    def _peer(self, connection: PeerConnection) -> SyncPeer:
+    def _peer(self, connection: Connection) -> SyncPeer:
         """A connection, known from when it is first heard of."""
         peer = self._by_connection.get(connection)
         if peer is None:
@@ -371,7 +372,7 @@ class Sync:
                 )
                 return e.GrantsOpened()
 
-    async def _open_grants(self, blocks: Sequence[bytes], connection: PeerConnection) -> None:
+    async def _open_grants(self, blocks: Sequence[bytes], connection: Connection) -> None:
         """Store the keys, rosters, removals and late retractions of a `grants` message."""
         if await self._grants.take(blocks, connection):
             await self._refresh()
@@ -444,7 +445,7 @@ class Sync:
         log.failure("sync.not_stored", error, records=len(effect.blocks))
         self._answer(effect, e.NotStored())
 
-    async def _tell_arrival(self, taken: Taken, connection: PeerConnection | None) -> None:
+    async def _tell_arrival(self, taken: Taken, connection: Connection | None) -> None:
         if taken.added:
             await self.received.tell(taken, connection)
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable
 
+from pkn_protocol.amounts import short_list
 from pkn_protocol.control.status import Alert
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -138,5 +139,4 @@ def _alert(db: sqlite3.Connection, view: PeopleView, team: Team, now: int) -> Al
 
 def _named(view: PeopleView, team: Team, people: Iterable[AuthorId]) -> str:
     names = sorted(name_in_team(view, team, one) for one in set(people))
-    more = f" and {len(names) - _MOST_NAMED} more" if len(names) > _MOST_NAMED else ""
-    return ", ".join(names[:_MOST_NAMED]) + more
+    return short_list(names, _MOST_NAMED)

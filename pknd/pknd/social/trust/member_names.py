@@ -30,30 +30,30 @@ class MemberNames:
 
     def called(self, typed: str) -> list[AuthorId]:
         """List the people who match a typed name."""
-        return sorted(self.by_name.get(_folded(typed), ()))
+        return sorted(self.by_name.get(folded(typed), ()))
 
 
 def member_names(circles: Collection[AnyCircle], taken: Collection[str]) -> MemberNames:
     """Build the index. A name in `taken` works only as `CIRCLE/NAME`. Members win over former members."""
     present: dict[str, set[AuthorId]] = {}
     former: dict[str, set[AuthorId]] = {}
-    unusable = {*RESERVED, *map(_folded, taken), *(_folded(circle.name) for circle in circles)}
+    unusable = {*RESERVED, *map(folded, taken), *(folded(circle.name) for circle in circles)}
     for circle in circles:
         people = circle.people
         for person, name in circle.names.items():
-            for typed in {_folded(name), _folded(f"{circle.name}/{name}")} - unusable:
+            for typed in {folded(name), folded(f"{circle.name}/{name}")} - unusable:
                 if not typed.startswith(("did:", "z6mk")):
                     (present if person in people else former).setdefault(typed, set()).add(person)
     by_name = former | present
     names = [pair for circle in circles for pair in circle.names.items()]
-    shown = {one: name for one, name in names if by_name.get(_folded(name)) == {one} and not _has_key(name)}
+    shown = {one: name for one, name in names if by_name.get(folded(name)) == {one} and not _has_key(name)}
     bearers: dict[str, set[AuthorId]] = {}
     for one, name in names:
-        bearers.setdefault(_folded(name), set()).add(one)
+        bearers.setdefault(folded(name), set()).add(one)
     for one, name in names:
-        if one not in shown and (len(bearers[_folded(name)]) > 1 or _has_key(name)):
+        if one not in shown and (len(bearers[folded(name)]) > 1 or _has_key(name)):
             shown[one] = with_key(name, one)
-            by_name[_folded(shown[one])] = {one}
+            by_name[folded(shown[one])] = {one}
     return MemberNames(by_name, shown)
 
 
@@ -64,18 +64,18 @@ def with_key(name: str, person: AuthorId) -> str:
 
 def unused_name(circle: AnyCircle, wanted: str) -> str:
     """Number a newcomer's name if a present or former member has it."""
-    name, used = member_name(wanted), {*map(_folded, circle.names.values())}
-    if _folded(name) not in used:
+    name, used = member_name(wanted), {*map(folded, circle.names.values())}
+    if folded(name) not in used:
         return name
     stem = name.encode()[: MEMBER_NAME_BYTES - _NUMBER_BYTES].decode(errors="ignore").rstrip()
-    return next(one for number in count(2) if _folded(one := f"{stem} {number}") not in used)
+    return next(one for number in count(2) if folded(one := f"{stem} {number}") not in used)
 
 
 def _has_key(name: str) -> bool:
     """Tell whether a name could pass for a result of `with_key`."""
-    return "z6mk" in _folded(name)
+    return "z6mk" in folded(name)
 
 
 @lru_cache(maxsize=4096)
-def _folded(name: str) -> str:
+def folded(name: str) -> str:
     return normalize("NFKC", " ".join(name.split())).casefold()

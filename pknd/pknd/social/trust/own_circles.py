@@ -17,6 +17,7 @@ from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Record
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.settings import get_setting, put_setting
 from pknd.storage.store.social.circles import add_epoch, end_epoch, epochs_of, latest_grants
 from pknd.storage.store.social.people import devices_of, opinions
 
@@ -105,17 +106,13 @@ def sign_grants(
     ]
     for record in records:
         ingest(db, record, now=now)
-    db.execute(
-        "INSERT OR REPLACE INTO setting (key, value) VALUES (?, ?)",
-        (_granted_key(epoch.tag), b"".join(devices)),
-    )
+    put_setting(db, _granted_key(epoch.tag), b"".join(devices))
     return records
 
 
 def granted_devices(db: sqlite3.Connection, tag: bytes) -> frozenset[DeviceId]:
     """Read the devices that the key with this tag was last given to."""
-    row = db.execute("SELECT value FROM setting WHERE key = ?", (_granted_key(tag),)).fetchone()
-    data = row[0] if row is not None else b""
+    data = get_setting(db, _granted_key(tag)) or b""
     return frozenset(DeviceId(data[at : at + KEY_BYTES]) for at in range(0, len(data), KEY_BYTES))
 
 

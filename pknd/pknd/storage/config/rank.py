@@ -2,51 +2,8 @@
 
 from __future__ import annotations
 
-from typing import Protocol
-
-from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Weights
+from pkn_protocol.search.rank import DEFAULT_WEIGHTS
 from pknd.storage.config.rule import SettingRule, number_within
-
-
-class RankSettings(Protocol):
-    """The settings in effect."""
-
-    @property
-    def rank_distance_2(self) -> float: ...
-    @property
-    def rank_distance_3(self) -> float: ...
-    @property
-    def rank_stranger(self) -> float: ...
-    @property
-    def rank_claim(self) -> float: ...
-    @property
-    def rank_in_vain(self) -> float: ...
-    @property
-    def rank_crowd(self) -> float: ...
-    @property
-    def rank_ratings(self) -> float: ...
-    @property
-    def rank_age(self) -> float: ...
-    @property
-    def rank_half_life(self) -> float: ...
-
-
-def weights_of(settings: RankSettings) -> Weights:
-    return Weights(
-        distance={
-            0: 1.0,
-            1: 1.0,
-            2: settings.rank_distance_2,
-            3: settings.rank_distance_3,
-            None: settings.rank_stranger,
-        },
-        claim=settings.rank_claim,
-        in_vain=settings.rank_in_vain,
-        crowd=settings.rank_crowd,
-        ratings=settings.rank_ratings,
-        age_share=settings.rank_age,
-        half_life_days=settings.rank_half_life,
-    )
 
 
 def _rule(key: str, default: float, least: float, most: float, meaning: str) -> SettingRule:

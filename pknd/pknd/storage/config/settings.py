@@ -25,7 +25,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.base.sizes import format_size, parse_size
 from pknd.formats.capture.fields.language import LANGUAGE_HINT, language_tag
-from pknd.storage.config.rank import RANK_SETTINGS, weights_of
+from pknd.storage.config.rank import RANK_SETTINGS
 from pknd.storage.config.rule import SettingRule, number_within
 
 # A few settings; anything longer is not ours.
@@ -112,7 +112,21 @@ class Config:
     @property
     def rank_weights(self) -> Weights:
         """Collect the weights of the final rank."""
-        return weights_of(self)
+        return Weights(
+            distance={
+                0: 1.0,
+                1: 1.0,
+                2: self.rank_distance_2,
+                3: self.rank_distance_3,
+                None: self.rank_stranger,
+            },
+            claim=self.rank_claim,
+            in_vain=self.rank_in_vain,
+            crowd=self.rank_crowd,
+            ratings=self.rank_ratings,
+            age_share=self.rank_age,
+            half_life_days=self.rank_half_life,
+        )
 
     def disk_ceiling(self, home: Path) -> int:
         """Return `max_disk`, or without one a tenth of the home's volume within 2 and 20 GiB; bytes."""

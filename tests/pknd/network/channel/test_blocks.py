@@ -19,8 +19,8 @@ from pknd.network.channel import bulk
 from pknd.network.channel.blocks import parse_token, token_text
 from pknd.network.channel.budgets import ArrivalBudgets
 from pknd.network.channel.bulk import BulkClient
+from pknd.network.channel.errors import ConnectionClosed, SourceBusy
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.peer_connection import ConnectionClosed, SourceBusy
 from pknd.network.channel.pinned import BlockSource
 from pknd.network.channel.tls import client_context, make_certificate, server_context
 from pknd.storage.store.contents.partials import Partials

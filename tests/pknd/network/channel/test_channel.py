@@ -14,8 +14,8 @@ from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.records.ids import DeviceId, raw_cid
 from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.storage.config.settings import Listen
 from tests.pknd.network.channel.conftest import PartyFactory
 from tests.support.party import LOOPBACK, PATIENCE_SECONDS, Party, key_of

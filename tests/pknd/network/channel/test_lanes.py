@@ -10,8 +10,8 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.lanes import Lanes
-from pknd.network.channel.peer_connection import ConnectionClosed
 
 SECONDS = 10.0
 

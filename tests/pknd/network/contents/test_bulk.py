@@ -25,7 +25,7 @@ from pkn_protocol.records.ids import Cid, cid_text, did_key, parse_cid, raw_cid
 from pknd.base.errors import DomainError
 from pknd.daemon import Daemon
 from pknd.network.channel.connection import Connection
-from pknd.network.channel.peer_connection import ConnectionClosed, PeerConnection
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.contents import block_provider, download, missing_blocks
 from pknd.network.contents.block_writer import BlockWriter, ReceivedBlock
 from pknd.network.contents.missing_blocks import MissingBlocks
@@ -103,7 +103,7 @@ def delay_chunks(holder: Inside, wait: Callable[[], Awaitable[object]]) -> None:
     provider: Any = holder.daemon.network.blocks
     give = provider.give
 
-    async def late(link: PeerConnection, cid: Cid) -> bytes | None:
+    async def late(link: Connection, cid: Cid) -> bytes | None:
         block: bytes | None = await give(link, cid)
         if block is not None and len(block) == MB:
             await wait()
@@ -462,9 +462,7 @@ async def test_a_block_that_two_have_brought_counts_once(
 ) -> None:
     came = download.ContentDownload._came
 
-    def twice(
-        self: download.ContentDownload, link: PeerConnection, arrival: ReceivedBlock, fetched: int
-    ) -> None:
+    def twice(self: download.ContentDownload, link: Connection, arrival: ReceivedBlock, fetched: int) -> None:
         again = arrival
         if isinstance(arrival.block, PartialFile):
             block = self._env.store.files.partials.open(arrival.cid, most_bytes=MB)

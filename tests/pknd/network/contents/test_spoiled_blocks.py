@@ -18,7 +18,7 @@ from pkn_protocol.records.ids import Cid, did_key, parse_cid, raw_cid
 from pkn_protocol.records.model import Item, Payload
 from pknd.base.errors import DomainError
 from pknd.library.contents.verifier import Verifier
-from pknd.network.channel.peer_connection import PeerConnection
+from pknd.network.channel.connection import Connection
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get
@@ -137,7 +137,7 @@ async def test_a_part_that_is_here_is_read_though_the_rest_cannot_come(
             item = await published(ann, film, "public")
             give, last = a.network.blocks.give, raw_cid(film.read_bytes()[-MB:])
 
-            async def all_but_the_last(connection: PeerConnection, cid: Cid) -> bytes | None:
+            async def all_but_the_last(connection: Connection, cid: Cid) -> bytes | None:
                 return None if cid == last else await give(connection, cid)
 
             # Otherwise the whole film can come before its reader leaves.

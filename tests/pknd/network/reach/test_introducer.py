@@ -16,8 +16,8 @@ from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.reach.hashes import TICKET_PREFIX, handle_proof, sought_hash
 from pkn_protocol.records.ids import did_key
 from pknd.network.channel.connection import Connection
+from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.limits import Limits
-from pknd.network.channel.peer_connection import ConnectionClosed
 from pknd.network.reach.introducer import PAIR_BURST, PAIR_RATE
 from tests.support.inside import Inside
 from tests.support.party import LOOPBACK, Party

@@ -67,10 +67,9 @@ async def _one(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     person = await face.services.people.person(request.match_info["person"])
     near = await face.near()
-    subjects, folder, peers = await asyncio.gather(
+    subjects, folder = await asyncio.gather(
         _subjects(face, person),
         folder_context(face, TreeRequest(author=person.id), near),
-        face.services.peers.peers(),
     )
     recent = await recent_lines(face, TreeRequest(author=person.id), limit=_RECENT)
     vouchers = [near.called(one) for known in person.vouched_by if (one := near[known]) is not None]
@@ -84,7 +83,6 @@ async def _one(request: web.Request) -> web.StreamResponse:
         near=near,
         vouchers=vouchers,
         recent=recent,
-        machines=[peer for peer in peers.peers if peer.author == person.id],
         **folder,
     )
 

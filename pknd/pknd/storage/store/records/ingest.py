@@ -68,14 +68,13 @@ def ingest(
     now: int,
     inner: Record | None = None,
     near: Collection[AuthorId] = (),
-    text: Sketch | None = None,
 ) -> Outcome:
     """Store a verified record. `now` is in ms since 1970.
 
     `inner` is a sealed record's content. If the key arrives later, pass the record again with `inner`. `near`
-    adds to the authors from `set_near`. `text` has all stems of the item's text, if available.
+    adds to the authors from `set_near`.
     """
-    outcome = ingest_unrefreshed(db, record, now, inner, near, text)
+    outcome = ingest_unrefreshed(db, record, now, inner, near, None)
     refresh_stale(db, near)
     return outcome
 
