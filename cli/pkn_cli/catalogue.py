@@ -28,7 +28,7 @@ COMMANDS: dict[str, Entry] = {
         ("down", "Stop your daemon."),
         ("status", "Show the state of your daemon and what it stores."),
         ("id", "Show your name, id and fingerprint."),
-        ("web", "Open your page in the browser."),
+        ("web", "Open pkn in the browser."),
         ("peers", "List the peers that your daemon knows."),
         ("connect", "Connect to a peer by its address."),
         ("log", "Show the latest events of your daemon."),

@@ -36,7 +36,7 @@ _OPTIONS = (
         help="Ask or remind only this member; repeatable.",
     ),
     click.option("--again", is_flag=True, help="Ask those who have signed the same text, too."),
-    click.option("--share", is_flag=True, help="Give the present text to members without the past."),
+    click.option("--share", is_flag=True, help="Give the present text to newer members who lack it."),
     click.option("--request", metavar="REF", help="Remind of, or end, this request instead of your newest."),
 )
 

@@ -79,8 +79,8 @@ def follow(
     """Import a folder, and publish its later changes.
 
     At first you see which files go to whom, and confirm, as with pkn import. From then on a new or changed
-    file goes out once it has rested for a minute, as one version. A file that never rests goes out after an
-    hour, or 60 times --rest.
+    file goes out as one version, a minute after its last change. A file that keeps changing goes out after
+    an hour, or 60 times --rest.
 
     A renamed file stays the same item. If you delete a file, its item stays, and pkn follow names it with the
     command that retracts it. While the whole folder is missing or empty, nothing changes.

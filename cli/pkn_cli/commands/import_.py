@@ -47,7 +47,7 @@ _PLAN_COLUMNS = 100
 @command(
     "import",
     prints="how many files were imported, for whom, and how many are unchanged, failed or missing; then "
-    "a table of failed files. On stderr, the plan, notes about single files, and an account of links, "
+    "a table of failed files. On stderr, the plan, notes about single files, and a report on links, "
     "pictures and what was left out.",
     examples=[
         "pkn import ~/notes --to trusted",

@@ -46,7 +46,7 @@ from pkn_protocol.control.references import FIRST_VERSION
 )
 @click.option("--title", metavar="T", help="Title of the new version.")
 @click.option("--decline", is_flag=True, help="Decline the suggestion.")
-@click.option("--discard", is_flag=True, help="Keep the text, and discard the versions that stand beside it.")
+@click.option("--discard", is_flag=True, help="Keep the text, and discard the unmerged versions.")
 def merge(
     app: App,
     item: str,
@@ -59,9 +59,9 @@ def merge(
     """Merge the current versions of an item.
 
     An item has two current versions after two people wrote at the same time. They read as one text, unless
-    both changed the same sentence. Then your editor opens with both wordings between marks: keep one.
+    both changed the same sentence. Then your editor opens with both between conflict markers: keep one.
 
-    A version that cannot be merged by itself, such as a second file, stands beside the text. This command
+    A version that cannot be merged by itself, such as a second file, stays unmerged. This command
     takes it in. --discard leaves it in the history alone.
 
     OTHER is a cutting whose changes you want in the item, or one of several versions to merge.

@@ -332,7 +332,7 @@ def join(app: App, name: str, yes: bool) -> None:
 def continue_(app: App, name: str, people: tuple[str, ...], yes: bool) -> None:
     """Continue a team whose admins have gone.
 
-    You become its only admin. It keeps its name, its items and its other members. Each of them comes along
+    You become its only admin. It keeps its name, its items and its other members. Each of them follows you
     with pkn team join. This also works after an admin has removed everybody.
 
     Earlier admins and former members stay out, unless you name them as PEOPLE or add them later.

@@ -44,7 +44,7 @@ from pkn_protocol.control.status import IDENTITY, OPEN_BROWSER, STATUS, Status
     metavar="INVITATION",
     help="Become a further machine of yours; - reads standard input.",
 )
-@click.option("--web", is_flag=True, help="Open your page in the browser; the first visit asks your name.")
+@click.option("--web", is_flag=True, help="Open pkn in the browser; the first visit asks your name.")
 def up(
     app: App,
     name: str | None,
@@ -216,7 +216,7 @@ def _show(app: App, status: JsonObject, *, started: bool, joined: bool = False) 
     if joined:
         app.say(f"Next: {typed('status')} shows what has come, {typed('device list')} your machines")
     elif not about.name and about.recovered is None:
-        app.say(f"Next: type your name into your page, which {typed('web')} opens")
+        app.say(f"Next: type your name into the web interface, which {typed('web')} opens")
     elif about.items == 0:
         app.say(f"Next: {typed('publish FILE')} adds an item, {typed('peers')} shows who is near")
     else:

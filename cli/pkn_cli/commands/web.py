@@ -27,13 +27,13 @@ from pkn_protocol.control.status import CLOSE_BROWSER, OPEN_BROWSER
 @click.option("--paired", is_flag=True, help="List the paired browsers.")
 @click.option("--unpair", type=click.IntRange(1), metavar="N", help="Remove a paired browser.")
 def web(app: App, off: str | None, no_browser: bool, phone: bool, paired: bool, unpair: int | None) -> None:
-    """Open your page in the browser.
+    """Open pkn in the browser.
 
-    Your daemon remembers the browser, so a bookmark keeps working. Only this machine can open the page,
+    Your daemon remembers the browser, so a bookmark keeps working. Only this machine can open it,
     until you pair a phone in the same network. A phone searches, reads and writes, but cannot reach your
     settings, keys, invitations or files.
 
-    From now on your daemon serves the page whenever it runs. pkn web off closes it and forgets all browsers.
+    From now on your daemon serves it whenever it runs. pkn web off closes it and forgets all browsers.
     """
     if sum(map(bool, (off, phone, paired, unpair))) > 1:
         raise click.UsageError("give only one of off, --phone, --paired and --unpair")
@@ -70,7 +70,7 @@ def _print_pairing(app: App, pairing: Pairing) -> None:
         app.note("no phone can reach it, because the setting listen keeps pknd on this machine")
     code = qr_code(pairing.url, beside=2)
     if not code:
-        app.note("a larger terminal shows a QR code, and so does Settings in your page")
+        app.note("a larger terminal shows a QR code, and so does Settings in the browser")
     app.say("\n".join((*code, pairing.url)))
 
 

@@ -22,7 +22,7 @@ from pknd.storage.store.records.lookup import Held
 
 _CUT_KINDS = (ItemKind.NOTE, ItemKind.PAGE)
 """Item kinds that an excerpt keeps from its original. An excerpt of any other kind becomes a note."""
-_WITHOUT_YES = "with a pkn before 0.3, publish the text by itself instead"
+_WITHOUT_YES = "with a pkn before 0.3, publish the text as a new note instead"
 """Hint for older clients, whose `pkn cut` has no `--yes`."""
 
 

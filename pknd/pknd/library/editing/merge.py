@@ -192,7 +192,7 @@ def _check_related(held: Held, other: Held, ancestry: Ancestry[Cid]) -> None:
             return
     raise DomainError(
         ErrorCode.CONFLICT,
-        f"{getattr(record.body, 'title', record.kind)!r} is neither a version nor a copy of it",
+        f"{getattr(record.body, 'title', record.kind)!r} is neither a version nor a copy of this text",
         "name a version of it, or a copy",
     )
 

@@ -628,7 +628,7 @@ def _bytes_needed(made: Made) -> int:
 
 def _expect_added(outcome: Outcome, record: Record) -> None:
     if outcome.status is Status.RETRACTED:
-        raise DomainError(ErrorCode.RETRACTED, "it was deleted", "publish the text by itself")
+        raise DomainError(ErrorCode.RETRACTED, "it was deleted", "publish the text as a new page or note")
     if outcome.reason == DEVICE_REMOVED:
         raise DomainError(
             ErrorCode.CONFLICT,

@@ -237,7 +237,7 @@ class Remarks:
             return await self._take_back(held, own, f"you have not tagged {_called(held)}")
         if len(tags) > limits.TAGS:
             raise DomainError(
-                ErrorCode.TOO_MANY, f"one person can give it {limits.TAGS} tags", "remove some first"
+                ErrorCode.TOO_MANY, f"one person can give it at most {limits.TAGS} tags", "remove some first"
             )
         if current is not None and set(tags) == set(before):
             return self._told(current, held, unchanged=True)

@@ -64,6 +64,7 @@ class Speaker:
     far: int
     note: str = ""
     has_left: bool = False
+    is_trusted: bool = False
 
     @property
     def own(self) -> bool:
@@ -85,7 +86,7 @@ def speaker(
     if trust is Trust.SELF:
         return Speaker(author, "You", 0)
     if trust is Trust.TRUSTED:
-        return Speaker(author, name, 1, "trusted")
+        return Speaker(author, name, 1, "trusted", is_trusted=True)
     if trust is Trust.BLOCKED:
         return Speaker(author, f"“{name}”" if claimed else name, STRANGER, "blocked")
     if circles:
@@ -166,7 +167,7 @@ def moment(time_ms: int) -> str:
 
 def sentence(text: str) -> str:
     """Give a message of the daemon its capital letter and its full stop."""
-    first = text[:1] if text.startswith("pkn ") else text[:1].upper()
+    first = text[:1] if text.startswith(("pkn ", "pknd ")) else text[:1].upper()
     return first + text[1:] + ("" if text[-1:] in ".?!" else ".")
 
 
