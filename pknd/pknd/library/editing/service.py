@@ -155,8 +155,8 @@ class Editing:
             request = replace(request, audience=find_audience(self._people.view, request.audience))
         captured = await asyncio.to_thread(capture_cutting, held, request)
         captured = with_circle(captured, self._people.view, request.audience)
-        draft, notes = await store.read(
-            lambda db: cutting_draft(held, captured, request, people=self._people.view, default=default)
+        draft, notes = await asyncio.to_thread(
+            cutting_draft, held, captured, request, people=self._people.view, default=default
         )
         await asyncio.to_thread(check_secret, request.path, request.text, draft.audience)
         [made] = await self._publisher.publish([draft])

@@ -625,7 +625,7 @@ async def test_a_disk_that_fills_up_on_the_way_says_so_and_the_fetch_goes_on_onc
             room = os.statvfs(volume)
             ballast.write_bytes(bytes(max(0, room.f_bavail * room.f_frsize - 6 * MB)))
 
-        ben.daemon.network.fetcher._room = _Room(late)
+        ben.daemon.network.fetcher._room = _Room(late)  # type: ignore[assignment]
         with pytest.raises(DomainError, match="no room"):
             await fetched(ben, item)
         row = ben.env.store.read_now(lambda db: db.execute("SELECT record FROM payload").fetchone()[0])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import date, datetime
+from functools import partial
 from urllib.parse import quote
 
 from aiohttp import web
@@ -38,7 +39,7 @@ def routes() -> list[web.RouteDef]:
         web.get("/items/{item}/ask", _asking),
         web.post("/items/{item}/ask", _ask),
         web.post("/items/{item}/sign", _sign),
-        web.post("/items/{item}/approve", _approve),
+        web.post("/items/{item}/approve", partial(_sign, approves=True)),
         web.post("/items/{item}/remind", _remind),
         web.post("/items/{item}/end-request", _end),
     ]
@@ -138,17 +139,11 @@ async def _ask(request: web.Request) -> web.StreamResponse:
     return _to_record(request, written)
 
 
-async def _sign(request: web.Request) -> web.StreamResponse:
+async def _sign(request: web.Request, *, approves: bool = False) -> web.StreamResponse:
     face = request.app[FACE]
     shown = tuple(field(await face.form(request), "base").split())
-    written = await face.services.sign_offs.sign(request.match_info["item"], SignRequest(shown))
-    return face.saved(request, f"/items/{written.item}", written.warnings)
-
-
-async def _approve(request: web.Request) -> web.StreamResponse:
-    face = request.app[FACE]
-    shown = tuple(field(await face.form(request), "base").split())
-    written = await face.services.sign_offs.approve(request.match_info["item"], SignRequest(shown))
+    sign = face.services.sign_offs.approve if approves else face.services.sign_offs.sign
+    written = await sign(request.match_info["item"], SignRequest(shown))
     return face.saved(request, f"/items/{written.item}", written.warnings)
 
 
