@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gc
 import os
+import re
 import shutil
 import signal
 import socket
@@ -25,6 +26,7 @@ from tests.support.forking import ForkingPopen, Forks
 from tests.windows import wine
 
 REPOSITORY = Path(__file__).resolve().parent.parent
+_DEFERRED_FILE = re.compile(rb"^pytestmark = .*mark\.(?:slow|long)\b", re.MULTILINE)
 
 # Let failed asserts in the shared helpers show their values.
 _HELPERS = {f"tests.support.{path.stem}" for path in (REPOSITORY / "tests/support").glob("[a-z]*.py")}
@@ -132,6 +134,13 @@ def pytest_configure(config: pytest.Config) -> None:
         import_module("tests.support.jitter").install()
     elif hasattr(config, "workerinput"):
         one_core.install()
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Spare each worker of `make test` the loading of files that have no test for it."""
+    if config.option.markexpr == "not slow and not long" and collection_path.match("test_*.py"):
+        return True if _DEFERRED_FILE.search(collection_path.read_bytes()) else None
+    return None
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
