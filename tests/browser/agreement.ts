@@ -25,6 +25,8 @@ const DIALECT = [
   "ssh <user>@<host>, cp <source> <path to file>\n\n<server>\n*a*\n</server>\n\n<?xml *b* ?>",
   "**注意：**不要 これは**「重要」**です **스크립트(js)**는 ~~旧。~~新",
   "https://a.org/__init__.py https://a.org/b\\_c _www.a.org/d_ https://a.org/?$top=a&$skip=b ida_berg@a.org",
+  'for %%i in (a) do echo %%i\n\nFOR /F "b" %%A IN (c) DO echo %%~nA\n\ngood for %%a in (my view) bad%% reason',
+  "a|b\n-|-\n` %%c%%|` <!-- d -->\n\n- e\nf\n\n    g <!-- h --> `%%i%%`",
 ];
 const count = Number(process.argv[2]);
 

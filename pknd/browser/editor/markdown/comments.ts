@@ -1,6 +1,11 @@
 // Hidden comments, found by the daemon's rules (SPEC, Records, Hidden comments). The daemon removes them before it
 // reads Markdown. Here each becomes a short stand-in, so that no rule of Markdown can cut one apart.
 
+import { markdown } from "./dialect.ts";
+import { closedElements } from "./prose.ts";
+
+type Span = [begin: number, end: number];
+
 const r = String.raw;
 const BULLET = r`(?:[-*+]|\d{1,9}[.)]|\[\^[^\]\n]{1,99}\]:|:|!!!|\?\?\?\+?|===)[ \t]`;
 const MARGIN = r`(?:[ \t>\ufeff]|${BULLET})*`;
@@ -58,11 +63,14 @@ class Scanner {
   private loopEnd = 0;
   private readonly places = new Map<string, number[]>();
 
-  constructor(private readonly text: string) {
+  constructor(
+    private readonly text: string,
+    private readonly knowsCode = true,
+  ) {
     this.budget = MOST_READINGS * text.length;
   }
 
-  *comments(): Generator<[number, number]> {
+  *comments(): Generator<Span> {
     const last = Math.max(this.text.lastIndexOf("%%"), this.text.lastIndexOf("<!--"));
     let at = 0;
     for (
@@ -142,6 +150,7 @@ class Scanner {
   private codeEnd(token: RegExpExecArray): number {
     const { fence, margin, indent, ticks, element, shortcode } = token.groups ?? {};
     const at = endOf(token);
+    if (!this.knowsCode && (fence || indent || ticks)) return at;
     if (fence) return this.fenceEnd(fence, margin, at);
     if (indent) return Math.max(this.indentedEnd(token.index), at);
     if (ticks) {
@@ -199,14 +208,42 @@ class Scanner {
   }
 }
 
-/** Find where each hidden comment begins and ends. An empty one hides nothing. */
-export function commentSpans(text: string): [number, number][] {
-  if (!text.includes("%%") && !text.includes("<!--")) return [];
-  const start = Number(text[0] === "\ufeff");
-  const found = new Scanner(text.slice(start).replace(/\r(?!\n)/g, "\n")).comments();
-  return Array.from(found, ([begin, end]): [number, number] => [begin + start, end + start]).filter((span) =>
-    /[^<!>% \t\r\n-]/.test(text.slice(...span)),
+/** Find the comments in what only the scanner takes for code, such as between backticks in two cells. */
+function inDoubtfulCode(text: string, known: Span[]): Span[] {
+  const marks = /%%|<!--|(?=-->)/g;
+  const edges = [0, ...known.flat(), text.length];
+  // Each other mark gets its offset as a label, which shows where the parser puts it.
+  let labelled = "";
+  for (let index = 0; index < edges.length; index += 2)
+    labelled += text
+      .slice(edges[index], edges[index + 1])
+      .replace(marks, (mark, at) => `${mark}\ue000${edges[index] + at}\ue000`);
+  if (!/%%.*%%|<!--.*-->/s.test(labelled)) return [];
+  const tokens = markdown
+    .parse(labelled, { closed: closedElements(labelled) })
+    .flatMap((one) => one.children ?? one);
+  const words = tokens.filter(({ type }) => type === "text" || type.startsWith("html"));
+  const labels = new Set(words.flatMap(({ content }) => content.match(/\ue000\d+\ue000/g) ?? []));
+  const prose = text.replace(/%%|<!--|-->/g, (mark, at) =>
+    labels.has(`\ue000${at}\ue000`) ? mark : "`".repeat(mark.length),
   );
+  // The daemon may read nested marks and elements otherwise, and would then share what the editor shows as hidden.
+  return [...new Scanner(prose, false).comments()].filter(([begin, end]) =>
+    /^(?:(?!%%|<!--|<code|<pre).)*(?:%%|-->)$/s.test(text.slice(begin + 2, end)),
+  );
+}
+
+/** Find where each hidden comment begins and ends. An empty one hides nothing. */
+export function commentSpans(whole: string): Span[] {
+  if (!whole.includes("%%") && !whole.includes("<!--")) return [];
+  const start = Number(whole[0] === "\ufeff");
+  const text = whole.slice(start).replace(/\r(?!\n)/g, "\n");
+  const hides = (span: Span) => /[^<!>% \t\r\n-]/.test(text.slice(...span));
+  const known = [...new Scanner(text).comments()].filter(hides);
+  const more = inDoubtfulCode(text, known).filter(hides);
+  return [...more, ...known.filter(([at]) => !more.some(([begin, end]) => begin < at && at < end))]
+    .sort(([one], [other]) => one - other)
+    .map(([begin, end]) => [begin + start, end + start]);
 }
 
 /** Return a comment without its marks. */
