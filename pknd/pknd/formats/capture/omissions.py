@@ -23,7 +23,7 @@ class OmissionKind:
     cure: str = ""  # Advice for the user, such as "share each with `pkn edit`".
 
 
-LOST_WORDS = OmissionKind(
+_LOST_WORDS = OmissionKind(
     "page that lacks some words",
     "pages that lack some words",
     "imported without them",
@@ -39,6 +39,11 @@ class Omissions:
         """Count content that the import skipped or could not convert. `name` is the title, file or macro."""
         if count:
             self._found.setdefault(kind, Counter())[name[:_NAME_CHARS]] += count
+
+    def add_lost_words(self, page: str, words: tuple[str, ...]) -> None:
+        """Count a page if it lacks words, and name them."""
+        if words:
+            self.add(_LOST_WORDS, f'{page} ("{" ".join(words)}")')
 
     def update(self, other: Omissions) -> None:
         for kind, names in other._found.items():

@@ -22,7 +22,7 @@ from pknd.formats.capture.exports.unfolding import key_of
 from pknd.formats.capture.exports.unread import is_kept_private, with_archive_private
 from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.files.reading import capture_file, file_name, shown
-from pknd.formats.capture.omissions import LOST_WORDS, OmissionKind, Omissions
+from pknd.formats.capture.omissions import OmissionKind, Omissions
 from pknd.formats.capture.syntax.lost_words import lost_words_warning
 from pknd.formats.media.pages.converter import PICTURE_CURE, Page, PageConverter, page_name, syntax_of
 from pknd.formats.media.pages.dokuwiki import Access, data_folder, is_machinery
@@ -143,7 +143,7 @@ class Conversions:
         omissions.add(_LOST_PICTURES, file_name(path), page.losses.pictures)
         if page.losses.words:
             self._warnings[path] = lost_words_warning(page.losses.words)
-            omissions.add(LOST_WORDS, file_name(path))
+            omissions.add_lost_words(file_name(path), page.losses.words)
         for name in page.losses.unconverted:
             omissions.add(_TEMPLATES, name)
 

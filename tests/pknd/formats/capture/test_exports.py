@@ -20,6 +20,7 @@ from pknd.formats.capture.exports.notion_markup import with_callouts
 from pknd.formats.capture.exports.unfolding import Unfolding
 from pknd.formats.capture.syntax.html_markdown import markdown_of_html, markdown_of_xhtml
 from tests.support import foreign_exports as made
+from tests.support.confluence_exports import macro, xml_export, xml_page
 
 
 def unfolded(path: Path) -> Unfolding:
@@ -267,6 +268,68 @@ def test_a_database_of_notion_leads_to_its_rows_and_spares_private_ones(tmp_path
     assert found["Tasks/Pay.md"].startswith('---\nstatus: "Private"')
 
 
+def test_a_private_page_of_notion_gives_no_row_away(tmp_path: Path) -> None:
+    files = {
+        f"Diary {'a' * 32}.md": f"# Diary\n\n#private\n\n[Debts](Diary/Debts%20{'b' * 32}.csv)",
+        f"Diary/Debts {'b' * 32}.csv": "Name,Sum\nIda,7\n",
+        f"Staff {'c' * 32}.csv": f"Name,Paid?,Title,Status\nBo,qq,Cook,Private\nAl,{'x' * 140_000},,\n",
+        f"Untitled/Bo {'d' * 32}.md": "# Bo\n\nPaid?: qq\nTitle: Cook\nStatus: Private\n",
+        f"Talk {'e' * 32}.md": (talk := "# Talk\n\nQ: Who?\nA: Bo.\nQ: When?\nA: Now.\n"),
+    }
+    made.write_zip(tmp_path / "a.zip", files)
+    out = unfolded(tmp_path / "a.zip")
+    assert set(out.private) == {"Diary/Debts.md", "Staff.csv"}
+    assert "qq" not in (out.folder / "Staff.md").read_text()
+    assert (out.folder / "Untitled/Bo.md").read_text().startswith('---\nstatus: "Private"\n---')
+    assert (out.folder / "Talk.md").read_text() == talk
+
+
+@pytest.mark.parametrize("has_csv", [False, True])
+def test_a_database_in_an_html_export_of_notion(tmp_path: Path, has_csv: bool) -> None:
+    home, tasks, paint, pay = (sign * 32 for sign in "abcd")
+    page = '<h1 class="page-title">{}</h1><table>{}</table><div class="page-body">{}</div>'.format
+    stated = '<tr class="property-row"><th>{}</th><td>{}</td></tr>'.format
+    row = '<tr><td class="cell-title"><a href="Tasks/{0}%20{1}.html">{0}</a><td>{2}<td>{3}</tr>'.format
+    tags, box = '<span class="selected-value">a</span>' * 2, '<div class="checkbox checkbox-on"></div>'
+    head = '<tr><th><span class="icon property-icon"><img src="i.svg"></span>Name<th>Tags<th>Done'
+    table = f"<table>{head}{row('Paint', paint, tags, box)}{row('Pay', pay, 'qq', '')}</table>"
+    needs = stated("Needs", f'<a href="../Home%20{home}.html">Home</a>' * 2) + stated("Sum", "2*3*4<br>m")
+    formula = '<span class="katex"><math><mi>x</mi><annotation>x_1</annotation></math>x</span>'
+    files = {
+        f"Home {home}.html": page("Home", "", table),
+        f"Tasks {tasks}.html": page("Tasks", "", table),
+        f"Tasks/Paint {paint}.html": page("Paint", needs, formula),
+        f"Tasks/Pay {pay}.html": page("Pay", stated("Private", box), ""),
+    }
+    made.write_zip(tmp_path / "a.zip", files | ({f"Tasks {tasks}.csv": "Name\nPay\n"} if has_csv else {}))
+    found = texts(tmp_path / "a.zip")
+    for name in ("Home.md", "Tasks.md"):
+        assert found[name].strip().splitlines()[2:] == [
+            "| Name | Tags | Done |",
+            "| --- | --- | --- |",
+            "| [Paint](Tasks/Paint.md) | a, a | Yes |",
+        ]
+    assert found["Tasks/Paint.md"].splitlines()[4:] == [
+        "| Needs | [Home](../Home.md), [Home](../Home.md) |",
+        r"| Sum | 2\*3\*4<br>m |",
+        "",
+        "$x_1$",
+    ]
+
+
+def test_the_report_names_the_words_that_a_note_lacks(tmp_path: Path) -> None:
+    stray = "<table><tr><td>a</td><td>b</td></tr><p>Stray</p></table><pre>c<div>d</div>e</pre>"
+    content = f"<content><![CDATA[<en-note><en-todo/>R&D{stray}<en-crypt>qq</en-crypt></en-note>]]></content>"
+    (tmp_path / "a.enex").write_text(f"<en-export><note><title>Oil</title>{content}</note></en-export>")
+    made.write_joplin(tmp_path / "a.jex", made.joplin_note(6, "Oil", stray, 20, markup_language=2))
+    body = macro("info", "<![CDATA[Stray]]>", icon="false") + macro("hide", "qq")
+    made.write_zip(tmp_path / "a.zip", xml_export(xml_page(1, "Oil", body)))
+    for name in ("a.enex", "a.jex", "a.zip"):
+        assert ('Oil ("Stray")',) in [
+            omission.names for omission in unfolded(tmp_path / name).omissions.listed()
+        ]
+
+
 def test_callouts_of_notion() -> None:
     code = "```html\n<aside>\n\n\n</aside>\n```"
     for source, text in (
@@ -274,8 +337,15 @@ def test_callouts_of_notion() -> None:
         ('- a\n  <aside>\n  <img src="i.svg" />\n\n  b\n  </aside>', "- a\n  > [!note]\n  >\n  > b\n"),
         ("<aside>\n<aside>\na\n</aside>\nb\n</aside>", "> [!note]\n>\n> > [!note]\n> >\n> > a\n>\n> b\n"),
         (code, code),
+        (code.replace("`", "~"), code.replace("`", "~")),
+        ("<aside>\n💡 ```\n</aside>\n```\n</aside>", "> [!note] 💡\n>\n> ```\n> </aside>\n> ```\n"),
     ):
         assert with_callouts(source) == text
+
+
+def test_xhtml_that_is_not_well_formed_keeps_its_words() -> None:
+    source = '<en-note><div>R&D<br>a < b<br></br><img alt="c>d">&#101;</div></div>f</en-note>'
+    assert markdown_of_xhtml(source) == "R&D  \na < b  \nc>de\n\nf"
 
 
 def test_html_becomes_markdown() -> None:

@@ -82,6 +82,7 @@ def test_a_cropped_picture_is_cropped(convert: Convert) -> None:
     png = screenshot("PNG")
     blip = '<blip r:embed="{}"/><srcRect l="25000" t="-900" r="50%" b="25000"/>'.format
     shape = '<v:imagedata r:id="a.png" cropleft="16384f" cropright=".5" cropbottom="25%"/>'
+    fill = '<blip r:embed="a.png"/><stretch><fillRect l="-100000" r="-200000" b="-33333"/></stretch>'
     frame = (
         '<style name="F" family="graphic"><a clip="rect(0cm, 2.54cm, 0.5in, 36pt)"/></style>'
         '<body><p><frame style-name="F"><image href="a.svg"/><image href="a.png"/></frame></p></body>'
@@ -91,6 +92,7 @@ def test_a_cropped_picture_is_cropped(convert: Convert) -> None:
         (".docx", drawing(blip("a.png"), {"a.png": png})),
         (".docx", drawing(blip("a.tif"), {"a.tif": screenshot("TIFF")})),
         (".docx", drawing(shape, {"a.png": png})),
+        (".docx", drawing(fill, {"a.png": png})),
         (".odt", odf("", {"a.png": png}, frame)),
         (".rtf", rtf % png.hex().encode()),
     ):
@@ -110,6 +112,26 @@ def test_missing_pictures_and_words_are_told(convert: Convert) -> None:
     ):
         [warning] = convert(suffix, data).losses.warnings()
         assert told in warning
+
+
+def test_hidden_rows_entries_and_shapes_stay_out(convert: Convert) -> None:
+    html = (
+        b"<h1 hidden>qq</h1><table><tr><th>a<th hidden>qq<th>b<tr style='display:none'><td>qq<td>qq</table>"
+        b"<ul><li hidden>qq<li><code>c<i hidden>qq</i></code></ul><pre>d<i hidden>qq</i></pre>"
+        b"<details><summary>e<i hidden>qq</i></summary></details><canvas hidden></canvas>"
+    )
+    oval = f'<v:oval style="visibility:hidden"><w:txbxContent>{said("qq")}</w:txbxContent></v:oval>'
+    word = word_file(f"{said('a')}<w:p><w:r><w:pict>{oval}</w:pict></w:r></w:p>")
+    for page in (convert(".html", html), convert(".docx", word)):
+        assert "qq" not in f"{page.captured.title}{page.captured.text}"
+        assert not list(page.losses.warnings())
+
+
+@pytest.mark.slow
+def test_a_very_large_word_file_is_compared_too(convert: Convert) -> None:
+    ruby = f"<w:r><w:ruby><w:rt>{run('き')}</w:rt><w:rubyBase>{run('木')}</w:rubyBase></w:ruby></w:r>"
+    page = convert(".docx", word_file(f"<w:p>{ruby}{'<w:proofErr/>' * 60_000}</w:p>"))
+    assert page.losses.words == ("き",)
 
 
 def test_divided_and_joined_words_are_not_lost() -> None:

@@ -118,7 +118,7 @@ async def test_the_plan_tells_of_cropped_pictures_and_of_all_that_a_page_lacks(t
         assert {Path(one["path"]).name for one in plan["notes"]} == {"form.html", "guide.docx"}
         account = plan["account"]
         assert (account["pictures"], account["dead_pictures"]) == (1, 1)
-        assert sorted(one["names"][0] for one in account["omissions"]) == ["form.html", "guide.docx"]
+        assert sorted(one["names"][0] for one in account["omissions"]) == ['form.html ("Ida")', "guide.docx"]
         wanted = PublishRequest(path=str(folder / "guide.docx"), audience=CIRCLE, kind=Kind.PAGE)
         assert "lacks 1 picture" in str((await ann.daemon.library.items.publish(wanted)).warnings)
 

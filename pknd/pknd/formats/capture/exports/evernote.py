@@ -23,7 +23,8 @@ from xml.parsers import expat
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of
 from pknd.formats.capture.fields.dates import moment_of
-from pknd.formats.capture.syntax.html_markdown import Element, markdown_of_xhtml
+from pknd.formats.capture.syntax.html_markdown import Element, markdown_of_xhtml, parsed_html
+from pknd.formats.capture.syntax.lost_words import lost_words, shown_text
 
 _READ_BYTES = 256 * 1024
 _CONTENT_CHARS = 64 * 1024 * 1024
@@ -279,6 +280,10 @@ class _Reader:
             return self._replaced(element, path, shown)
 
         body = markdown_of_xhtml(self._content, replace) if self._content else ""
+        expected = shown_text(
+            parsed_html(self._content[max(self._content.find("<en-note"), 0) :]), _is_no_prose
+        )
+        self._out.omissions.add_lost_words(note.title, lost_words(expected, body))
         rest = [self._link(digest, path) for digest in self._media if digest not in shown]
         tasks = [task.line() for task in self._tasks if task.title and task.group not in shown]
         note.body = "\n\n".join(part for part in (body, "\n".join(tasks), "\n\n".join(rest)) if part)
@@ -332,3 +337,8 @@ class _Reader:
             self._attachment.file.close()
             self._attachment.path.unlink(missing_ok=True)
             self._attachment = None
+
+
+def _is_no_prose(element: Element) -> bool:
+    """Recognise encrypted text, and the notice that stands for a list of tasks."""
+    return element.tag == "en-crypt" or "--en-task-group" in element.get("style", "")

@@ -15,7 +15,8 @@ from pathlib import Path, PurePosixPath
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.exports.unfolding import MOST_ENTRIES, TRASH, Note, Unfolding, href
 from pknd.formats.capture.fields.dates import moment_of
-from pknd.formats.capture.syntax.html_markdown import markdown_of_html
+from pknd.formats.capture.syntax.html_markdown import markdown_of_html, parsed_html
+from pknd.formats.capture.syntax.lost_words import lost_words, shown_text
 
 _NOTE, _NOTEBOOK, _RESOURCE, _TAG, _TAG_OF_NOTE = "1", "2", "4", "5", "6"
 _ID = re.compile(r"[0-9a-f]{32}")
@@ -148,7 +149,8 @@ def _write_note(text: str, contents: _Contents, out: Unfolding) -> None:
         out.failed(path, "it is encrypted; let Joplin decrypt it and export again")
         return
     if fields.get("markup_language") == _HTML:
-        body = markdown_of_html(body)
+        expected, body = shown_text(parsed_html(body)), markdown_of_html(body)
+        out.omissions.add_lost_words(title, lost_words(expected, body))
     if fields.get("is_todo") == "1":
         is_done = fields.get("todo_completed", "0") not in ("", "0")
         body = f"- [{'x' if is_done else ' '}] {title}\n\n{body}"

@@ -18,10 +18,10 @@ from unicodedata import normalize
 from urllib.parse import unquote
 from zipfile import ZipFile, ZipInfo
 
+from pknd.formats.capture.exports.notion_html import page_in_html
 from pknd.formats.capture.exports.notion_markup import (
     ID,
     linked_value,
-    page_in_html,
     table_head,
     table_row,
     with_callouts,
@@ -30,11 +30,9 @@ from pknd.formats.capture.exports.notion_markup import (
 from pknd.formats.capture.exports.unfolding import Unfolding, href, key_of
 from pknd.formats.capture.exports.unpacked import open_export
 from pknd.formats.capture.exports.zips import copy_entry, open_zip, read_entry, visible_files
-from pknd.formats.capture.fields.audience import PRIVATE
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.formats.capture.omissions import LOST_WORDS, OmissionKind
+from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.syntax.html_documents import document_text
-from pknd.formats.capture.syntax.lost_words import lost_words
 
 _EXPORT = re.compile(
     r"(?:[0-9a-f-]{36}_)?Export(?:Block)?-[0-9a-f-]{36}(?:-Part-\d+)?|Private & Shared", re.IGNORECASE
@@ -98,7 +96,11 @@ class _Workspace:
         """The paths of the written pages, by folder and title."""
         self._values: dict[str, set[str]] = {}
         """The short values of each row's properties, by the path of its page."""
-        self._private: set[str] = set()
+        self._private: dict[str, str] = {}
+        """The titles of the pages that narrow their readers, by path."""
+        self._linked_from: dict[str, set[str]] = {}
+        self._with_rows: set[str] = set()
+        """The names of the HTML pages that show rows of a database."""
         for name in sorted(self._entries, key=lambda name: (name.count("/"), name.endswith(".csv"))):
             self._place(name)
         self._targets = self._paths | self._databases
@@ -112,15 +114,21 @@ class _Workspace:
                     copy_entry(archive, entry, file, out)
             elif self._paths[name] in fronts:
                 fronts[self._paths[name]] = name
+            elif (text := self._page(name, is_final=False)) and name in self._with_rows:
+                yield out.notes
             else:
-                yield self._write(self._paths[name], _key(entry), self._page(name))
+                yield self._write(self._paths[name], _key(entry), text)
+        # Tables come last, when all private pages are known.
+        for name in sorted(self._with_rows):
+            yield self._write(self._paths[name], _key(self._entries[name][1]), self._page(name))
         for name, path in self._databases.items():
             if page := fronts[path]:
                 key, text = _key(self._entries[page][1]), self._page(page)
             else:
                 key, text = key_of(_key(self._entries[name][1]), "page"), f"# {document_text(_title(name))}"
-            # An HTML export has the table in the page already.
-            table = self._table(name, has_rows=not page.endswith(".html"))
+            if (sources := self._linked_from.get(path)) and sources <= self._private.keys():
+                out.private[path] = "only private pages show this database"
+            table = self._table(name, has_rows=page not in self._with_rows)
             yield self._write(path, key, f"{text.rstrip()}\n\n{table}")
         pages = [name for name in self._entries if name.lower().endswith(_PAGES)]
         # Notion gives each page an id. Other texts are attached, unless the zip is mostly the user's notes.
@@ -162,42 +170,54 @@ class _Workspace:
         return join(self._folders.get(name, ""), *reversed(parts))
 
     def _rows(self, name: str) -> list[list[str]]:
-        """Read the first rows of a database. One that cannot be read has none, and stays a file."""
+        """Read the first rows of a database."""
         archive, entry = self._entries[name]
         with archive.open(entry) as file:
             text = file.read(_TABLE_BYTES).decode("utf-8-sig", "replace")
-        try:
-            return list(islice(filter(None, csv.reader(io.StringIO(text, newline=""))), _MOST_ROWS + 2))
-        except csv.Error:
-            return []
+        # The limit holds for the whole process, so it is only ever raised.
+        csv.field_size_limit(max(csv.field_size_limit(), _TABLE_BYTES))
+        return list(islice(filter(None, csv.reader(io.StringIO(text, newline=""))), _MOST_ROWS + 2))
 
-    def _page(self, name: str) -> str:
+    def _page(self, name: str, *, is_final: bool = True) -> str:
+        """Convert a page. One with rows of a database is converted again, and reported when it `is_final`."""
         path, data = self._paths[name], read_entry(*self._entries[name], self._out.name)
         text = data.decode("utf-8-sig", "replace").replace("\r\n", "\n")
-        columns = self._columns.get(dirname(path), [])[1:]
+        columns, is_new = self._columns.get(dirname(path), [])[1:], name not in self._with_rows
+
+        def shows_row(target: str) -> bool:
+            self._with_rows.add(name)
+            title = self._private.get(self._target(name, target) or "")
+            if is_final and title:
+                self._out.omissions.add(_PRIVATE_ROWS, title)
+            return is_final and not title
+
         if name.lower().endswith(".html"):
-            text, columns, expected = page_in_html(text)
-            if lost_words(expected, text):
-                self._out.omissions.add(LOST_WORDS, _title(name))
-        title = text.partition("\n\n")[0][2:] if text.startswith("# ") else _title(name)
+            text, columns, lost = page_in_html(text, shows_row)
+            if is_final or name not in self._with_rows:
+                self._out.omissions.add_lost_words(_title(name), lost)
+        title = _plain(text.partition("\n\n")[0][2:] if text.startswith("# ") else _title(name))
         text = with_callouts(with_property_table(text, set(columns), partial(self._knows, name)))
-        if dirname(path) in self._columns:
-            self._titles.setdefault(dirname(path), {}).setdefault(_plain(title), []).append(path)
+        if is_new and dirname(path) in self._columns:
+            self._titles.setdefault(dirname(path), {}).setdefault(title, []).append(path)
             self._values[path] = set(_VALUE.findall(text)[: len(columns) + 2])
-            if capture_markdown(text, fallback_title=title, is_typed=False).audience == PRIVATE:
-                self._private.add(path)
+        if capture_markdown(text, fallback_title=title, is_typed=False).audience not in (None, "public"):
+            self._private[path] = title
         return self._relinked(text, name)
 
     def _table(self, name: str, *, has_rows: bool) -> str:
         """Write a database as a table that leads to the pages of its rows, and to its file."""
         path, (columns, *rows) = self._databases[name], self._rows(name)
         pages = self._pages_of(path.removesuffix(".md"), columns)
-        has_private = not self._private.isdisjoint(page for namesakes in pages.values() for page in namesakes)
+        private, titles = self._private.keys(), {_plain(row[0]) for row in rows}
+        has_private = not private.isdisjoint(page for namesakes in pages.values() for page in namesakes)
+        # The pages may lie in a folder that Notion has named otherwise.
+        elsewhere = (titles - pages.keys()).intersection(self._private.values())
         text = table_head([*map(document_text, columns)]) if has_rows else ""
         for number, (title, *values) in enumerate(rows if has_rows else ()):
             namesakes = pages.get(_plain(title), [])
             # A row without a page may be the private one, with its title spelled otherwise.
-            if has_private and not (namesakes and self._private.isdisjoint(namesakes)):
+            is_shared = namesakes and private.isdisjoint(namesakes)
+            if (has_private and not is_shared) or _plain(title) in elsewhere:
                 self._out.omissions.add(_PRIVATE_ROWS, title)
                 continue
             first = document_text(title).strip() or "Untitled"
@@ -205,12 +225,12 @@ class _Workspace:
                 first = f"[{first}]({href(self._likeliest(namesakes, values), path)})"
             cells = (linked_value(one, partial(self._knows, name), document_text) for one in values)
             row = table_row([first, *(self._relinked(one, name) for one in cells)])
-            if number == _MOST_ROWS or len(text) + len(row) > _TABLE_CHARS:
+            if number >= _MOST_ROWS or len(text) + len(row) > _TABLE_CHARS:
                 self._out.omissions.add(_LONG_TABLES, _title(name))
                 text += "\n*The table shows only the first rows.*\n"
                 break
             text += row
-        if not has_private:
+        if not (has_private or elsewhere):
             return f"{text}\n[All rows as CSV]({href(self._paths[name], path)})\n"
         self._out.private[self._paths[name]] = "its database has a private page"
         return text
@@ -254,8 +274,11 @@ class _Workspace:
         """Lead the links of a page to the unpacked files."""
 
         def replaced(link: re.Match[str]) -> str:
-            found = self._target(name, link[1])
-            return link[0] if found is None else f"]({href(found, self._paths[name])})"
+            if (found := self._target(name, link[1])) is None:
+                return link[0]
+            if found != self._paths[name]:
+                self._linked_from.setdefault(found, set()).add(self._paths[name])
+            return f"]({href(found, self._paths[name])})"
 
         return _LINK.sub(replaced, text)
 

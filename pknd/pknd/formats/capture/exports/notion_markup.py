@@ -7,16 +7,9 @@ import re
 from collections.abc import Callable, Collection, Iterable, Sequence
 from urllib.parse import unquote
 
-from pknd.formats.capture.fields.front_matter import read_front_matter
-from pknd.formats.capture.syntax.html_markdown import (
-    CONTROLS,
-    Element,
-    literal,
-    markdown_of_element,
-    markdown_of_html,
-    parsed_html,
-)
-from pknd.formats.capture.syntax.lost_words import shown_text
+from pknd.formats.capture.fields.front_matter import leading_properties, read_front_matter
+from pknd.formats.capture.syntax.code import code_of
+from pknd.formats.capture.syntax.html_markdown import literal
 
 ID = re.compile(r"[ -]?([0-9a-f]{32})(?=(?:_all)?(?:\.\w{1,5})?$)")
 Knows = Callable[[str], bool]
@@ -25,9 +18,11 @@ _RELATION = re.compile(r" \((\S{0,2000}?[0-9a-f]{32}(?:\.(?:md|csv|html)|\?[\w=&
 """The address behind the title of a related page."""
 _PROPERTY = re.compile(r"(?![-+*>#|] |\d+\. |[!\[<`*\s])([^:]{1,60}): (.*)")
 _ICON = re.compile(r"<img [^<>]*> *|([^\w\s\0-\u203b]+|ℹ\ufe0f?)(?: +|$)")
-_FENCE = re.compile(r"`{3,}(?!.*`)")
+_ASIDE = re.compile(rf"(?m)^( *)(?:</aside> *$|<aside> *(\n *)(?:{_ICON.pattern})?)")
 _MOST_LEVELS = 20
 """Of callouts within callouts. Each level lengthens every line."""
+_MOST_PROPERTIES = 500
+"""Of a database in Notion."""
 _FIELD_CHARS = 1000
 """Of a property in the front matter, which has a limit."""
 
@@ -64,7 +59,7 @@ def with_property_table(text: str, columns: Collection[str], knows: Knows) -> st
     title, *paragraphs = text.split("\n\n")
     values: dict[str, list[str]] = {}
     used = 0
-    odd = [one for one in columns if ": " in one]
+    odd = [one for one in columns if ": " in one][:_MOST_PROPERTIES]
 
     def column_of(line: str) -> str | None:
         name = next((one for one in odd if line.startswith(f"{one}: ")), line.partition(": ")[0])
@@ -73,7 +68,9 @@ def with_property_table(text: str, columns: Collection[str], knows: Knows) -> st
     for paragraph in paragraphs if title.startswith("# ") else ():
         lines = paragraph.strip("\n").split("\n")
         # A page that is exported by itself comes without its database.
-        is_listing = not used and len(lines) > 1 and all(map(_PROPERTY.fullmatch, lines))
+        # A dialogue looks like its properties, but repeats names.
+        names = {line.partition(": ")[0] for line in lines}
+        is_listing = not used and len(names) == len(lines) > 1 and all(map(_PROPERTY.fullmatch, lines))
         # A value may have an empty line, and the other properties follow its last one.
         goes_on = used and lines[0][:1].isalnum() and column_of(lines[-1]) and len(lines) > 1
         if not (is_listing or goes_on or (not used and column_of(lines[0]))):
@@ -90,13 +87,19 @@ def with_property_table(text: str, columns: Collection[str], knows: Knows) -> st
         table_row((literal(name), linked_value("\n".join(lines), knows))) for name, lines in values.items()
     )
     table = table_head(("Property", "Value")) + "".join(rows)
-    return f"{_front_matter(text)}{title}\n\n{table}\n" + "\n\n".join(paragraphs[used:])
+    return f"{_front_matter(text, values)}{title}\n\n{table}\n" + "\n\n".join(paragraphs[used:])
 
 
-def _front_matter(text: str) -> str:
+def _front_matter(text: str, values: dict[str, list[str]]) -> str:
     """Restate the properties as fields. They give a page its tags and date, or keep it private."""
     front = read_front_matter(text)
-    fields = {one.name: str(one.value)[:_FIELD_CHARS] for one in front.entries if one.value}
+    # One name such as "Done?" makes the whole paragraph prose, so each property is also read by itself.
+    alone = (
+        field for name, lines in values.items() for field in leading_properties(f"{name}: {lines[0]}")[0]
+    )
+    fields = {one.name: str(one.value)[:_FIELD_CHARS] for one in (*alone, *front.entries) if one.value}
+    # The page's title is its heading. A property of that name is mostly a job's.
+    fields.pop("title", None)
     if front.unread:
         fields["private"] = "true"
     lines = (f"{name}: {json.dumps(value, ensure_ascii=False)}\n" for name, value in fields.items())
@@ -109,75 +112,35 @@ def with_callouts(text: str) -> str:
         return text
     lines: list[str] = []
     opened = [("", "")]  # For each level, its indentation and the marks that replace it.
-    # A Markdown parser takes the beginning of an aside for HTML, and misses a fence there.
-    fence, is_first = "", False
-    for written in text.split("\n"):
+    code, is_first = _lines_within_code(text), False
+    for number, written in enumerate(text.split("\n")):
         indent, marks = opened[-1]
         line = written.removeprefix(indent)
         if is_first and (icon := _ICON.match(line)):
             lines[-2] = f"{lines[-2]} {icon[1] or ''}".rstrip()
             line = line[icon.end() :]
-        bare, is_first = line.strip(), False
-        if fence:
-            fence = "" if bare.startswith(fence) and not bare.strip("`") else fence
-        elif code := _FENCE.match(bare):
-            fence = code[0]
-        elif bare == "<aside>" and len(opened) <= _MOST_LEVELS:
+        bare, is_first = "" if number in code else line.strip(), False
+        if bare == "<aside>" and len(opened) <= _MOST_LEVELS:
             more, is_first = line[: line.index("<")], True
             opened.append((indent + more, f"{marks}{more}> "))
             lines += (f"{marks}{more}> [!note]", f"{marks}{more}>")
             continue
-        elif bare == "</aside>" and len(opened) > 1:
+        if bare == "</aside>" and len(opened) > 1:
             if lines[-1] == opened.pop()[1].rstrip():
                 lines.pop()
             line, marks = "", opened[-1][1]
-        if line.strip() or fence:
+        if line.strip() or number in code:
             lines.append(marks + line)
         elif lines[-1:] != [marks.rstrip()]:
             lines.append(marks.rstrip())
     return "\n".join(lines)
 
 
-def page_in_html(source: str) -> tuple[str, list[str], str]:
-    """Write a page of an HTML export as Notion's Markdown has it.
-
-    Also return the names of its properties, and the text that its body showed.
-    """
-    root = parsed_html(source)
-    if root is None or not (bodies := _all(root, "div", "page-body")):
-        return markdown_of_html(source), [], ""
-    expected = shown_text(bodies[0])
-    for icon in _all(root, "img", "icon"):
-        icon.clear(keep_tail=True)
-    for callout in _all(root, "figure", "callout"):
-        head = callout.makeelement("p")
-        head.text = "[!note]"
-        if len(callout) > 1 and (icons := _all(callout[0], "span", "icon")):
-            head.text += f" {CONTROLS.sub('', _words(icons[0]))}"
-            icons[0].clear(keep_tail=True)
-        callout.tag = "blockquote"
-        callout.insert(0, head)
-    values = [(_words(row[0]), _value(row[1])) for row in _all(root, "tr", "property-row") if len(row) == 2]
-    parts = (
-        *(f"# {_words(title)}" for title in _all(root, "h1", "page-title")[:1]),
-        "\n".join(f"{name}: {value}" for name, value in values if value),
-        *map(markdown_of_element, _all(root, "p", "page-description")),
-        markdown_of_element(bodies[0]),
-    )
-    return "\n\n".join(filter(None, parts)) + "\n", [name for name, _ in values], expected
-
-
-def _all(root: Element, tag: str, kind: str) -> list[Element]:
-    return [one for one in root.iter(tag) if kind in (one.get("class") or "").split()]
-
-
-def _value(cell: Element) -> str:
-    if _all(cell, "div", "checkbox"):
-        return "Yes" if _all(cell, "div", "checkbox-on") else "No"
-    if any(link.get("href") != link.text for link in cell.iter("a")):
-        return " ".join(markdown_of_element(cell).split())
-    return ", ".join(map(_words, _all(cell, "span", "selected-value") or [cell])).removeprefix("@")
-
-
-def _words(element: Element) -> str:
-    return " ".join("".join(element.itertext()).split())
+def _lines_within_code(text: str) -> set[int]:
+    # An aside would begin a block of HTML, in which no fence counts. A rule stands in for its tags.
+    text = _ASIDE.sub(r"\1***\2", text)
+    found, number, at = set[int](), 0, 0
+    for begin, end, _ in code_of(text, has_indented=False):
+        number, at = number + text.count("\n", at, begin), begin
+        found.update(range(number + 1, number + 1 + text.count("\n", begin, end - 1)))
+    return found

@@ -56,6 +56,7 @@ def markdown_of_document(source: str | Element, replace: Replace = lambda _: Non
     root = parsed_html(source) if isinstance(source, str) else source
     if root is None:
         return document_text(visible_text(source))
+    clear_hidden(root)
     return joined(_Document(root, replace).blocks(root, 0))
 
 
@@ -70,16 +71,20 @@ def is_hidden(element: Element) -> bool:
     return element.get("hidden") is not None or bool(_HIDDEN.search(element.get("style") or ""))
 
 
+def clear_hidden(root: Element) -> None:
+    """Empty the elements that a browser hides. A cell keeps its place in its row."""
+    for element in filter(is_hidden, root.xpath(".//*[@hidden or @style]")):
+        element.clear(keep_tail=True)
+        element.tag = element.tag if element.tag in ("td", "th", "li") else "template"
+
+
 class _Document(Converter):
     def __init__(self, root: Element, replace: Replace) -> None:
-        super().__init__(self._replaced, is_foreign=True)
-        self._text, self._hook = document_text, replace
+        super().__init__(replace, is_foreign=True)
+        self._text = document_text
         self._cells = 0  # Markdown has no blocks within a cell.
         hrefs = (one.get("href") or "" for one in root.iter("a"))
         self._named = {unquote(href[1:]) for href in hrefs if href.startswith("#")}
-
-    def _replaced(self, element: Element) -> str | None:
-        return "" if is_hidden(element) else self._hook(element)
 
     def _anchor(self, element: Element) -> str:
         """Return `<span id="…"></span>`, so that `#id` links to the element still work in Markdown.

@@ -73,8 +73,9 @@ def markdown_of_xhtml(source: str, replace: Replace = lambda _: None) -> str:
         recover=True, resolve_entities=False, no_network=True, load_dtd=False, huge_tree=True
     )
     root = etree.fromstring(_DOCTYPE.sub("", plain, count=1).encode("utf-8", "replace").strip(), parser)
-    if root is None or _is_cut(parser):
-        return visible_text(source)
+    if root is None or parser.error_log.filter_from_fatals():
+        # The XML parser drops words at an error, such as all behind an unclosed `<br>`.
+        return markdown_of_html(_DOCTYPE.sub("", source, count=1).replace("</br>", ""), replace)
     return markdown_of_element(root, replace)
 
 
@@ -398,12 +399,19 @@ def around(text: str, begin: str, end: str) -> str:
 
 def code_of(element: Element) -> str:
     """Return the text of a code block, whose lines may be `div` elements or end in `br`."""
-    lines = [child for child in element if tag_name(child) == "div"]
-    if lines:
-        return "\n".join("".join(line.itertext()).rstrip("\n") for line in lines)
     for line_end in element.iter("br"):
-        line_end.tail = "\n" + (line_end.tail or "")
-    return "".join(element.itertext()).strip("\n")
+        line_end.tail = "\n" + CONTROLS.sub(" ", line_end.tail or "")
+    lines, loose = list[str](), [element.text or ""]
+    for child in [*element, None]:
+        if (child is None or tag_name(child) == "div") and (text := "".join(loose)).strip():
+            lines.append(text.strip("\n"))
+        if child is not None:
+            text = "".join(child.itertext()) if tag_name(child) else ""
+            if tag_name(child) == "div":
+                lines.append(text.rstrip("\n"))
+                loose, text = [], ""
+            loose += (text, child.tail or "")
+    return "\n".join(lines)
 
 
 def fenced(code: str, language: str = "") -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from collections.abc import Callable
 from itertools import islice
 from unicodedata import normalize
 
@@ -15,19 +16,28 @@ _PLAYERS = ("video", "audio")
 _WORD = re.compile(r"[^\W\d_]+|\d+")
 _SEARCHED_CHARS = 100_000_000
 """Limit on the characters that one comparison searches, which takes under a second."""
+_MOST_CHARS = 4_000_000
+"""A longer text is not compared, since the lists of its words would take hundreds of megabytes."""
 _MOST_WORDS, _WORD_CHARS = 8, 30
 """So much lets the user find the place."""
 
 
-def shown_text(root: Element) -> str:
+def shown_text(root: Element | None, is_skipped: Callable[[Element], bool] = lambda _: False) -> str:
     """Gather the text that a browser shows of an HTML document, wherever it stands."""
     from lxml import etree
 
+    if root is None:
+        return ""
     parts, walk = [], etree.iterwalk(root, events=("start", "end", "comment", "pi"))
     for event, element in walk:
         if event != "start":
             parts.append(element.tail)
-        elif (name := tag_name(element)) in UNSEEN or name in _PLAYERS or is_hidden(element):
+        elif (
+            (name := tag_name(element)) in UNSEEN
+            or name in _PLAYERS
+            or is_hidden(element)
+            or is_skipped(element)
+        ):
             walk.skip_subtree()
         else:
             is_filled_in = name == "input" and element.get("type", "text") == "text"
@@ -41,6 +51,8 @@ def words_in(text: str) -> list[str]:
 
 def lost_words(before: str, after: str) -> tuple[str, ...]:
     """List the first words that are rarer after a conversion than before it."""
+    if not before or max(len(before), len(after)) > _MOST_CHARS:
+        return ()
     given, kept = words_in(before), words_in(after)
     # Markup may divide a word or join two, so each suspect is also looked for without the gaps.
     all_given, all_kept = "".join(given), "".join(kept)

@@ -24,7 +24,7 @@ def layout_facts(kind: FileFormat, file: BinaryIO) -> Facts:
         raise Unreadable(Problem.READER)
     has_content = root.find(".//img") is not None or root.xpath("normalize-space()").replace(SIMPLER, "")
     numbers: dict[str, int] = {}
-    lost, lost_pictures = lost_words(found.expected, " ".join(root.itertext())) if found.expected else (), 0
+    lost, lost_pictures = lost_words(found.expected, " ".join(root.itertext())), 0
     for picture in root.iter("img"):
         name, words = picture.get("src", ""), picture.get("alt", "")
         if suffix_of(name) in PICTURE_TYPES and len(numbers) < _MOST_PICTURES:

@@ -16,6 +16,7 @@ TRUE = ("1", "true", "on")
 _DRAWN = {"chart": "A chart", "relIds": "A diagram", "contentPart": "A drawing"}
 PICTURES = ("blip", "imagedata", *_DRAWN)
 """Names of the elements that may show a picture."""
+_VML_SHAPES = ("shape", "rect", "roundrect", "group", "oval", "line", "polyline", "arc", "curve", "image")
 _EDGES = ("left", "top", "right", "bottom")
 _CHARACTERS = {"tab": "\t", "ptab": "\t", "br": "\n", "cr": "\n", "noBreakHyphen": "-"}
 _RAISED = str.maketrans("0123456789+-−", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁻")
@@ -144,6 +145,11 @@ def picture_of(source: Element, parts: dict[str, str], found: Extraction) -> Ele
         edges = [amount(crop.get(edge[0], ""), 100_000) for edge in _EDGES]
     else:
         edges = [amount(source.get(f"crop{edge}", "")) for edge in _EDGES]
+    if (fill := source.find("../{*}stretch/{*}fillRect")) is not None:
+        # A picture that fills a shape is cropped by reaching beyond it.
+        beyond = [-amount(fill.get(edge[0], ""), 100_000) for edge in _EDGES]
+        scales = [(1 - sum(edges[axis::2])) / (1 + sum(beyond[axis::2]) or 1) for axis in (0, 1)]
+        edges = [edge + max(beyond[at], 0) * scales[at % 2] for at, edge in enumerate(edges)]
     words = attribute(source, "title") or _DRAWN.get(name_of(source), "")
     frame = next(source.iterancestors("{*}inline", "{*}anchor"), source)
     for stated in frame.iterfind("{*}docPr"):
@@ -156,7 +162,7 @@ def has_text(source: Element) -> bool:
 
 
 def remove_hidden_shapes(root: Element, found: Extraction) -> None:
-    for one in list(root.iter("{*}cNvPr", "{*}docPr", "{*}shape", "{*}rect", "{*}roundrect", "{*}group")):
+    for one in list(root.iter("{*}cNvPr", "{*}docPr", *(f"{{*}}{name}" for name in _VML_SHAPES))):
         if one.get("hidden") in TRUE or "visibility:hidden" in one.get("style", "").replace(" ", ""):
             shape = one if name_of(one) not in ("cNvPr", "docPr") else one.getparent()
             shape = shape.getparent() if name_of(shape).startswith("nv") else shape

@@ -53,8 +53,8 @@ def read_docx(file: BinaryIO, found: Extraction) -> None:
     _remove_unnamed_notes(trees[main], trees.values())
     layout = None
     if found.layout is not None:
+        found.expected = "".join(text for tree in trees.values() for text in _all_text(tree))
         if settler.elements <= _MOST_ELEMENTS:
-            found.expected = "".join(text for tree in trees.values() for text in _all_text(tree))
             layout = word_layout(package, trees, settler.style_names(), found)
         if layout is not None and lost_words(found.expected, " ".join(layout.itertext())):
             layout = None

@@ -18,7 +18,7 @@ from pknd.formats.capture.captured import REFERENCE_ABOVE_BYTES, Captured, Captu
 from pknd.formats.capture.fields.front_matter import read_front_matter
 from pknd.formats.capture.files.reading import file_name, shown, stem_of, title_of
 from pknd.formats.capture.syntax.encodings import decode_html
-from pknd.formats.capture.syntax.html_documents import document_text, markdown_of_document
+from pknd.formats.capture.syntax.html_documents import clear_hidden, document_text, markdown_of_document
 from pknd.formats.capture.syntax.html_markdown import Element, parsed_html
 from pknd.formats.capture.syntax.links import links_of
 from pknd.formats.capture.syntax.lost_words import lost_words, lost_words_warning, shown_text
@@ -112,6 +112,7 @@ class PageConverter:
             source = read_front_matter((read.text or "") if is_whole else decode_html(data, None)).body
             if syntax == HTML:
                 root, title = _parsed(path, source), title or read.heading
+                clear_hidden(root)
                 pictures.take_inline(root)
                 losses.pictures = len(root.xpath(_UNSHOWN))
             else:

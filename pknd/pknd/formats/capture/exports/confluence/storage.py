@@ -22,6 +22,7 @@ from pknd.formats.capture.exports.confluence.space import Page
 from pknd.formats.capture.omissions import OmissionKind, Omissions
 from pknd.formats.capture.syntax.html import visible_text
 from pknd.formats.capture.syntax.html_markdown import CONTROLS, HEADINGS, Element, parsed_html
+from pknd.formats.capture.syntax.lost_words import lost_words, shown_text
 
 _CONDITIONAL = OmissionKind(
     "passage for some readers only", "passages for some readers only", "left out", "copy it from the old wiki"
@@ -34,6 +35,11 @@ _CODE = ("code", "noformat", "paste-code-macro", "code-block")
 _LAYOUT = ("section", "column", "excerpt", "details", "div", "span", "center", "toc-zone", "attachments")
 _FILES = ("view-file", "viewpdf", "viewdoc", "viewxls", "viewppt", "multimedia")
 _HIDDEN = ("show-if", "hide-if", "show-to", "hide-from", "restrict", "secure", "secret", "hide")
+_FORMULAS = ("mathinline", "mathblock", "latex")
+_NO_CONTENT = re.compile(
+    r"ac-(?:(?:default-|adf-)?parameter|adf-(?:attribute|fallback)|placeholder|task-(?:id|uuid|status))"
+)
+"""Tags of settings, and of second copies."""
 _PANELS = {**CALLOUTS, "note": "note", "success": "tip", "error": "warning"}
 _MOST_LISTED = 500
 """Maximum number of child pages that macros list on one page. A record holds about that many links."""
@@ -64,6 +70,7 @@ class StorageConverter:
         self._room = _MOST_LISTED
 
     def convert(self, body: Element) -> None:
+        expected = shown_text(body, _is_no_prose)
         # The innermost come first, so that a macro finds its content converted.
         for one in reversed(list(body.iter("*"))):
             if one.tag in ("ac-structured-macro", "ac-macro"):
@@ -76,6 +83,7 @@ class StorageConverter:
                 self._extension(one)
             else:
                 _simple(one)
+        self._omissions.add_lost_words(self._page.title, lost_words(expected, shown_text(body)))
 
     def _address(self, element: Element) -> tuple[str, str]:
         """Return the URL and display name of the page, file or user that a Confluence link or picture names.
@@ -141,7 +149,7 @@ class StorageConverter:
         elif name in _CODE:
             add(add(element, "p"), "b", said.get("title", ""))
             add(element, "pre", text, data_code=f"language-{said.get('language') or said.get('', '')}")
-        elif name in ("mathinline", "mathblock", "latex") and (formula := text or said.get("body", "")):
+        elif name in _FORMULAS and (formula := text or said.get("body", "")):
             formula = unquote(formula[14:]) if formula.startswith("--uriencoded--") else formula
             sign, tag = ("$", "span") if name == "mathinline" else ("$$", "p")
             add(become(element, tag), "span", data_formula=sign + " ".join(formula.split()) + sign)
@@ -242,6 +250,11 @@ class StorageConverter:
         for one in pages:
             if self._page.private or not one.private:
                 add(add(element, "li"), "a", one.title, href=f"/pages/viewpage.action?pageId={one.id}")
+
+
+def _is_no_prose(element: Element) -> bool:
+    name = (element.get("ac:name") or "").lower()
+    return name in _HIDDEN or name in _FORMULAS or bool(_NO_CONTENT.fullmatch(element.tag))
 
 
 def fill_contents(body: Element) -> None:

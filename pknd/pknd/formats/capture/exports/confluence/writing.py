@@ -12,7 +12,7 @@ from pknd.formats.capture.exports.confluence.links import Targets, squeezed
 from pknd.formats.capture.exports.confluence.space import Attachment, Page
 from pknd.formats.capture.exports.unfolding import Note, Unfolding, href, key_of
 from pknd.formats.capture.exports.zips import copy_entry
-from pknd.formats.capture.omissions import LOST_WORDS, OmissionKind
+from pknd.formats.capture.omissions import OmissionKind
 from pknd.formats.capture.syntax.html_documents import markdown_of_document
 from pknd.formats.capture.syntax.html_markdown import Element
 from pknd.formats.capture.syntax.lost_words import lost_words, shown_text
@@ -68,8 +68,7 @@ class PageWriter:
                     add(add(listed, "li"), "a", one.name, href=href(one.path, page.path))
             expected = shown_text(body)
             text = markdown_of_document(body, lambda one: one.get("data-formula"))
-            if lost_words(expected, text):
-                out.omissions.add(LOST_WORDS, page.title)
+            out.omissions.add_lost_words(page.title, lost_words(expected, text))
             if page.private:
                 paths = (page.path, *(one.path for one in page.attachments))
                 out.private.update(dict.fromkeys(paths, page.private))
