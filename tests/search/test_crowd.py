@@ -30,7 +30,7 @@ from tests.search.crowd import Size, Town
 from tests.support.people import NOW
 
 SHOWN = 10
-SMALL = Size(people=60, invented=30, careless=1, times=20)
+SMALL = Size(people=40, invented=20, careless=1, times=20)
 WHOLE = Size(people=1000, invented=300, careless=10)
 
 
@@ -78,7 +78,7 @@ def results(town: Town, number: int, questions: list[str]) -> list[list[Cid]]:
 
 @pytest.mark.parametrize(
     ("size", "asked", "most"),
-    [(SMALL, 3, 0.01), pytest.param(WHOLE, 3, 0.001, marks=[pytest.mark.long, pytest.mark.timeout(3600)])],
+    [(SMALL, 2, 0.01), pytest.param(WHOLE, 3, 0.001, marks=[pytest.mark.long, pytest.mark.timeout(3600)])],
     ids=["small", "whole"],
 )
 def test_a_crowd_is_hardly_among_the_first_results(

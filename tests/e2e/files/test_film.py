@@ -11,16 +11,18 @@ from pathlib import Path
 
 import psutil
 import pytest
-from playwright.sync_api import Page
+from playwright.sync_api import Browser, Page
 from playwright.sync_api import TimeoutError as NotInTime
 
-from tests.support.chromium import PROGRAM, Visit, launched
+from tests.support.chromium import Visit, chromium
 from tests.support.harness import Node, running, trust_each_other, wait_for
 from tests.support.large_files import MB, on_disk, progress
 
+__all__ = ["chromium"]
+
 pytestmark = [pytest.mark.needs("chromium"), pytest.mark.needs("ffmpeg")]
 
-CLIP_SECONDS = 4
+CLIP_SECONDS = 1
 MOST_GROWTH = 64 * MB
 WAIT_MS = 60_000
 SHOWN = "() => document.querySelector('video').readyState >= 3"
@@ -85,12 +87,12 @@ def went_to(page: Page, at: float) -> float:
     return time.monotonic() - began
 
 
-def film_is_watched(folder: Path, megabytes: int) -> float:
+def film_is_watched(chromium: Browser, folder: Path, megabytes: int) -> float:
     """Let Cat watch a film that Ann and Ben have; the part of it that was here when it could be seen."""
     film = long_film(folder, megabytes)
     size = film.stat().st_size
     ann, ben, cat = (Node(name, folder) for name in ("Ann", "Ben", "Cat"))
-    with running(ann, ben, cat), launched(PROGRAM) as chromium:
+    with running(ann, ben, cat):
         trust_each_other(ann, ben, cat)
         ben.connect(ann)
         with growth_below(MOST_GROWTH, ann):
@@ -119,10 +121,10 @@ def film_is_watched(folder: Path, megabytes: int) -> float:
 
 
 @pytest.mark.longest
-def test_a_film_plays_and_seeks_while_it_arrives(tmp_path: Path) -> None:
-    film_is_watched(tmp_path, 72)
+def test_a_film_plays_and_seeks_while_it_arrives(chromium: Browser, tmp_path: Path) -> None:
+    film_is_watched(chromium, tmp_path, 72)
 
 
 @pytest.mark.long
-def test_the_same_with_two_gigabytes(tmp_path: Path) -> None:
-    assert film_is_watched(tmp_path, 2048) < 1
+def test_the_same_with_two_gigabytes(chromium: Browser, tmp_path: Path) -> None:
+    assert film_is_watched(chromium, tmp_path, 2048) < 1

@@ -33,6 +33,13 @@ SAMPLE = {
 }
 
 
+def modules_with(pattern: str) -> Iterator[tuple[Path, ast.Module]]:
+    """The modules outside FACES whose source matches. Parsing all would take seconds."""
+    for path in SOURCE.rglob("*.py"):
+        if path not in FACES and re.search(pattern, source := path.read_text("utf-8")):
+            yield path, ast.parse(source)
+
+
 def strings(tree: ast.Module) -> Iterator[str]:
     """All strings of a module but its docstrings."""
     told = {id(node.value) for node in ast.walk(tree) if isinstance(node, ast.Expr)}
@@ -75,9 +82,8 @@ def parsed(command: str) -> click.Context:
 def test_no_other_file_of_the_daemon_names_a_command() -> None:
     named = [
         f"{path.relative_to(SOURCE)}: {text}"
-        for path in SOURCE.rglob("*.py")
-        if path not in FACES
-        for text in strings(ast.parse(path.read_text("utf-8")))
+        for path, tree in modules_with(r"pkn\b")
+        for text in strings(tree)
         if COMMAND.search(text)
     ]
     assert named == []
@@ -85,10 +91,8 @@ def test_no_other_file_of_the_daemon_names_a_command() -> None:
 
 def test_every_step_is_used_with_the_facts_that_its_words_need() -> None:
     used = set()
-    for path in SOURCE.rglob("*.py"):
-        if path in FACES:
-            continue
-        for step, facts in steps_in(ast.parse(path.read_text("utf-8"))):
+    for path, tree in modules_with("Step"):
+        for step, facts in steps_in(tree):
             used.add(step)
             assert facts is None or facts == placeholders(step), f"{path}: {step}"
     assert used == set(Step)
