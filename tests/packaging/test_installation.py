@@ -13,6 +13,9 @@ from pathlib import Path
 import pytest
 
 from tests.support.harness import Node, running
+from tests.support.wheel import wheel
+
+__all__ = ["wheel"]
 
 REPOSITORY = Path(__file__).resolve().parents[2]
 NEWEST_MINOR = 20
@@ -68,23 +71,6 @@ def _pythons() -> list[str]:
     system, check = "/usr/bin/python3", "import sys; sys.exit(sys.version_info < (3, 11))"
     is_supported = shutil.which(system) and subprocess.run([system, "-c", check]).returncode == 0
     return [*found.values(), *([system] if is_supported else [])]
-
-
-@pytest.fixture(scope="module")
-def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    folder = tmp_path_factory.mktemp("wheel")
-    build = [
-        "wheel",
-        "--quiet",
-        "--no-deps",
-        "--no-build-isolation",
-        "--wheel-dir",
-        str(folder),
-        str(REPOSITORY),
-    ]
-    subprocess.run([sys.executable, "-m", "pip", *build], check=True, timeout=110)
-    [built] = folder.glob("*.whl")
-    return built
 
 
 @pytest.mark.timeout(600)

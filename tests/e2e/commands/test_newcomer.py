@@ -14,24 +14,11 @@ import pytest
 import pkn_client
 from pkn_protocol.control.people import PEERS
 from tests.support.harness import wait_for
+from tests.support.wheel import wheel
 
-REPOSITORY = Path(__file__).resolve().parents[3]
+__all__ = ["wheel"]
+
 MOST_COMMANDS = 5
-
-
-@pytest.fixture(scope="module")
-def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The package, built from this tree without a network."""
-    folder = tmp_path_factory.mktemp("dist")
-    subprocess.run(
-        [sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", str(folder)],
-        cwd=REPOSITORY,
-        check=True,
-        capture_output=True,
-        timeout=100,
-    )
-    [built] = folder.glob("*.whl")
-    return built
 
 
 class Newcomer:
