@@ -21,9 +21,11 @@ from tests.support.titles import titles
 OFFER = (
     "# Offer %%qqtitle%%\n\nWe ask for ten euros. %% qqless #qqtag ![[qqplan.png]] %%\n\n<!-- qqhtml -->\n"
 )
+FILLER = ("many" * 300 + "\n\n") * 880
+"""Just over one block."""
 FILES = {
     "offer.md": OFFER,
-    "large.md": "# Large\n\n" + ("many" * 300 + "\n") * 1000 + "%%\n" + "qqlong\n" * 5000 + "%%\nThe end.\n",
+    "large.md": f"# Large\n\n{FILLER}%%\n" + "qqlong\n" * 5000 + "%%\nThe end.\n",
     "page.html": "<title>Saved</title><p>Seen<!-- qqpage --></p>",
     "empty.md": "%%qqall%%\n",
 }
