@@ -26,13 +26,13 @@ DEFAULT = (
     "growth",
     "search_quality",
     "meaning",
-    "large_team",
     "bulk",
     "reach",
 )
 BY_NAME = (
     "fanout_simulation",
     "holding",
+    "large_team",
     "meaning_at_size",
     "people_quality",
     "quotes",

@@ -19,7 +19,7 @@ from tests.support import old_wiki, settling
 from tests.support.old_wiki import Act
 
 VERSIONS = sized((10, 20), (10, 200), (10, 2000))
-_ROUNDS, _NEWCOMERS = sized((1, 1), (5, 2), (9, 2))
+_ROUNDS, _NEWCOMERS = sized((1, 1), (3, 2), (9, 2))
 
 Scene = Callable[..., Coroutine[object, object, None]]
 Costs = dict[str, list[float]]

@@ -21,7 +21,7 @@ from statistics import median
 from bench.daemons import client_of, cpu_seconds, ms_until_found
 from bench.machine import busy_seconds
 from bench.report import Figure, median_of
-from bench.sizes import ROUNDS, sized
+from bench.sizes import ROUNDS, SIZE, sized
 from pkn_protocol.control.items import FETCH, PUBLISH, PublishRequest, Wait
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.summaries import ITEMS, ListFilter
@@ -45,8 +45,9 @@ def run() -> Iterator[Figure]:
             yield from _one_holder(anna, bruno, file, "public")
             yield from _one_holder(anna, bruno, file, "trusted")
             yield from _gossip(anna, bruno, file)
-            with running(chiara):
-                yield from _two_holders(anna, bruno, chiara, file)
+            if SIZE == "large":
+                with running(chiara):
+                    yield from _two_holders(anna, bruno, chiara, file)
 
 
 class LargeFile:

@@ -9,13 +9,12 @@ import gc
 from collections.abc import Iterator
 
 from bench.report import Figure
-from bench.sizes import sized
 from tests.sim.team import Team
 
-SMALL, LARGE = sized((15, 30), (50, 500), (50, 500))
+SMALL, LARGE = 50, 500
 YEARS = 3
-IDLE_MINUTES = sized(2, 30, 300)
-"""A team of 500 repeats its proofs once in 300 minutes."""
+IDLE_MINUTES = 300
+"""A team of 500 repeats its proofs once in this time."""
 
 
 def run() -> Iterator[Figure]:

@@ -13,11 +13,11 @@ from bench.daemons import ask
 from bench.documents import Collection, collection, is_there
 from bench.relevance import central_ndcg, ndcg
 from bench.report import Figure
-from bench.sizes import sized
+from bench.sizes import SIZE
 from pkn_protocol.text.analysis import analyse, normal_words
 
 _OTHER_SUBJECTS = "xquad-en-en"
-_RIGHT_WORDS = sized(5, 250, 500)
+_RIGHT_WORDS = 500
 
 
 def measure(held: Collection) -> Iterator[Figure]:
@@ -35,13 +35,14 @@ def _of(held: Collection, member: Member) -> Iterator[Figure]:
     short = rarest_words(held)
     central = ("a central index", central_ndcg(held))
     yield Figure(f"{held.name}, nDCG@10 in a team", quality(held.queries), "", beside=central)
-    for label, asked in (("a question", whole), ("its three rarest words", short)):
+    kinds = {"three keywords": short} | ({"a question": whole} if SIZE == "large" else {})
+    for label, asked in kinds.items():
         right = quality({number: " ".join(words) for number, words in asked.items()})
         wrong = quality({number: _mistyped(words, chance) for number, words in asked.items()})
         yield Figure(
             f"{held.name}, nDCG@10 with a typing error in {label}", wrong, "", beside=("without", right)
         )
-    if is_there(_OTHER_SUBJECTS):
+    if SIZE == "large" and is_there(_OTHER_SUBJECTS):
         others = _words(" ".join(collection(_OTHER_SUBJECTS).documents.values()))
         absent = chance.sample([word for word in others if not stems[_stem(word)]], _RIGHT_WORDS)
         # Beside a known word, since short words are corrected only there.

@@ -160,7 +160,7 @@ def _rows(pages: Pages) -> list[Row]:
 
     edited, (linked, backlinks) = pages.nearest(18_000), pages.most_linked()
     long = pages.nearest(157_000)
-    viewed = dict.fromkeys([pages.nearest(3_000), pages.nearest(50_000), long])
+    viewed = dict.fromkeys([pages.nearest(3_000), long])
     words, phrases = pages.questions(_WARMING + _ROUNDS)
     numbers, unseen = pages.numbers(_WARMING + _ROUNDS), pages.around(20_000)
     by_number = Row(
@@ -173,7 +173,6 @@ def _rows(pages: Pages) -> list[Row]:
         *(of_page("text of", READING, "view", page) for page in viewed),
         of_page(f"text with {backlinks} backlinks,", READING, "view", linked),
         after_edit(f"text of {pages.size(long)}", long),
-        after_edit("text with backlinks", linked),
         Row("search for two words", READING, lambda wiki, turn: wiki.search(words[turn]), varies=True),
         Row("search for a phrase", READING, lambda wiki, turn: wiki.search(phrases[turn]), varies=True),
         *([by_number] if numbers else []),
