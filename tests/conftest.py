@@ -26,7 +26,7 @@ from tests.support.forking import ForkingPopen, Forks
 from tests.windows import wine
 
 REPOSITORY = Path(__file__).resolve().parent.parent
-_DEFERRED_FILE = re.compile(rb"^pytestmark = .*mark\.(?:slow|long)\b", re.MULTILINE)
+_DEFERRED_FILE = re.compile(rb"^pytestmark = (?:.*|\[\s+pytest\.)mark\.(?:slow|long)\b", re.MULTILINE)
 
 # Let failed asserts in the shared helpers show their values.
 _HELPERS = {f"tests.support.{path.stem}" for path in (REPOSITORY / "tests/support").glob("[a-z]*.py")}

@@ -23,7 +23,7 @@ import click
 from pkn_cli.catalogue import ALIASES, COMMANDS, HABITS
 from pkn_protocol import control
 from pkn_protocol.control.routes import all_routes
-from pknd.main import _parser
+from pknd.main import argument_parser
 from pknd.storage.config.settings import SETTINGS
 
 Entries = Iterator[tuple[str, list[str]]]
@@ -92,7 +92,7 @@ def _command(name: str, command: click.Command) -> Entries:
 def program() -> Entries:
     """List commands with their flags, routes and settings."""
     yield "aliases", [f"{alias}={name}" for alias, name in (ALIASES | HABITS).items()]
-    yield "pknd", [flag for action in _parser()._actions for flag in action.option_strings]
+    yield "pknd", [flag for action in argument_parser()._actions for flag in action.option_strings]
     for typed in (*COMMANDS, *ALIASES):
         entry = COMMANDS[name := ALIASES.get(typed, typed)]
         found = vars(import_module(f"pkn_cli.commands.{entry.module}")).values()

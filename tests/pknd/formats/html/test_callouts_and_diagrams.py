@@ -66,6 +66,8 @@ async def test_diagrams_become_pictures_and_a_broken_one_keeps_its_source() -> N
         'graph LR; Ebb --> Flut["Flut ü"]; c@{ img: "https://example.org/a.png" }',
         "graph TD; <b>a -->",
         "sequenceDiagram\nMoon->>Sea: pulls",
+        "graph TD\n  A[Order] --> B[Invoice]",
+        'graph TD\n  A[Order] --> B[Invoice]\n  click B "https://example.org/a;b" _blank',
     )
     text = "".join(f"```mermaid\n{one}\n```\n" for one in sources)
     renderer = Renderer(seconds=30)
@@ -73,8 +75,9 @@ async def test_diagrams_become_pictures_and_a_broken_one_keeps_its_source() -> N
         page = tree(await renderer.markdown(f'{text}\n<img src="data:image/svg+xml;base64,AAAA">'))
     finally:
         await renderer.close()
-    flow, sequence = (b64decode(one.partition(",")[2]) for one in page.xpath("//img/@src"))
+    flow, sequence, plain, linked = (b64decode(one.partition(",")[2]) for one in page.xpath("//img/@src"))
     assert "Flut ü" in "".join(etree.fromstring(flow).itertext()) and b"example.org" not in flow
     assert b"pulls" in sequence
+    assert linked == plain, "a box with a link keeps its words"
     assert words(page).count("This diagram is not drawn") == 1
     assert tuple(one.text.strip() for one in page.iter("code")) == sources

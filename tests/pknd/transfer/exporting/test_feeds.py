@@ -72,7 +72,8 @@ async def test_public_items_become_a_feed_with_media_beside_it(tmp_path: Path) -
         assert dunes.text.startswith("They *move*.") and f"]({BASE}feed-files/" in dunes.text
         [enclosure] = sound.enclosures
         file = tmp_path / enclosure.url.removeprefix(BASE)
-        assert (enclosure.media_type, enclosure.size) == ("audio/wave", file.stat().st_size)
+        # The name depends on the release of puremagic.
+        assert enclosure.media_type in ("audio/wav", "audio/wave") and enclosure.size == file.stat().st_size
         assert file.read_bytes() == (tmp_path / "notes/wind.wav").read_bytes()
         assert (entries["sea.example"].url, entries["sea.example"].text) == ("https://sea.example/", "salty")
 

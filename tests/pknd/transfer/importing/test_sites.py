@@ -9,7 +9,6 @@ from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest
 from pknd.formats.capture.files.reading import capture_file
-from pknd.formats.html.drawing import draw
 from pknd.formats.html.rendering import markdown_html
 from pknd.transfer.importing.sites import Sites
 from tests.support.folders import imported, items, write
@@ -343,8 +342,3 @@ def test_an_ordinary_note_stays_as_it_is(tmp_path):
 def test_other_wikis_syntax_is_rendered(text, has, lacks):
     assert has in markdown_html(text)
     assert lacks not in markdown_html(text)
-
-
-def test_a_box_with_a_link_keeps_its_words():
-    chart = "graph TD\n  A[Order] --> B[Invoice]\n"
-    assert draw(chart + '  click B "https://example.org/a;b" _blank\n') == draw(chart)
