@@ -5,6 +5,10 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+import pytest
+
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).resolve().parents[1]
 IMPORT_OF_A_TEST = re.compile(r"^ *(?:from|import) (?=tests\b|\.).*\btest_.*", re.MULTILINE)
 

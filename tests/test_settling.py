@@ -87,6 +87,7 @@ async def test_work_that_never_ends_is_named(monkeypatch: pytest.MonkeyPatch) ->
         await work
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("turn", [1, 2])
 def test_a_daemons_clock_follows_through_a_restart_but_not_into_the_next_test(
     turn: int, tmp_path: Path

@@ -12,6 +12,8 @@ from bench.fanout_simulation import CASES, Case, measure, quality
 from bench.fanout_world import World
 from bench.relevance import central_scores
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.needs("collection:cran")
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)

@@ -45,6 +45,7 @@ def test_a_part_that_fails_loses_no_other_figure(tmp_path: Path, monkeypatch: py
     assert "| after | 1 s |" in (tmp_path / "quotes.md").read_text("utf-8")
 
 
+@pytest.mark.slow
 def test_every_benchmark_that_is_named_is_there_and_another_is_told(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
@@ -71,6 +72,7 @@ def test_the_best_order_is_worth_one_and_the_reverse_less() -> None:
     assert ndcg(["c"], {}) == 0.0
 
 
+@pytest.mark.slow
 def test_without_a_collection_the_same_texts_are_made_each_time(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -7,6 +7,8 @@ import pytest
 from bench.documents import collection, judged_part
 from bench.people_quality import measure
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.needs("collection:cran")
 @pytest.mark.timeout(300)

@@ -121,6 +121,7 @@ def test_a_home_open_to_others_is_refused(run: Run, daemon: FakeDaemon, home: Pa
     assert daemon.asked == []
 
 
+@pytest.mark.slow
 @pytest.mark.needs("root")
 def test_another_users_daemon_is_refused(run: Run, home: Path) -> None:
     """The folder may be ours and the socket all the same another user's: the kernel says whose."""
@@ -166,6 +167,7 @@ def test_a_daemon_that_ends_before_it_answers_is_told(run: Run, home: Path) -> N
     assert "ended before it answered" in result.stderr
 
 
+@pytest.mark.slow
 def test_a_reader_who_has_seen_enough_ends_it_quietly(daemon: FakeDaemon, home: Path) -> None:
     daemon.on("GET", "/v1/tags", {"tags": [{"tag": f"tag{n}", "items": n} for n in range(20_000)]})
     reader, writer = os.pipe()

@@ -18,6 +18,8 @@ from pkn_protocol.control.summaries import ItemList
 from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import BEA_PERSON, SUMMARY
 
+pytestmark = pytest.mark.slow
+
 _BASH = """
 eval "$(pkn completion bash)"
 COMP_WORDS=({words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1))

@@ -13,6 +13,7 @@ from pknd.storage.store.engine.lock import HomeLock
 from tests.cli.conftest import Run
 
 
+@pytest.mark.slow
 def test_settings_are_changed_on_disk_where_no_daemon_runs(run: Run, home: Path) -> None:
     home.chmod(0o700)
     (home / "config.toml").write_text("# mine\nmdns = false\n")

@@ -136,6 +136,7 @@ def _some(codes: tuple[ErrorCode, ...], name: str) -> list[ErrorCode]:
     return [code for code in codes if code is codes[turn] or code.name in source]
 
 
+@pytest.mark.slow
 @sizes("every_code", False, True)
 @pytest.mark.parametrize("name", LINES)
 def test_what_means_nothing_is_2_and_what_could_not_be_done_is_1(

@@ -138,6 +138,7 @@ def test_an_unknown_command_names_the_nearest(run: Run) -> None:
     assert result.stderr == "pkn: there is no command 'qurey'; did you mean pkn query?\n"
 
 
+@pytest.mark.slow
 def test_the_command_reference_is_up_to_date() -> None:
     script = Path(__file__).resolve().parents[2] / "tools/docs/generate.py"
     done = subprocess.run(

@@ -13,9 +13,12 @@ from contextlib import suppress
 from pathlib import Path
 
 import psutil
+import pytest
 
 from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import BEA_PERSON
+
+pytestmark = pytest.mark.slow
 
 _CTRL_C = b"\x03"
 _PATIENCE_SECONDS = 1.0

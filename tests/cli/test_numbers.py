@@ -26,6 +26,8 @@ from tests.cli.conftest import Run
 from tests.cli.daemon import FakeDaemon
 from tests.cli.shapes import ADA, BEA, BEA_PERSON, DETAIL, HIT, ITEM, NOW
 
+pytestmark = pytest.mark.slow
+
 Shell = Callable[[str], str]
 
 _FIRST, _SECOND = ITEM.replace("h2kq7xmv3a", "aaaaaaaaaa"), ITEM.replace("h2kq7xmv3a", "bbbbbbbbbb")

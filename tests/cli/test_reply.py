@@ -21,6 +21,7 @@ def body_of(data: bytes) -> bytes:
     return Reply(io.BufferedReader(io.BytesIO(data))).body.read()
 
 
+@pytest.mark.slow
 @given(st.lists(st.binary(min_size=1) | st.sampled_from([b"\r\n", b"0\r\n\r\n", b"x" * 20_000])))
 def test_chunks_are_joined(chunks: list[bytes]) -> None:
     encoded = b"".join(b"%x\r\n%s\r\n" % (len(chunk), chunk) for chunk in [*chunks, b""])

@@ -79,6 +79,7 @@ def pkn(tmp_path: Path, home: Path) -> Iterator[Pkn]:
     call("down")
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="systemd is on Linux alone")
 def test_the_system_starts_the_daemon_and_up_goes_through_it(pkn: Pkn, tmp_path: Path) -> None:
     refused = pkn("service", "install")

@@ -47,6 +47,7 @@ def _shown(terminal: Terminal, **environment: str) -> str:
     return shown.replace("\r", "")
 
 
+@pytest.mark.slow
 def test_markdown_is_rendered_on_a_terminal_and_not_in_a_pipe(
     daemon: FakeDaemon, on_terminal: Terminal, run: Run
 ) -> None:
@@ -192,6 +193,7 @@ def test_a_picture_says_how_to_open_it(daemon: FakeDaemon, run: Run) -> None:
     assert "pkn open h2kq7xmv3a" in told and "rm -rf" not in told
 
 
+@pytest.mark.slow
 def test_a_table_of_countless_cells_is_shown_as_typed() -> None:
     table = f"|{'a|' * 200}\n|{'-|' * 200}\n" + "a\n" * 1_000
     assert rendered(table, 80) is None

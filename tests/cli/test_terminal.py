@@ -148,6 +148,7 @@ def test_get_asks_before_it_writes_over_a_file(
     assert target.read_text() == "theirs"
 
 
+@pytest.mark.slow
 def test_a_long_text_opens_in_the_pager(daemon: FakeDaemon, on_terminal: Terminal, tmp_path: Path) -> None:
     pager = tmp_path / "pager"
     pager.write_text("#!/bin/sh\necho PAGED; cat\n")

@@ -9,6 +9,8 @@ import pytest
 from tests.support.harness import running, trust_each_other
 from tests.support.inside_node import InsideNode, settle
 
+pytestmark = pytest.mark.slow
+
 
 def test_pages_are_trashed_brought_back_and_erased(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)

@@ -84,6 +84,7 @@ def start(home: Path, stand_in: dict[str, str]) -> Iterator[Start]:
     call("down")
 
 
+@pytest.mark.slow
 def test_up_starts_the_daemon_and_says_three_lines(start: Start, home: Path) -> None:
     done = start("up", "--name", "Ada", "--no-mdns")
     assert (done.returncode, done.stderr) == (0, "")
@@ -97,6 +98,7 @@ def test_up_starts_the_daemon_and_says_three_lines(start: Start, home: Path) -> 
     assert int((home / "session").read_text()) != os.getsid(0)
 
 
+@pytest.mark.slow
 def test_up_again_says_that_it_runs_already(start: Start) -> None:
     start("up", "--name", "Ada")
     done = start("up", "--name", "Bea")
@@ -105,15 +107,18 @@ def test_up_again_says_that_it_runs_already(start: Start) -> None:
     assert json.loads(start("up", "--json").stdout)["started"] is False
 
 
+@pytest.mark.slow
 def test_up_as_json_is_one_document(start: Start) -> None:
     done = start("up", "--name", "Ada", "--json")
     assert json.loads(done.stdout) == {**to_json(STATUS), "pid": ANY, "started": True}
 
 
+@pytest.mark.slow
 def test_a_start_that_another_has_won_says_so_before_its_own_process_ends(start: Start) -> None:
     assert "is already running" in start("up", "--name", "Eve").stdout
 
 
+@pytest.mark.slow
 def test_the_first_start_needs_a_name_and_takes_none_unasked(start: Start, home: Path) -> None:
     done = start("up")
     assert (done.returncode, done.stdout) == (2, "")
@@ -121,6 +126,7 @@ def test_the_first_start_needs_a_name_and_takes_none_unasked(start: Start, home:
     assert not (home / "arguments").exists()
 
 
+@pytest.mark.slow
 def test_a_later_start_does_not_ask_again(start: Start, home: Path) -> None:
     (home / "keys").mkdir()
     (home / "keys" / "device.key").touch()
@@ -128,11 +134,13 @@ def test_a_later_start_does_not_ask_again(start: Start, home: Path) -> None:
     assert "--name" not in json.loads((home / "arguments").read_text())
 
 
+@pytest.mark.slow
 def test_a_name_in_the_settings_will_do(start: Start, home: Path) -> None:
     (home / "config.toml").write_text('name = "Ada"\n')
     assert start("up").returncode == 0
 
 
+@pytest.mark.slow
 def test_on_a_terminal_the_name_is_asked_for(
     on_terminal: Terminal, stand_in: dict[str, str], start: Start, home: Path
 ) -> None:
@@ -142,12 +150,14 @@ def test_on_a_terminal_the_name_is_asked_for(
     assert arguments[arguments.index("--name") + 1] == "Ada Lovelace"
 
 
+@pytest.mark.slow
 def test_a_daemon_that_dies_at_the_start_says_why(start: Start) -> None:
     done = start("up", "--name", "Ada", "--listen", "*:7867")
     assert (done.returncode, done.stdout) == (1, "")
     assert done.stderr == "pkn: pknd did not start: port 7867 is taken; choose another with --listen\n"
 
 
+@pytest.mark.slow
 def test_down_waits_for_the_end(start: Start, home: Path) -> None:
     pid = json.loads(start("up", "--name", "Ada", "--json").stdout) and _pid(home)
     done = start("down")

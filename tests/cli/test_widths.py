@@ -36,6 +36,7 @@ def _fits(shown: str, width: int) -> None:
         assert wcswidth(line) <= width or ITEM_LINK.fullmatch(line), line
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("width", _WIDTHS)
 def test_every_table_and_text_fits(
     width: int, daemon: FakeDaemon, on_terminal: Terminal, tmp_path: Path

@@ -46,6 +46,7 @@ async def home(tmp_path: Path) -> AsyncIterator[Path]:
         yield anna.folder
 
 
+@pytest.mark.slow
 async def test_the_examples_of_the_page_run(
     home: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -61,6 +62,7 @@ async def test_the_examples_of_the_page_run(
     assert not result.failed
 
 
+@pytest.mark.slow
 async def test_news_stay_until_they_are_marked_as_seen(home: Path) -> None:
     for mark_seen, expected in ((False, ["Drag"]), (True, ["Drag"]), (False, [])):
         lines = await asyncio.to_thread(
@@ -69,6 +71,7 @@ async def test_news_stay_until_they_are_marked_as_seen(home: Path) -> None:
         assert [line.item.title for line in lines] == expected
 
 
+@pytest.mark.slow
 async def test_a_look_without_lines_leaves_notices_about_people(home: Path) -> None:
     def look() -> news.News:
         pkn = pkn_client.connect(home)
@@ -125,6 +128,7 @@ async def test_every_route_is_served_and_answers_as_the_document_says(home: Path
     assert sum([await asyncio.to_thread(ask, route) for route in routes]) > len(routes) / 2
 
 
+@pytest.mark.slow
 @sizes("step", 10, 1)
 def test_the_document_is_valid_openapi(step: int) -> None:
     """One generator writes all paths and schemas, so the quick run checks a sample of them."""

@@ -113,6 +113,7 @@ def is_taken(frame: bytes, judge: Callable[[bytes], object]) -> bool:
     return True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("message", [*HANDSHAKE, *OPEN], ids=lambda message: type(message).__name__)
 def test_messages_and_their_limits_are_as_the_schema_says(message: m.Message) -> None:
     stage = Stage.HANDSHAKE if message in HANDSHAKE else Stage.OPEN
@@ -127,6 +128,7 @@ def test_messages_and_their_limits_are_as_the_schema_says(message: m.Message) ->
                 assert is_taken(changed, check_message) == by_code, (name, edge)
 
 
+@pytest.mark.slow
 def test_messages_have_the_sizes_of_the_chapter() -> None:
     chapter = (ROOT / "docs/spec/channel.md").read_text("utf-8")
     rows = re.findall(r"^\| `(\w+)` \| [a-z]* ?\| (\d+) \|", chapter, re.MULTILINE)

@@ -6,9 +6,13 @@ import re
 import shlex
 from pathlib import Path
 
+import pytest
+
 from tests.conftest import REPOSITORY
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
+
+pytestmark = pytest.mark.slow
 
 TYPED = re.compile(r"^ {4}(\w+)\$ pkn (.*?)(?: +#.*)?$", re.MULTILINE)
 

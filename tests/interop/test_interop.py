@@ -12,6 +12,8 @@ import pytest
 from pkn_protocol.records.codec import decode_record, verify_record
 from pkn_protocol.records.ids import cid_text
 
+pytestmark = pytest.mark.slow
+
 HERE = Path(__file__).resolve().parent
 VECTORS = HERE.parent / "vectors"
 INSTALL_SECONDS = 110

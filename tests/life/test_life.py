@@ -13,6 +13,8 @@ from tests.life.checks import meet, try_other_ways_out
 from tests.life.steps import STEPS, Step
 from tests.life.world import NothingToDo, World
 
+pytestmark = pytest.mark.slow
+
 STEPS_BETWEEN_MEETINGS = 15
 LONG_SEEDS = [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", "2 3 4").split()]
 

@@ -6,9 +6,13 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
+import pytest
+
 from pknd.storage.store.engine.backups import backups
 from tests.life.world import World
 from tests.support.harness import running, trust_each_other, wait_for
+
+pytestmark = pytest.mark.slow
 
 
 def test_notes_under_a_lost_key_come_back_and_an_old_key_is_not_used_again(tmp_path: Path) -> None:

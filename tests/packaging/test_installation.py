@@ -15,6 +15,8 @@ import pytest
 from tests.support.harness import Node, running
 from tests.support.wheel import wheel
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["wheel"]
 
 REPOSITORY = Path(__file__).resolve().parents[2]

@@ -69,6 +69,7 @@ def test_a_loss_is_noticed(listing: str) -> None:
     assert list(losses(listing))
 
 
+@pytest.mark.slow
 def test_the_next_release_promises_only_what_other_programs_need(capsys: pytest.CaptureFixture[str]) -> None:
     main()
     listing = capsys.readouterr().out

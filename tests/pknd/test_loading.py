@@ -16,6 +16,8 @@ import pytest
 from tests.support.harness import Node, running
 from tests.support.site import certificate
 
+pytestmark = pytest.mark.slow
+
 ON_DEMAND = {
     *("puremagic", "tomlkit", "tokenizers", "huggingface_hub", "pknd.formats.embedding", "sqlite_utils"),
     *("jinja2", "markdown_it", "pygments", "nh3", "latex2mathml", "lxml", "trafilatura", "feedparser"),

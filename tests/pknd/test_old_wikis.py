@@ -15,6 +15,8 @@ from tests.support.settling import settle
 from tests.support.sizes import sizes
 from tests.support.steps import counted_work
 
+pytestmark = pytest.mark.slow
+
 Costs = dict[str, Counter[str]]
 
 

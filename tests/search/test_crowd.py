@@ -29,6 +29,8 @@ from pknd.storage.store.social.people import set_opinion
 from tests.search.crowd import Size, Town
 from tests.support.people import NOW
 
+pytestmark = pytest.mark.slow
+
 SHOWN = 10
 SMALL = Size(people=40, invented=20, careless=1, times=20)
 WHOLE = Size(people=1000, invented=300, careless=10)

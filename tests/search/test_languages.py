@@ -95,6 +95,7 @@ def test_each_language_has_its_notes_and_questions() -> None:
         assert all(guess_language(text, "") == lang for text in held.texts.values() if len(text) > 200), lang
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("lang", "words", "title"), ASKED)
 def test_what_is_asked_for_comes_first(db: sqlite3.Connection, lang: str, words: str, title: str) -> None:
     hits = find(db, words)
@@ -104,6 +105,7 @@ def test_what_is_asked_for_comes_first(db: sqlite3.Connection, lang: str, words:
     assert hits[0].passage is None or hits[0].passage.marks
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("lang", LANGUAGES)
 def test_each_note_is_found_first_by_its_own_title(db: sqlite3.Connection, lang: str) -> None:
     for title in CORPORA[lang].texts:

@@ -32,6 +32,8 @@ from tests.support.empty_store import new_database
 from tests.support.people import NOW, Person
 from tests.support.sizes import sizes
 
+pytestmark = pytest.mark.slow
+
 GARDENS = Path(__file__).resolve().parents[2] / "demo" / "gardens"
 ME, FRIEND, STRANGER = Person("me"), Person("friend"), Person("stranger")
 NEAR: Mapping[AuthorId, int] = {ME.author: 0, FRIEND.author: 1}

@@ -44,6 +44,7 @@ def test_two_ways_to_say_who_is_within_a_horizon_and_what_may_be_held_agree(seed
         )
 
 
+@pytest.mark.slow
 def test_a_record_too_few_and_a_record_too_many_are_found() -> None:
     simulation = Simulation(SMALL)
     assert simulation.run()["right"], f"seed {SMALL.seed}"

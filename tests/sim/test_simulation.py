@@ -50,6 +50,7 @@ def assert_in_step(simulation: Simulation, report: dict[str, Any]) -> None:
     assert report["rounds"]["wanted_by_all"]["records"] > 0, again
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "settings",
     [
@@ -75,6 +76,7 @@ def test_all_nodes_end_with_exactly_what_their_horizon_and_quotas_admit(settings
         assert not all(simulation.judge(with_room, node).right for node in simulation.nodes)
 
 
+@pytest.mark.slow
 @sizes("nodes", 10, 40)
 def test_whoever_is_called_and_has_no_place_left_is_called_again(nodes: int) -> None:
     """A node that waited for ever for such a call's outcome exchanged no neighbour any more."""
@@ -86,6 +88,7 @@ def test_whoever_is_called_and_has_no_place_left_is_called_again(nodes: int) -> 
     assert crowded.overlay.unanswered() == set()
 
 
+@pytest.mark.slow
 @sizes("nodes", 6, 16)
 def test_a_seed_gives_the_same_run_in_every_process(nodes: int) -> None:
     """Whatever the order of sets is there, which Python changes from process to process."""
@@ -118,6 +121,7 @@ def test_a_seed_gives_the_same_run_in_every_process(nodes: int) -> None:
     assert reports[0] == reports[1]
 
 
+@pytest.mark.slow
 def test_the_command_writes_its_report_and_draws_plots(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -140,6 +144,7 @@ def test_wrong_usage_is_told(wrong: str, capsys: pytest.CaptureFixture[str]) -> 
     assert wrong.split()[0] in capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_an_established_network_begins_with_all_that_it_should_hold() -> None:
     quiet = Settings(nodes=10, hubs=0, minutes=1.0, live=0, hub_live=0, churn=0, strangers=0, newcomers=0)
     established = Simulation(replace(quiet, acquainted=1.0, in_step=1.0))

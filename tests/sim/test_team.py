@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.sim.team import Team
+
+pytestmark = pytest.mark.slow
 
 
 def test_all_shifts_and_a_newcomer_get_what_present_and_former_members_wrote() -> None:

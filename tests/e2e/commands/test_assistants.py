@@ -12,6 +12,8 @@ from mcp import Client, StdioServerParameters
 from tests.support.harness import PKN, running
 from tests.support.inside_node import InsideNode
 
+pytestmark = pytest.mark.slow
+
 SECRET = "The spare key lies below the third flowerpot."
 
 

@@ -11,6 +11,8 @@ import pytest
 from tests.support.harness import Node, running, wait_for
 from tests.support.lan import HostNode, ip, local_network
 
+pytestmark = pytest.mark.slow
+
 
 def cures(node):
     checks = json.loads(node.run("doctor", "--json").stdout)["checks"]

@@ -10,6 +10,8 @@ from contextlib import suppress
 from functools import partial
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.records.ids import cid_text, raw_cid
 from pkn_protocol.records.model import Comment, Item, Payload, Profile, Record
 from pkn_protocol.text.analysis import analyse
@@ -18,6 +20,8 @@ from tests.support.harness import PKN
 from tests.support.inside import Inside
 from tests.support.liar import Liar
 from tests.support.settling import settle
+
+pytestmark = pytest.mark.slow
 
 ESCAPES = (
     "\x1b[2J",

@@ -16,6 +16,8 @@ from pkn_protocol.control.people import PEERS
 from tests.support.harness import wait_for
 from tests.support.wheel import wheel
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["wheel"]
 
 MOST_COMMANDS = 5

@@ -43,12 +43,14 @@ def check_followers(anna, bruno):
         assert any("peer.connected" in line for line in log.stdout)
 
 
+@pytest.mark.slow
 def test_nothing_is_missed_after_the_first_line(tmp_path):
     anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
     with running(anna, bruno):
         check_followers(anna, bruno)
 
 
+@pytest.mark.slow
 @pytest.mark.needs("release")
 def test_a_released_daemon_serves_it_too(tmp_path):
     anna, bruno = ReleasedNode("Anna", tmp_path), Node("Bruno", tmp_path)
@@ -56,6 +58,7 @@ def test_a_released_daemon_serves_it_too(tmp_path):
         check_followers(anna, bruno)
 
 
+@pytest.mark.slow
 def test_a_program_is_called_once_its_stream_is_open(tmp_path):
     anna, bruno = Node("Anna", tmp_path), Node("Bruno", tmp_path)
     with running(anna, bruno):

@@ -33,6 +33,8 @@ from tests.support.inside import Inside
 from tests.support.settling import settle
 from tests.support.titles import listed_titles
 
+pytestmark = pytest.mark.slow
+
 KEPT = "The quince hedge was planted in March."
 VOLUME_BYTES = 8 * 1024 * 1024
 """Above what the daemon leaves free on any volume."""

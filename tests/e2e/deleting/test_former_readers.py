@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.remarks import CommentRequest
 from tests.support.inside import Inside
@@ -11,6 +13,8 @@ from tests.support.machines import befriend, meet
 from tests.support.settling import settle
 from tests.support.sharing import keys_at, note, rows
 from tests.support.titles import titles
+
+pytestmark = pytest.mark.slow
 
 
 async def named(author: Inside, item: str) -> dict[str, bool]:

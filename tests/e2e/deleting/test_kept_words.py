@@ -127,6 +127,7 @@ async def traces(who: Inside, words: bytes) -> list[Path]:
     return list(files_with(who.folder, words))
 
 
+@pytest.mark.slow
 async def test_two_machines_keep_a_retracted_page_once(
     office: Office, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -168,6 +169,7 @@ async def test_two_machines_keep_a_retracted_page_once(
     assert not await kept(anna) and not await traces(chiara, b"Zanzibar")
 
 
+@pytest.mark.slow
 async def test_an_admins_drop_leaves_only_the_users_own_lines(office: Office) -> None:
     anna, bruno, chiara, _ = office.people
     page = await write(anna, PLAN.replace("One.", "Password hunter2."))
@@ -216,6 +218,7 @@ def restore_backup(who: Inside) -> None:
     restore(home, file, secret="", replace=True, now=now, progress=lambda *_: None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("last", ["drop", "retraction"])
 async def test_a_line_that_outlasts_its_version_is_kept_later(office: Office, last: str) -> None:
     anna, bruno, chiara, _ = office.people
@@ -241,6 +244,7 @@ async def test_a_line_that_outlasts_its_version_is_kept_later(office: Office, la
     assert [hers.count(word) for word in ("hunterone", "huntertwo", "quokkas", "geese")] == [1, 1, 1, 0]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("recover", [repair_damage, pytest.param(restore_backup, marks=pytest.mark.long)])
 async def test_a_dropped_file_is_kept_although_the_daemon_stops_before_that(
     office: Office, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, recover: Callable[[Inside], None]
@@ -290,6 +294,7 @@ async def test_the_users_other_machine_keeps_only_what_the_retraction_has_not_se
     assert await traces(laptop, b"Zanzibar") == []
 
 
+@pytest.mark.slow
 async def test_news_of_the_trash(office: Office) -> None:
     anna, bruno, chiara, _ = office.people
     page = await write(anna)
@@ -319,6 +324,7 @@ async def test_news_of_the_trash(office: Office) -> None:
     assert await events(bruno) == await events(chiara) == []
 
 
+@pytest.mark.slow
 async def test_news_count_the_versions_only_of_a_conflict(office: Office) -> None:
     anna, bruno, chiara, _ = office.people
     clean, conflicting = await write(anna), await write(anna)

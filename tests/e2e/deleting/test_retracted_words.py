@@ -16,6 +16,8 @@ from tests.support.inside import Inside
 from tests.support.settling import settle
 from tests.support.titles import listed_titles
 
+pytestmark = pytest.mark.slow
+
 LARGE_LINES = 8_000
 """Some 250 KiB: its block is a file, and it is fetched by who wants it."""
 PUBLIC = (b"Xylotomist", b"quagswagging", b"sesquipedal")

@@ -34,6 +34,8 @@ from tests.support.settling import settle
 from tests.support.sharing import keys_at
 from tests.support.titles import titles
 
+pytestmark = pytest.mark.slow
+
 DAY = 24 * 3_600_000
 
 

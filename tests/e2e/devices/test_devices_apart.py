@@ -5,6 +5,8 @@ from __future__ import annotations
 import shutil
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.devices import Duplicates, DuplicatesRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
@@ -23,6 +25,8 @@ from tests.support.machines import (
 from tests.support.settling import settle
 from tests.support.sharing import keys_at
 from tests.support.titles import titles
+
+pytestmark = pytest.mark.slow
 
 
 def notes(machine: Inside) -> tuple[int, int]:

@@ -22,6 +22,7 @@ from tests.support.settling import settle
 HERE = ("--listen", "127.0.0.1:0", "--no-mdns")
 
 
+@pytest.mark.slow
 def test_a_machine_joins_by_the_words_and_one_command(tmp_path: Path) -> None:
     desk, laptop, other = (Node(name, tmp_path) for name in ("Anna", "Laptop", "Other"))
     film = tmp_path / "film.bin"
@@ -91,6 +92,7 @@ async def test_bad_invitations_say_why_and_change_nothing(tmp_path: Path) -> Non
     await refused(good.invitation, "was not reached")
 
 
+@pytest.mark.slow
 async def test_a_join_whose_answer_was_lost_is_repeated_as_the_same_device(tmp_path: Path) -> None:
     desk = Inside("Anna", tmp_path)
     laptop, interrupted = another_machine(desk), another_machine(desk, "interrupted")
@@ -108,6 +110,7 @@ async def test_a_join_whose_answer_was_lost_is_repeated_as_the_same_device(tmp_p
                 await a.network.devices.rename_device(second.id[:8], name)
 
 
+@pytest.mark.slow
 async def test_the_own_state_of_another_person_is_ignored(tmp_path: Path) -> None:
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     async with anna.running(), bruno.running() as b:
@@ -122,6 +125,7 @@ async def test_the_own_state_of_another_person_is_ignored(tmp_path: Path) -> Non
         assert anna.env.store.read_now(setting_blocks) == []
 
 
+@pytest.mark.slow
 async def test_a_batch_of_the_own_state_cannot_be_filled_with_tiny_blocks(tmp_path: Path) -> None:
     desk = Inside("Anna", tmp_path)
     laptop = another_machine(desk)

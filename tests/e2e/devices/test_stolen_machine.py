@@ -41,6 +41,7 @@ def knows_of_removal(friend: Inside, lost: Inside) -> bool:
     return is_held and gone in friend.daemon.social.people.view.removed
 
 
+@pytest.mark.slow
 async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(tmp_path: Path) -> None:
     laptop, desk, bruno, chiara, dario = (
         Inside(name, tmp_path) for name in ("Anna", "Desk", "Bruno", "Chiara", "Dario")
@@ -114,6 +115,7 @@ async def test_old_new_and_offline_friends_refuse_the_thief_who_gets_no_new_key(
         assert knows_of_removal(chiara, laptop)
 
 
+@pytest.mark.slow
 async def test_the_only_machine_is_stolen_and_a_backup_brings_back_what_no_friend_had(tmp_path: Path) -> None:
     laptop, new, restored, bruno = (Inside(name, tmp_path) for name in ("Anna", "New", "Restored", "Bruno"))
     async with bruno.running() as b:
@@ -160,6 +162,7 @@ async def test_the_only_machine_is_stolen_and_a_backup_brings_back_what_no_frien
             assert first < second
 
 
+@pytest.mark.slow
 async def test_a_removal_warns_of_contents_that_have_not_arrived(tmp_path: Path) -> None:
     desk = Inside("Anna", tmp_path)
     laptop = another_machine(desk)
@@ -175,6 +178,7 @@ async def test_a_removal_warns_of_contents_that_have_not_arrived(tmp_path: Path)
         assert "lacks the content of 1 " in str((await remove(desk, laptop, dry_run=True)).warnings)
 
 
+@pytest.mark.slow
 async def test_an_edit_spreads_a_note_that_was_written_under_a_thiefs_key(tmp_path: Path) -> None:
     desk, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     laptop = another_machine(desk)
@@ -200,6 +204,7 @@ async def test_an_edit_spreads_a_note_that_was_written_under_a_thiefs_key(tmp_pa
             assert titles(bruno) == {"Again"}
 
 
+@pytest.mark.slow
 async def test_the_thief_of_a_joined_machine_keeps_no_hold_on_a_circle(tmp_path: Path) -> None:
     desk, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
     laptop = another_machine(desk)
@@ -239,6 +244,7 @@ async def test_the_thief_of_a_joined_machine_keeps_no_hold_on_a_circle(tmp_path:
             assert titles(laptop) == {"His", "Beds"}
 
 
+@pytest.mark.slow
 async def test_a_removal_waits_for_the_circles_that_are_not_back(tmp_path: Path) -> None:
     laptop, new, bruno = (Inside(name, tmp_path) for name in ("Anna", "New", "Bruno"))
     async with bruno.running() as b:
@@ -279,6 +285,7 @@ async def test_a_machine_reports_its_own_removal(tmp_path: Path) -> None:
         assert (await removed.faces.report.status()).removed
 
 
+@pytest.mark.slow
 async def test_bad_input_changes_nothing(tmp_path: Path) -> None:
     laptop, desk = Inside("Anna", tmp_path), Inside("Desk", tmp_path)
     async with laptop.running() as a:

@@ -20,6 +20,8 @@ from tests.support.large_files import (
     until_some_came,
 )
 
+pytestmark = pytest.mark.slow
+
 SLACK = 2 * MB
 """Room for beginnings of blocks, which are fetched twice after a kill."""
 FRAMED = 1.01

@@ -4,10 +4,14 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.records.payload import BLOCK_BYTES
 from tests.support.half_line import published_over_half_line
 from tests.support.harness import Node, running, wait_for
 from tests.support.large_files import MB, digest_of, large_file, until_some_came
+
+pytestmark = pytest.mark.slow
 
 
 def test_a_friend_is_told_that_the_author_changed_the_file_and_gets_its_next_version(tmp_path: Path) -> None:

@@ -53,6 +53,7 @@ def test_a_friend_finds_and_reads_documents(tmp_path: Path) -> None:
         assert "it is damaged" in anna.run("publish", str(tmp_path / "cut.docx")).stderr
 
 
+@pytest.mark.slow
 @pytest.mark.needs("posix")
 def test_documents_of_a_released_home_are_read_again(tmp_path: Path) -> None:
     """Release 0.2.0 imported one document of each format into this home, for trusted people."""

@@ -12,6 +12,8 @@ from tests.support.inside_node import InsideNode, settle
 from tests.support.media_files import film, pdf
 from tests.support.photos import photo
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def friends(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[InsideNode, InsideNode]]:

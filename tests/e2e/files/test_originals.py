@@ -20,6 +20,7 @@ def film(tmp_path: Path) -> Path:
     return path
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("audience", ["public", "trusted"])
 def test_a_copy_comes_from_a_peer_when_the_original_is_gone(
     audience: str, film: Path, tmp_path: Path
@@ -44,6 +45,7 @@ def test_a_copy_comes_from_a_peer_when_the_original_is_gone(
         assert ann.pkn("verify")["bad"] == []
 
 
+@pytest.mark.slow
 def test_without_a_copy_it_is_said_what_happened_and_a_file_that_is_back_is_good(
     film: Path, tmp_path: Path
 ) -> None:
@@ -62,6 +64,7 @@ def test_without_a_copy_it_is_said_what_happened_and_a_file_that_is_back_is_good
         assert ann.pkn("verify")["bad"] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("back", ["moved", "copied"])
 def test_a_get_that_finds_nothing_takes_nothing_away(back: str, film: Path, tmp_path: Path) -> None:
     ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
@@ -99,6 +102,7 @@ def test_a_file_that_is_back_with_other_bytes_of_the_same_length_is_not_taken_fo
             ann.pkn("get", item, "-o", str(tmp_path / "copy.bin"))
 
 
+@pytest.mark.slow
 def test_the_state_of_an_earlier_version_is_not_bad_but_no_longer_here(film: Path, tmp_path: Path) -> None:
     ann = InsideNode("Ann", tmp_path / "home")
     with running(ann):
@@ -111,6 +115,7 @@ def test_the_state_of_an_earlier_version_is_not_bad_but_no_longer_here(film: Pat
         assert "1 earlier content no longer here" in ann.run("verify").stdout
 
 
+@pytest.mark.slow
 def test_a_file_that_was_let_go_of_is_taken_in_again(film: Path, tmp_path: Path) -> None:
     ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
@@ -141,6 +146,7 @@ def _flip(node: InsideNode) -> int:
     return flipped
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [2_000, 300_000, 2_500_000])
 def test_what_the_disk_has_spoiled_comes_again_from_a_peer(size: int, tmp_path: Path) -> None:
     ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
@@ -168,6 +174,7 @@ def test_what_the_disk_has_spoiled_comes_again_from_a_peer(size: int, tmp_path: 
         assert ben.pkn("verify")["bad"] == []
 
 
+@pytest.mark.slow
 def test_a_text_that_the_disk_has_spoiled_is_shown_again(tmp_path: Path) -> None:
     ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):

@@ -7,6 +7,8 @@ from contextlib import asynccontextmanager
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.items import PublishRequest
@@ -18,6 +20,8 @@ from tests.support.inside import Inside
 from tests.support.liar import Liar
 from tests.support.links import linked
 from tests.support.settling import settle
+
+pytestmark = pytest.mark.slow
 
 
 def complete(one: Inside) -> list[Cid]:

@@ -13,7 +13,12 @@ import pytest
 from tests.support.harness import running, wait_for
 from tests.support.lan import Host, HostNode, local_network
 
-pytestmark = [pytest.mark.needs("root"), pytest.mark.needs("namespaces"), pytest.mark.needs("avahi")]
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.needs("root"),
+    pytest.mark.needs("namespaces"),
+    pytest.mark.needs("avahi"),
+]
 
 BUS = """<!DOCTYPE busconfig PUBLIC "-//freedesktop//DTD D-BUS Bus Configuration 1.0//EN"
  "http://www.freedesktop.org/standards/dbus/1.0/busconfig.dtd">

@@ -20,6 +20,8 @@ from tests.support.inside import Inside
 from tests.support.links import dial, in_step
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.slow
+
 PEOPLE = ("Ann", "Ben", "Cem", "Dora", "Eli", "Fay")
 
 

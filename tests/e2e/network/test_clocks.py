@@ -28,6 +28,7 @@ HOURS = 3 * 3_600_000
 YEAR = 365 * 24 * 3_600_000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("off", [HOURS, -HOURS])
 async def test_a_wrong_clock_is_told_and_is_no_fault(tmp_path: Path, off: int) -> None:
     wrong, right = Inside("Wrong", tmp_path), Inside("Right", tmp_path)
@@ -55,6 +56,7 @@ async def test_a_wrong_clock_is_told_and_is_no_fault(tmp_path: Path, off: int) -
         assert {item.title for item in listed.items} == {"Tides", "Diary"}
 
 
+@pytest.mark.slow
 async def test_work_from_a_year_ahead_is_named_and_then_reaches_the_team(tmp_path: Path) -> None:
     async def seen(person: Inside) -> tuple[str | None, str | None, list[str], int]:
         items = person.daemon.library.items
@@ -126,6 +128,7 @@ async def test_the_repair_begins_when_a_slow_peer_shows_its_clock(
         assert readable(anna) == {"Nettles"}
 
 
+@pytest.mark.slow
 async def test_later_changes_outlast_the_repair_of_what_they_follow(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
         item = await page(anna, "# Rota\n\nMonday.\n")
@@ -155,6 +158,7 @@ async def test_later_changes_outlast_the_repair_of_what_they_follow(tmp_path: Pa
         assert [comment.text for comment in shown.comments if comment.text] == ["Thanks."]
 
 
+@pytest.mark.slow
 async def test_two_clocks_that_are_behind_rewrite_nothing(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
         for one in (anna, bruno):

@@ -21,6 +21,8 @@ from tests.support.lan import HostNode, local_network
 from tests.support.party import key_of
 from tests.support.titles import listed_titles
 
+pytestmark = pytest.mark.slow
+
 
 def found(node: InsideNode) -> list[str]:
     return [peer["found"] for peer in node.pkn("peers")["peers"]]

@@ -135,6 +135,7 @@ async def is_served(witness: Party, daemon: Inside, record: Record) -> bool:
     return isinstance(reply, m.Records) and record.block in reply.blocks
 
 
+@pytest.mark.slow
 async def test_records_that_are_not_valid_end_the_connection_and_harm_nobody_else(tmp_path: Path) -> None:
     # Records about invalid keys are refused: a peer of an earlier program may pass them on.
     refused = ("too-new", "invalid-key")
@@ -159,6 +160,7 @@ async def test_records_that_are_not_valid_end_the_connection_and_harm_nobody_els
         assert witness.heard.ended == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "block", [pytest.param(b"", id="empty"), pytest.param(oversized(), id="over 16 KiB")]
 )
@@ -172,6 +174,7 @@ async def test_a_record_of_a_length_that_none_has_is_not_even_looked_at(block: b
         assert witness.heard.ended == []
 
 
+@pytest.mark.slow
 async def test_records_of_later_versions_and_far_times_are_refused_and_the_connection_goes_on(
     tmp_path: Path,
 ) -> None:
@@ -205,6 +208,7 @@ ANNOUNCED = b"Ten bytes."
 LONG = b"This is not what was announced. " * 65_536
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("root", "given"),
     [
@@ -238,6 +242,7 @@ def kept(daemon: Inside) -> list[object]:
     return [*rows, *(path for path in (daemon.folder / "blocks").rglob("*") if path.is_file())]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("length", [BLOCK_BYTES, 1000])
 async def test_a_block_whose_length_its_author_has_announced_wrongly_is_never_kept(
     length: int, tmp_path: Path
@@ -298,6 +303,7 @@ async def test_a_manifest_that_unfolds_without_bound_is_not_followed(tmp_path: P
         assert await is_served(witness, daemon, record)
 
 
+@pytest.mark.slow
 async def test_a_false_chunk_costs_its_sender_the_connection_and_the_reader_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -332,6 +338,7 @@ async def test_a_false_chunk_costs_its_sender_the_connection_and_the_reader_noth
         assert raw_cid(chunks[0]) not in witness.heard.blocks
 
 
+@pytest.mark.slow
 async def test_an_answer_without_end_is_cut_off_and_what_was_asked_for_is_kept(tmp_path: Path) -> None:
     stranger = Person("stranger")
     item = stranger.note("Keel", time=TIME)

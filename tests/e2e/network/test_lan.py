@@ -11,7 +11,7 @@ import pytest
 from tests.support.harness import running, trust_each_other, wait_for
 from tests.support.lan import HostNode, local_network
 
-pytestmark = [pytest.mark.needs("root"), pytest.mark.needs("namespaces")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("root"), pytest.mark.needs("namespaces")]
 
 
 def test_hosts_of_a_network_find_each_other_and_answer_each_other(tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ from pknd.network.port_mapping.mapper import NOT_ASKED, REFUSED
 from tests.support.harness import running, wait_for
 from tests.support.lan import Host, HostNode, ip, local_network
 
-pytestmark = [pytest.mark.needs("namespaces"), pytest.mark.needs("miniupnpd")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("namespaces"), pytest.mark.needs("miniupnpd")]
 
 OUTER = "11.0.7.1"
 RULES = """

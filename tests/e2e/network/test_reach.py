@@ -65,6 +65,7 @@ def exchange_files(one: Machine, other: Machine) -> None:
         assert fetched(reader, item) == content
 
 
+@pytest.mark.slow
 def test_two_homes_join_by_an_invitation_and_then_need_the_introducer_no_more(tmp_path: Path) -> None:
     with internet(tmp_path) as net:
         hugo, anna, bruno = (
@@ -106,6 +107,7 @@ def test_a_guest_joins_a_circle_through_a_member_whom_nobody_trusts(tmp_path: Pa
             wait_for("the handbook", lambda: bruno.titles("handbook") == ["Handbook"])
 
 
+@pytest.mark.slow
 def test_a_common_friend_connects_directly_where_routers_allow_it_and_relays_elsewhere(
     tmp_path: Path,
 ) -> None:

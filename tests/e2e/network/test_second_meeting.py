@@ -24,6 +24,8 @@ from tests.support.liar import Liar
 from tests.support.links import in_step
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.slow
+
 TEN_MINUTES = 600_000
 TWO_HOURS = 7_200_000
 

@@ -14,6 +14,8 @@ from tests.support.inside import Inside
 from tests.support.liar import Liar
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.slow
+
 
 async def refusal(liar: Liar, daemon: Daemon) -> str:
     with pytest.raises(ChannelError) as refused:

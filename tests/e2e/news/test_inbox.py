@@ -83,6 +83,7 @@ async def titles(who: Inside, wanted: ListFilter) -> list[str]:
     return [one.title for one in (await who.daemon.library.items.listed(wanted)).items]
 
 
+@pytest.mark.slow
 async def test_a_mention_is_told_once_and_kept(office: Office, page: Browser) -> None:
     anna, bruno, chiara, _ = office.people
     plan = await reaches(await write(anna, "# Plan\n\n@Chiara boks it. %%@Bruno%%"), bruno, chiara)
@@ -117,6 +118,7 @@ async def test_a_mention_is_told_once_and_kept(office: Office, page: Browser) ->
     assert f'changed <a class="words" href="/items/{checklist}"' in (await page.get("/"))[1]
 
 
+@pytest.mark.slow
 async def test_petnames_strangers_and_former_members(office: Office, page: Browser) -> None:
     anna, bruno, chiara, dario = office.people
     await chiara.daemon.social.people.trust(did_key(bruno.env.keys.author), petname="Grumpy")

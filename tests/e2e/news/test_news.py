@@ -12,8 +12,12 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from tests.support.harness import PKN, AnyNode, Node, running, trust_each_other, wait_for
 from tests.support.inside_node import InsideNode, settle
+
+pytestmark = pytest.mark.slow
 
 KEEL = "# Keels\n\nA keel gives a sailing boat its righting moment and stops leeway.\n"
 BALLAST = "# Ballast\n\nLead in the keel of a sailing boat makes the righting moment grow with the heel.\n"

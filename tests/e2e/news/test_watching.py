@@ -66,6 +66,7 @@ async def watched(who: Inside) -> set[tuple[str | None, str]]:
     return {(one.circle, one.title if one.item else one.folder) for one in found}
 
 
+@pytest.mark.slow
 async def test_a_watch_tells_of_changes_and_follows_its_folder_on_two_machines(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
         watching = bruno.daemon.library.watching
@@ -122,6 +123,7 @@ async def test_a_watch_tells_of_changes_and_follows_its_folder_on_two_machines(t
         assert await watched(anna) == set()
 
 
+@pytest.mark.slow
 async def test_the_count_follows_a_block_and_the_trash_and_names_no_editor_as_author(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno", "Carl") as (anna, bruno, carl):
         feed = bruno.daemon.library.news

@@ -9,6 +9,8 @@ import pytest
 from tests.support.harness import CommandFailed, running, trust_each_other
 from tests.support.inside_node import InsideNode, settle
 
+pytestmark = pytest.mark.slow
+
 PAGE = "# Sourdough\n\nFeed it daily. Keep it warm.\n\nUse rye flour.\n\nBake at 230 degrees.\n"
 CHANGES = (("daily", "twice a day"), ("rye", "spelt"), ("230", "240"))
 

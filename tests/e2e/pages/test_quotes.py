@@ -114,6 +114,7 @@ def marked(view: html.HtmlElement, comment: str) -> str:
     return "|".join(view.xpath(f"//mark[contains(@aria-details, 'thread-{comment}')]/text()"))
 
 
+@pytest.mark.slow
 async def test_threads_stand_beside_their_passages_for_all_who_read(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
         item = await page(ann, TEXT)

@@ -10,6 +10,8 @@ import pytest
 from tests.support.harness import CommandFailed, running, trust_each_other
 from tests.support.inside_node import InsideNode, settle
 
+pytestmark = pytest.mark.slow
+
 Three = tuple[InsideNode, InsideNode, InsideNode]
 
 

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.support.folders import write
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode
+
+pytestmark = pytest.mark.slow
 
 
 def test_a_tree_is_planned_listed_and_rearranged(tmp_path):

@@ -62,6 +62,7 @@ def links(page: str) -> dict[str, str]:
     return {words: html.unescape(href) for href, words in re.findall(r'<a href="([^"]*)"[^>]*>([^<]*)', page)}
 
 
+@pytest.mark.slow
 async def test_links_reach_a_colleagues_pages_and_survive_changes(
     anna: Inside, bruno: Inside, browser: Browser
 ) -> None:
@@ -101,6 +102,7 @@ async def test_links_reach_a_colleagues_pages_and_survive_changes(
     assert links(said) == {"&lt;b&gt;these": f"/items/{wings}", "Laws": f"/items/{wings}#text-spars"}
 
 
+@pytest.mark.slow
 async def test_a_click_makes_a_missing_page(
     anna: Inside, bruno: Inside, browser: Browser, tmp_path: Path
 ) -> None:
@@ -135,6 +137,7 @@ async def test_a_click_makes_a_missing_page(
     assert links(await prose(browser, "Plan"))["Tunnel"].startswith("/write?")
 
 
+@pytest.mark.slow
 async def test_strangers_and_other_circles_stay_out(
     anna: Inside, bruno: Inside, browser: Browser, tmp_path: Path
 ) -> None:

@@ -24,6 +24,8 @@ from tests.support.settling import settle
 from tests.support.sharing import DAY, keep_up, note, rows
 from tests.support.titles import titles
 
+pytestmark = pytest.mark.slow
+
 
 def removal(person: Person, device: Ed25519Key) -> Record:
     body = DeviceRetraction(DeviceId(device.public))

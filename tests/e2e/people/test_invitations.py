@@ -89,6 +89,7 @@ async def test_both_trust_each_other_and_the_invitation_is_used_up(tmp_path: Pat
             await b.network.joins.join(JoinRequest(text))
 
 
+@pytest.mark.slow
 async def test_an_invitation_waits_for_the_inviter_and_survives_a_restart(tmp_path: Path) -> None:
     anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
     async with anna.running() as a:
@@ -112,6 +113,7 @@ async def test_an_invitation_waits_for_the_inviter_and_survives_a_restart(tmp_pa
         assert (told.name, told.inviter) == ("Anna", True)
 
 
+@pytest.mark.slow
 async def test_a_second_join_waits_for_the_try_that_is_under_way(tmp_path: Path) -> None:
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     disk_is_free = threading.Event()

@@ -70,6 +70,7 @@ def test_trusted_items_reach_those_who_are_trusted_and_nobody_else(
         assert shown["audience"] == "trusted"
 
 
+@pytest.mark.slow
 def test_an_item_is_sealed_anew_for_those_who_are_left_after_somebody_is_untrusted(tmp_path: Path) -> None:
     ann, ben, cat = (InsideNode(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
     with running(ann, ben, cat):
@@ -88,6 +89,7 @@ def test_an_item_is_sealed_anew_for_those_who_are_left_after_somebody_is_untrust
         assert cat.files_with(b"quince two") == []
 
 
+@pytest.mark.slow
 def test_whoever_is_trusted_later_reads_what_was_published_before(tmp_path: Path) -> None:
     ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
@@ -101,6 +103,7 @@ def test_whoever_is_trusted_later_reads_what_was_published_before(tmp_path: Path
         assert ben.titles("medlar") == ["Early"]
 
 
+@pytest.mark.slow
 def test_private_items_stay(tmp_path: Path) -> None:
     ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
@@ -114,6 +117,7 @@ def test_private_items_stay(tmp_path: Path) -> None:
         assert sorted(ann.titles("persimmon")) == ["Diary", "Open"]
 
 
+@pytest.mark.slow
 def test_a_new_version_takes_the_place_of_the_one_before_on_all_machines(tmp_path: Path) -> None:
     ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
@@ -131,6 +135,7 @@ def test_a_new_version_takes_the_place_of_the_one_before_on_all_machines(tmp_pat
             ben.pkn("edit", item, "-", text="mine now")
 
 
+@pytest.mark.slow
 @promised(2)
 def test_what_was_stored_is_there_after_a_restart_and_peers_find_each_other_again(
     tmp_path: Path, seconds: float
@@ -148,6 +153,7 @@ def test_what_was_stored_is_there_after_a_restart_and_peers_find_each_other_agai
         assert ben.pkn("verify")["bad"] == []
 
 
+@pytest.mark.slow
 def test_a_second_meeting_sends_no_record(tmp_path: Path) -> None:
     ann, ben, cat = (Node(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
     with running(ann, ben, cat):
@@ -192,6 +198,7 @@ def test_a_second_meeting_sends_no_record(tmp_path: Path) -> None:
             assert "records_out=0" in last, last
 
 
+@pytest.mark.slow
 def test_a_question_reaches_those_whom_the_asker_does_not(tmp_path: Path) -> None:
     ann, ben, cat = (InsideNode(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
     with running(ann, ben, cat):
@@ -217,6 +224,7 @@ def test_a_question_reaches_those_whom_the_asker_does_not(tmp_path: Path) -> Non
         assert ann.titles("medlar", "--local") == []
 
 
+@pytest.mark.slow
 def test_people_whom_the_trusted_vouch_for_are_heard(tmp_path: Path) -> None:
     ann, ben, cat = (InsideNode(name, tmp_path) for name in ("Ann", "Ben", "Cat"))
     with running(ann, ben, cat):
@@ -236,6 +244,7 @@ def test_people_whom_the_trusted_vouch_for_are_heard(tmp_path: Path) -> None:
         assert ann.titles("maraschino", "--local") == ["Cherries"]
 
 
+@pytest.mark.slow
 def test_who_is_unblocked_is_met_again_at_once(tmp_path: Path) -> None:
     ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):

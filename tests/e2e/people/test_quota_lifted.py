@@ -13,6 +13,8 @@ from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 from tests.support.sizes import sizes
 
+pytestmark = pytest.mark.slow
+
 
 @sizes("quota", 200, STRANGER_RECORDS)
 def test_all_notes_come_over_the_same_connection_once_their_author_is_trusted(

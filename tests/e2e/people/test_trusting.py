@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
+
+pytestmark = pytest.mark.slow
 
 
 def test_each_side_learns_of_trust_and_of_earlier_items(tmp_path: Path) -> None:

@@ -23,6 +23,8 @@ from tests.support.sharing import DAY, keep_up, note, rows
 from tests.support.sizes import sizes
 from tests.support.titles import titles
 
+pytestmark = pytest.mark.slow
+
 
 def holdings(person: Inside) -> set[tuple[object, ...]]:
     return rows(

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.feeds import FeedChoice
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import PublishRequest
@@ -36,6 +38,7 @@ def words_in(folder: Path) -> list[bytes]:
     return [word for word in WORDS if files_with(folder, word)]
 
 
+@pytest.mark.slow
 def test_an_imported_vault_keeps_its_comments_at_home(tmp_path: Path) -> None:
     anna, bruno, vault = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path), tmp_path / "vault"
     vault.mkdir()
@@ -70,6 +73,7 @@ def test_an_imported_vault_keeps_its_comments_at_home(tmp_path: Path) -> None:
         assert anna.files_with(b"qqless") == []
 
 
+@pytest.mark.slow
 def test_doctor_names_comments_that_an_earlier_program_shared(tmp_path: Path) -> None:
     anna, bruno = (InsideNode(one.name, tmp_path) for one in anna_and_bruno(tmp_path, 20))
     with running(anna, bruno):

@@ -6,6 +6,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import aiohttp
+import pytest
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
@@ -19,6 +20,8 @@ from tests.support.inside import Inside
 from tests.support.links import Tap, dial, in_step, on_disk
 from tests.support.settling import settle
 from tests.support.titles import titles
+
+pytestmark = pytest.mark.slow
 
 SECRET = b"The walnut ledger lies under the third zinnia."
 WORDS = (b"walnut", b"zinnia", b"Ledger", b"Cellar")

@@ -7,6 +7,8 @@ import asyncio
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 import pkn_client
 from pkn_cli.client import path_of
 from pkn_protocol.control.items import EditRequest, ItemDetail, PublishRequest
@@ -18,6 +20,8 @@ from tests.support.inside import Inside
 from tests.support.links import Tap, dial, in_step, on_disk
 from tests.support.settling import settle
 from tests.support.titles import titles
+
+pytestmark = pytest.mark.slow
 
 WORDS = "A quiet kestrel hovers there"
 CHANGED = "A quiet buzzard circles there"

@@ -37,6 +37,7 @@ def readers(node: InsideNode, title: str) -> list[str]:
     return sorted(one["audience"] for one in items if one["title"] == title)
 
 
+@pytest.mark.slow
 def test_publishing_again_needs_a_yes(anna: InsideNode, tmp_path: Path) -> None:
     path = note(tmp_path, "alder")
     anna.pkn("publish", path, "--to", "choir")
@@ -48,6 +49,7 @@ def test_publishing_again_needs_a_yes(anna: InsideNode, tmp_path: Path) -> None:
     assert anna.pkn("publish", path, "--yes")["audience"] == "public"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["import", "follow"])
 def test_without_a_yes_only_new_files_get_the_new_readers(
     anna: InsideNode, tmp_path: Path, command: str
@@ -92,6 +94,7 @@ def test_attachments_follow_a_retracted_note(anna: InsideNode, tmp_path: Path) -
     assert anna.pkn("import", str(tmp_path), "--to", "trusted", "--yes")["imported"] == 0
 
 
+@pytest.mark.slow
 def test_a_narrowed_note_keeps_its_pictures_and_the_former_readers_lose_them(
     anna: InsideNode, tmp_path: Path
 ) -> None:
@@ -105,6 +108,7 @@ def test_a_narrowed_note_keeps_its_pictures_and_the_former_readers_lose_them(
     assert len(anna.pkn("show", anna.query("hazel")[0]["id"])["linked"]) == 2
 
 
+@pytest.mark.slow
 def test_retracted_files_are_known_under_other_names(anna: InsideNode, tmp_path: Path) -> None:
     path = Path(note(tmp_path, "larch", picture(tmp_path, "cone.gif")))
     anna.pkn("import", str(tmp_path))

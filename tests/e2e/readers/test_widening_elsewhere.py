@@ -18,6 +18,8 @@ from tests.support.photos import photo
 from tests.support.settling import settle
 from tests.support.titles import titles
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def notes(tmp_path: Path) -> Path:

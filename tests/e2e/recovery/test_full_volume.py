@@ -18,7 +18,7 @@ from tests.support.inside import Inside
 from tests.support.liar import Liar
 from tests.support.settling import settle
 
-pytestmark = pytest.mark.needs("root")
+pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 
 
 @pytest.fixture

@@ -16,6 +16,8 @@ import pytest
 import pkn_client
 from tests.support.harness import Node, running
 
+pytestmark = pytest.mark.slow
+
 FILES_AN_IMPORT = 120
 BLOCK_BYTES = 40_000
 """Larger than what is kept in a row: a file of its own, which has to be synced too."""

@@ -88,6 +88,7 @@ async def test_a_folder_waits_and_the_page_shows_its_files(tmp_path: Path) -> No
             assert not await is_paused(anna)
 
 
+@pytest.mark.slow
 async def test_invitations_and_feeds_wait_but_new_ones_work(tmp_path: Path) -> None:
     anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
     async with anna.running() as daemon:
@@ -111,6 +112,7 @@ async def test_invitations_and_feeds_wait_but_new_ones_work(tmp_path: Path) -> N
         assert len(opinions(anna)) == 2
 
 
+@pytest.mark.slow
 async def test_keys_wait_for_others_but_not_for_an_own_machine(tmp_path: Path) -> None:
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     laptop = another_machine(anna)
@@ -138,6 +140,7 @@ async def test_keys_wait_for_others_but_not_for_an_own_machine(tmp_path: Path) -
             assert "Sealed" in readable(bruno)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mishap", ["repaired", "copied by hand", "lost"])
 async def test_the_pause_outlasts_a_restart_and_a_year(tmp_path: Path, mishap: str) -> None:
     anna = Inside("Anna", tmp_path)
@@ -160,6 +163,7 @@ async def test_the_pause_outlasts_a_restart_and_a_year(tmp_path: Path, mishap: s
             assert await is_paused(anna)
 
 
+@pytest.mark.slow
 async def test_a_home_that_was_copied_back_pauses_when_a_friend_knows_more(tmp_path: Path) -> None:
     anna, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     async with anna.running():
@@ -177,6 +181,7 @@ async def test_a_home_that_was_copied_back_pauses_when_a_friend_knows_more(tmp_p
             assert await is_paused(anna)
 
 
+@pytest.mark.slow
 def test_a_backup_of_the_released_program_is_restored_and_reviewed(tmp_path: Path) -> None:
     """The release c4ce1ba4 made the file."""
     anna, file = Node("Anna", tmp_path), HOMES / "schema-20.backup"
@@ -194,6 +199,7 @@ def test_a_backup_of_the_released_program_is_restored_and_reviewed(tmp_path: Pat
         assert "--review" not in anna.run("status").stdout
 
 
+@pytest.mark.slow
 def test_a_script_resumes_with_a_list_that_changes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     anna, chiara = InsideNode("Anna", tmp_path), InsideNode("Chiara", tmp_path)
     file = HOMES / "schema-20.backup"
@@ -211,6 +217,7 @@ def test_a_script_resumes_with_a_list_that_changes(tmp_path: Path, monkeypatch: 
         assert not anna.pkn("status", "--review")["waiting"]
 
 
+@pytest.mark.slow
 def test_a_first_start_without_a_name_is_no_recovery(tmp_path: Path) -> None:
     anna = Node("Anna", tmp_path)
     for _ in range(2):
@@ -222,6 +229,7 @@ def test_a_first_start_without_a_name_is_no_recovery(tmp_path: Path) -> None:
         assert not anna.pkn("status", "--review")["waiting"]
 
 
+@pytest.mark.slow
 async def test_remarks_joins_and_a_new_machine_wait(tmp_path: Path) -> None:
     anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
     laptop, relayed = another_machine(anna), "SELECT 1 FROM record WHERE kind = 'relayed'"

@@ -13,6 +13,8 @@ import pytest
 from pkn_protocol.control.summaries import ITEMS, ListFilter
 from tests.support.harness import Node, running, trust_each_other, wait_for
 
+pytestmark = pytest.mark.slow
+
 OF_ADA = ["Orchard", "Tin"]
 LOG = "".join(f"line {number} of the log\n{'.' * 600}\n" for number in range(2000))
 """More than a block, with few words to index."""

@@ -10,10 +10,14 @@ import signal
 import subprocess
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.items import PublishRequest
 from pknd.storage.store.engine.backups import backups
 from tests.support.harness import PKN, Node, running, wait_for
 from tests.support.inside import Inside
+
+pytestmark = pytest.mark.slow
 
 TEXTS = 40
 

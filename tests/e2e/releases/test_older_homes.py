@@ -60,6 +60,7 @@ def ada(tmp_path: Path) -> Node:
     return node
 
 
+@pytest.mark.slow
 def test_a_home_of_the_first_schema_keeps_its_content(ada: Node) -> None:
     with running(ada):
         assert ada.id == AUTHOR
@@ -76,6 +77,7 @@ def test_a_home_of_the_first_schema_keeps_its_content(ada: Node) -> None:
         assert noise["have_payload"] and noise["size"] == 70_000
 
 
+@pytest.mark.slow
 def test_what_an_older_home_holds_can_be_published_on(ada: Node, tmp_path: Path) -> None:
     with running(ada):
         [hit] = ada.query("zeppelins")
@@ -89,6 +91,7 @@ def test_what_an_older_home_holds_can_be_published_on(ada: Node, tmp_path: Path)
         assert ada.titles("airships") == ["The boundary layer"]
 
 
+@pytest.mark.slow
 def test_two_friends_of_schema_5_keep_all_they_had_and_go_on(tmp_path: Path) -> None:
     anna, bruno = anna_and_bruno(tmp_path, 5)
     with running(anna, bruno):
@@ -104,6 +107,7 @@ def test_two_friends_of_schema_5_keep_all_they_had_and_go_on(tmp_path: Path) -> 
         wait_for("the new note to reach the old friend", lambda: bruno.titles("pips") != [])
 
 
+@pytest.mark.slow
 def test_a_circle_of_schema_20_keeps_all_it_had_and_goes_on(tmp_path: Path) -> None:
     anna, bruno = anna_and_bruno(tmp_path, 20)
     with running(anna, bruno):
@@ -193,6 +197,7 @@ def erase(admin: Node, title: str, word: str) -> None:
     assert [one["title"] for one in versions] == ["Erased"] and admin.titles(word, "--local") == []
 
 
+@pytest.mark.slow
 def test_a_team_of_schema_33_keeps_its_wiki_and_goes_on(tmp_path: Path) -> None:
     anna, bruno = anna_and_bruno(tmp_path, 33)
     kill_in_migration(bruno.home)
@@ -227,6 +232,7 @@ def test_a_backup_of_schema_33_restores_the_wiki(tmp_path: Path) -> None:
         erase(anna, "Paint", "varnish")
 
 
+@pytest.mark.slow
 async def test_an_invitation_link_of_schema_33_admits_a_guest_at_the_other_admin(tmp_path: Path) -> None:
     anna_and_bruno(tmp_path, 33)
     bruno, emma = Inside("Bruno", tmp_path), Inside("Emma", tmp_path)
@@ -238,6 +244,7 @@ async def test_an_invitation_link_of_schema_33_admits_a_guest_at_the_other_admin
         await until_read(emma, "Glue")
 
 
+@pytest.mark.slow
 def test_a_home_that_waits_for_its_update_is_backed_up_with_its_large_files(
     ada: Node, tmp_path: Path
 ) -> None:

@@ -25,6 +25,8 @@ from tests.support.inside import Inside, until
 from tests.support.released import ReleasedNode
 from tests.support.titles import found_titles
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.needs("release")
 def test_a_release_runs_its_own_code_even_in_a_child_without_an_environment(tmp_path: Path) -> None:

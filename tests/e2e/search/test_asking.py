@@ -31,6 +31,7 @@ def ann(tmp_path_factory: pytest.TempPathFactory) -> Iterator[InsideNode]:
         yield node
 
 
+@pytest.mark.slow
 async def test_a_reference_that_may_mean_two_things_names_both(ann: InsideNode) -> None:
     records = [
         sign_record(author=ME, key=DEVICE, time=TIME + more, kind="note", body=Item(title="One of two"))
@@ -69,6 +70,7 @@ def test_a_reference_that_is_too_short_or_none_says_how_long_it_must_be(ann: Ins
     assert done.stderr.count("\n") == 1
 
 
+@pytest.mark.slow
 def test_a_claimed_name_names_nobody_and_brings_a_suggestion(ann: InsideNode, tmp_path: Path) -> None:
     ben = InsideNode("Benedikt", tmp_path)
     with running(ben):

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
+
+pytestmark = pytest.mark.slow
 
 KEEL = "# Keels\n\nA keel gives a sailing boat its righting moment and stops leeway.\n"
 BALLAST = "# Ballast\n\nLead in the keel of a sailing boat makes the righting moment grow with the heel.\n"

@@ -47,6 +47,7 @@ async def test_a_strangers_question_is_answered_and_not_passed_on(tmp_path: Path
         assert [question.query_id for question in near.asked] == [bytes([2]) * 16]
 
 
+@pytest.mark.slow
 async def test_who_is_silent_does_not_hold_what_others_behind_a_forwarder_know(tmp_path: Path) -> None:
     ann, asker = Inside("Ann", tmp_path), Liar("asker")
     knowing, silent = Liar("knowing"), Liar("silent")
@@ -66,6 +67,7 @@ async def test_who_is_silent_does_not_hold_what_others_behind_a_forwarder_know(t
         assert [hit.id for hit in hits] == [record.id for record in knowing.records]
 
 
+@pytest.mark.slow
 async def test_who_held_a_question_to_confirm_a_phrase_for_nothing_does_not_hold_the_next(
     tmp_path: Path,
 ) -> None:
@@ -126,6 +128,7 @@ async def asked(link: Connection, *, number: int) -> list[m.AnswerHit]:
     return hits
 
 
+@pytest.mark.slow
 async def test_what_was_taken_back_or_replaced_or_lies_ahead_does_not_return_with_an_answer(
     tmp_path: Path,
 ) -> None:
@@ -190,6 +193,7 @@ async def test_whose_sketch_is_not_of_its_text_is_found_by_titles_and_tags_alone
         assert (hit.title, hit.doubted) == ("Buns", True)
 
 
+@pytest.mark.slow
 async def test_a_sketch_without_a_text_is_believed_by_nobody(tmp_path: Path) -> None:
     ann, liar = Inside("Ann", tmp_path), Liar("liar")
     when = ann.now() - 1000
@@ -204,6 +208,7 @@ async def test_a_sketch_without_a_text_is_believed_by_nobody(tmp_path: Path) -> 
         assert await found_titles(daemon, "zzzz") == ["zzzz"]
 
 
+@pytest.mark.slow
 async def test_no_honest_text_is_taken_for_a_lie(tmp_path: Path) -> None:
     ann, ben = Inside("Ann", tmp_path), Inside("Ben", tmp_path)
     files = {
@@ -257,6 +262,7 @@ def rows(one: Inside) -> list[int]:
     ]
 
 
+@pytest.mark.slow
 async def test_an_item_whose_content_cannot_be_what_it_says_harms_no_query(tmp_path: Path) -> None:
     ann, liar = Inside("Ann", tmp_path), Liar("liar")
     # Two mebibytes are not one block: no content has this root.

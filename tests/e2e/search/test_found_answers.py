@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.support.harness import running, trust_each_other
 from tests.support.inside_node import InsideNode, settle
+
+pytestmark = pytest.mark.slow
 
 QUESTION = "Why do golf balls have dimples?"
 

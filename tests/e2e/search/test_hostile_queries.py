@@ -94,6 +94,7 @@ def test_what_nobody_wrote_is_not_found(anna: Node, name: str) -> None:
     assert ("too common" in result["hint"]) is ("stop word" in name)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("route", ["/v1/query", "/v1/who"])
 @pytest.mark.parametrize("name", REFUSED)
 def test_what_cannot_be_asked_is_refused_with_a_next_step(anna: Node, name: str, route: str) -> None:
@@ -119,6 +120,7 @@ def test_filters_of_the_request_are_read_as_warily(anna: Node) -> None:
         assert refused.value.code != "internal"
 
 
+@pytest.mark.slow
 def test_the_command_prints_one_line_that_is_harmless(anna: Node) -> None:
     long = [f"word{number}" for number in range(10_000)]
     for words in (

@@ -24,6 +24,8 @@ from tests.support.liar import Liar
 from tests.support.links import linked
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.slow
+
 TEXT = "turbulence turbulence, said twice"
 ALL_ROUNDS_S = ROUNDS * BACKGROUND_EVERY_S
 

@@ -92,6 +92,7 @@ def workers() -> list[psutil.Process]:
     return found
 
 
+@pytest.mark.slow
 @needs_model
 async def test_a_friends_notes_are_found_in_other_words(
     anna: Inside, browser: Browser, tmp_path: Path
@@ -148,6 +149,7 @@ async def test_a_friends_notes_are_found_in_other_words(
     assert workers() == []
 
 
+@pytest.mark.slow
 @needs_model
 async def test_an_edit_embeds_its_changed_passages_alone(
     anna: Inside, browser: Browser, monkeypatch: pytest.MonkeyPatch
@@ -186,6 +188,7 @@ async def test_an_edit_embeds_its_changed_passages_alone(
     assert await anna.env.store.read(lambda db: db.execute(count).fetchone()) == (0,)
 
 
+@pytest.mark.slow
 @needs_model
 async def test_words_go_on_when_the_model_is_damaged_or_changed(
     anna: Inside, browser: Browser, tmp_path: Path
@@ -220,6 +223,7 @@ async def test_words_go_on_when_the_model_is_damaged_or_changed(
     assert "Vacation" in await found(anna, DAYS_OFF, limit=3, each=True)
 
 
+@pytest.mark.slow
 @needs_model
 async def test_a_stalled_model_holds_up_nothing_else(anna: Inside, monkeypatch: pytest.MonkeyPatch) -> None:
     await published(anna, VACATION)
@@ -243,6 +247,7 @@ async def test_a_stalled_model_holds_up_nothing_else(anna: Inside, monkeypatch: 
     assert await found(anna, DAYS_OFF) == ["Vacation"]
 
 
+@pytest.mark.slow
 @needs_model
 @pytest.mark.parametrize(
     "event", ["kill", *(pytest.param(one, marks=pytest.mark.long) for one in ("restore", "repair"))]
@@ -295,6 +300,7 @@ async def test_a_full_disk_pauses_embedding_and_not_search(anna: Inside) -> None
     assert await embedded(anna) == 2
 
 
+@pytest.mark.slow
 @needs_model
 def test_any_text_gets_vectors_whatever_shares_its_request() -> None:
     chance = random.Random(1)
@@ -352,6 +358,7 @@ def hub(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Any]:
         made.shutdown()
 
 
+@pytest.mark.slow
 def test_a_download_uses_the_proxy_sends_no_token_and_refuses_other_bytes(hub: Any) -> None:
     download = Download(hub.address)
     with pytest.raises(ModelError, match="not the file that its makers published"):

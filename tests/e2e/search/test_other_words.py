@@ -64,6 +64,7 @@ def marked(hit):
     return [hit.passage[mark.start : mark.end] for mark in hit.marks]
 
 
+@pytest.mark.slow
 async def test_a_typing_error_is_corrected_and_a_right_word_is_not(daemon):
     result = await ask(daemon, "reciept")
     assert [(one.word, one.instead) for one in result.corrected] == [("reciept", "receipt")]
@@ -76,6 +77,7 @@ async def test_a_typing_error_is_corrected_and_a_right_word_is_not(daemon):
     assert [one.instead for one in (await ask(daemon, "mills flwo")).corrected] == ["flow"]
 
 
+@pytest.mark.slow
 async def test_a_word_that_a_peer_has_is_no_typing_error(daemon):
     ben = Liar("ben")
     ben.records = [ben.note("Expnses the band", time=1_700_000_000_000)]
@@ -88,6 +90,7 @@ async def test_a_word_that_a_peer_has_is_no_typing_error(daemon):
         await until_so("an answer in time", answered, (["Expnses the band"], ()))
 
 
+@pytest.mark.slow
 async def test_compounds_are_found_as_one_word_and_as_two(daemon):
     assert await titles(daemon, "time sheet") == ["Timesheets", "Rivers"]
     [hit] = (await ask(daemon, "workflow")).hits
@@ -97,6 +100,7 @@ async def test_compounds_are_found_as_one_word_and_as_two(daemon):
     assert await titles(daemon, "workflow -ticket") == await titles(daemon, '"workflow"') == ["Tools"]
 
 
+@pytest.mark.slow
 async def test_quotes_in_a_pasted_question_do_not_leave_it_empty(daemon):
     question = 'When is "business travel" paid within the month?'
     result = await ask(daemon, question)
@@ -110,6 +114,7 @@ async def test_quotes_in_a_pasted_question_do_not_leave_it_empty(daemon):
     assert (bare.hits, bare.unquoted) == ((), "business travel")
 
 
+@pytest.mark.slow
 async def test_other_forms_of_a_word_are_found_in_texts_that_name_no_language(daemon):
     for lang, (text, word) in FORMS.items():
         assert guess_language(text, "en") == lang
@@ -119,6 +124,7 @@ async def test_other_forms_of_a_word_are_found_in_texts_that_name_no_language(da
     assert await titles(daemon, "travelo", as_typed=True) == []
 
 
+@pytest.mark.slow
 async def test_nothing_found_is_not_complete_before_a_friend_has_sent_their_records(daemon):
     assert (await ask(daemon, "zeppelin")).complete
     ben = Liar("ben")
@@ -131,6 +137,7 @@ async def test_nothing_found_is_not_complete_before_a_friend_has_sent_their_reco
         assert (await ask(daemon, "receipt")).complete
 
 
+@pytest.mark.slow
 async def test_nothing_found_is_never_complete_between_joining_a_team_and_its_texts(daemon, tmp_path):
     await daemon.social.circles.new("aero", CircleRequest())
     # These words fill the sketch, so only the text has the last one.
@@ -162,6 +169,7 @@ async def test_a_verb_with_its_particle_is_found_by_their_noun(daemon):
         assert (await daemon.library.discovering.who(WhoRequest(word))).people
 
 
+@pytest.mark.slow
 async def test_notes_and_comments_of_a_released_home_get_their_word_forms(tmp_path):
     """The program of schema 20 wrote the home, with a comment on its Italian and on its Polish note."""
     anna = Inside("Anna", tmp_path)
@@ -178,6 +186,7 @@ async def test_notes_and_comments_of_a_released_home_get_their_word_forms(tmp_pa
                 assert await titles(daemon, word, as_typed=True) == [title], word
 
 
+@pytest.mark.slow
 async def test_arriving_lasts_until_the_texts_are_here_and_then_ends(daemon, tmp_path, monkeypatch):
     async with Inside("Ben", tmp_path).running() as ben:
         asked, let_through = asyncio.Event(), asyncio.Event()
@@ -202,6 +211,7 @@ async def test_arriving_lasts_until_the_texts_are_here_and_then_ends(daemon, tmp
         assert not await is_arriving(ben)
 
 
+@pytest.mark.slow
 async def test_a_right_word_with_a_sharp_s_is_no_typing_error(daemon):
     await daemon.library.items.publish(PublishRequest(text="# Post\n\nDie Grüße sind nicht von mir und ihr."))
     result = await ask(daemon, "Größe")

@@ -17,6 +17,8 @@ from tests.support.inside_node import InsideNode, settle
 from tests.support.liar import Liar
 from tests.support.links import linked, taken
 
+pytestmark = pytest.mark.slow
+
 KEEL = (
     "# Keels\n\nA keel gives a sailing boat its righting moment and stops leeway; lead in the bulb lowers "
     "the centre of gravity, and the fin has the section of a wing.\n"

@@ -14,6 +14,8 @@ from pkn_protocol.control.people import CONNECT, ConnectRequest
 from pkn_protocol.control.status import STATUS
 from tests.support.harness import Node, running, wait_for
 
+pytestmark = pytest.mark.slow
+
 PEOPLE, SILENT, NOTES = 8, 5, 4
 WORDS = ("turbulence", "boundary", "layer")
 

@@ -6,12 +6,16 @@ import sqlite3
 from contextlib import closing
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.text.analysis import analyse
 from pkn_protocol.text.term_vector import TermVector
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import name_of
 from tests.support.harness import running, trust_each_other
 from tests.support.inside_node import InsideNode, settle
+
+pytestmark = pytest.mark.slow
 
 WORDS = " ".join(f"word{number} word{number}" for number in range(1200))
 """More different words, each twice, than a summary holds: one that stands once is not among them."""

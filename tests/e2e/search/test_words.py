@@ -28,6 +28,7 @@ def ben(ann: InsideNode, tmp_path_factory: pytest.TempPathFactory) -> Iterator[I
         yield node
 
 
+@pytest.mark.slow
 def test_a_new_name_is_seen_at_once_here_and_by_others(tmp_path: Path) -> None:
     cat, dan = InsideNode("Cat", tmp_path), InsideNode("Dan", tmp_path)
     with running(cat, dan):
@@ -137,6 +138,7 @@ def test_words_that_no_text_keeps_are_named(ann: InsideNode) -> None:
     assert ann.run("query", "zyzzogeton", "--local").stderr.splitlines()[0].endswith("no peer was asked")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("petname", ["you", "Me", "hwhR68YQSa", "z6MkFriend"])
 def test_a_petname_that_means_something_else_is_refused(
     petname: str, ann: InsideNode, ben: InsideNode
@@ -149,6 +151,7 @@ def test_a_petname_that_means_something_else_is_refused(
         assert ann.pkn("trust", ben.id, usual, "--yes")["petname"] == usual
 
 
+@pytest.mark.slow
 def test_trust_says_what_it_gives_and_what_it_ends(ann: InsideNode, ben: InsideNode) -> None:
     ann.pkn("block", ben.id)
     shown = ann.run("trust", ben.id, "ben", "--yes")
@@ -157,6 +160,7 @@ def test_trust_says_what_it_gives_and_what_it_ends(ann: InsideNode, ben: InsideN
     assert "earlier" not in ann.run("trust", ben.id, "ben", "--yes").stderr
 
 
+@pytest.mark.slow
 def test_what_says_undo_does_so(ann: InsideNode, ben: InsideNode) -> None:
     ann.pkn("trust", ben.id, "benny")
     for act, undone in (("untrust", "none"), ("block", "blocked"), ("unblock", "none")):
@@ -173,6 +177,7 @@ def test_what_says_undo_does_so(ann: InsideNode, ben: InsideNode) -> None:
     ann.pkn("untrust", "benny")
 
 
+@pytest.mark.slow
 def test_retracting_what_somebody_else_wrote_says_what_can_be_done(ann: InsideNode, ben: InsideNode) -> None:
     trust_each_other(ann, ben)
     ben.connect(ann)
@@ -216,6 +221,7 @@ def test_what_is_no_address_is_not_dialled(address: str, ann: InsideNode) -> Non
     assert "is not an address" in refused.stderr
 
 
+@pytest.mark.slow
 def test_of_two_starts_at_once_one_says_that_it_runs_already(tmp_path: Path) -> None:
     environment = Node("Eve", tmp_path).environment
     words = [str(PKN), "up", "--name", "Eve", "--listen", "127.0.0.1:0", "--no-mdns"]

@@ -25,6 +25,8 @@ from tests.support.office import Office, can_open, circles, invite, join, open_o
 from tests.support.settling import settle
 from tests.support.titles import titles
 
+pytestmark = pytest.mark.slow
+
 YEAR_MS = 365 * 24 * 3_600_000
 STRANGERS = [did_key(AuthorId(Ed25519Key.from_seed(number.to_bytes(32)).public)) for number in range(500)]
 

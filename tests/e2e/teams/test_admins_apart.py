@@ -25,6 +25,8 @@ from tests.support.office import Office, can_open, circles, invite, join, open_o
 from tests.support.settling import settle
 from tests.support.titles import titles
 
+pytestmark = pytest.mark.slow
+
 DAY_MS = 24 * 3_600_000
 
 

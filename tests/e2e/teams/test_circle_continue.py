@@ -20,6 +20,8 @@ from tests.support.settling import settle
 from tests.support.sharing import keep_up, keys_at
 from tests.support.titles import titles
 
+pytestmark = pytest.mark.slow
+
 YES = CircleRequest(yes=True)
 QUESTION = "Bruno continues aero; admins now: Anna; admins afterwards: Bruno; added: nobody; dropped: Anna"
 Team = tuple[Inside, Inside, Inside, str, AsyncExitStack]

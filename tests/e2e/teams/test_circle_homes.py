@@ -15,6 +15,8 @@ from tests.support.inside import Inside
 from tests.support.machines import another_machine, join, readable, write
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.slow
+
 
 def listed(node: Node) -> set[str]:
     return {one["title"] for one in node.pkn("list", "--circle", "aero")["items"]}

@@ -27,6 +27,8 @@ from tests.support.settling import settle
 from tests.support.sharing import keys_at, note
 from tests.support.titles import titles
 
+pytestmark = pytest.mark.slow
+
 
 async def test_a_roster_under_the_key_of_another_person_has_no_effect(tmp_path: Path) -> None:
     anna, bruno, chiara = (Inside(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))

@@ -26,6 +26,8 @@ from tests.support.people import Person
 from tests.support.settling import settle
 from tests.support.titles import titles
 
+pytestmark = pytest.mark.slow
+
 Team = tuple[Inside, Inside, Inside, str]
 
 

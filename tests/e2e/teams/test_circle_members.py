@@ -33,6 +33,8 @@ from tests.support.sharing import (
 )
 from tests.support.titles import titles
 
+pytestmark = pytest.mark.slow
+
 
 async def news(daemon: Daemon, circle: str | None = None) -> set[str]:
     return {

@@ -27,6 +27,8 @@ from tests.support.settling import settle
 from tests.support.sharing import DAY, keep_up, note, rows
 from tests.support.titles import found_titles, titles
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["anna", "browser"]
 
 COMMENTS = "SELECT id FROM record WHERE kind = 'comment' AND shown"

@@ -12,6 +12,8 @@ from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
 from tests.support.site import serving, told
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def team(tmp_path: Path) -> Iterator[list[InsideNode]]:

@@ -17,6 +17,8 @@ from tests.support.machines import key, meet, readable, write
 from tests.support.office import circles, invite, join, open_office
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.slow
+
 
 async def requests(admin: Inside) -> list[str]:
     """List who asks to come back, and check that the status says so too."""

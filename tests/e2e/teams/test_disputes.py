@@ -22,6 +22,8 @@ from tests.support.office import Office, can_open, circles, invite, join, open_o
 from tests.support.page import browser_of
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 async def office(tmp_path: Path) -> AsyncIterator[Office]:

@@ -24,6 +24,8 @@ from tests.support.settling import settle
 from tests.support.sharing import rows
 from tests.support.titles import titles
 
+pytestmark = pytest.mark.slow
+
 COMMENTS = "SELECT id FROM record WHERE kind = 'comment'"
 
 

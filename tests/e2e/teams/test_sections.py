@@ -64,6 +64,7 @@ async def team(tmp_path: Path) -> AsyncIterator[list[Member]]:
         yield people
 
 
+@pytest.mark.slow
 async def test_writers_wait_for_an_admin_who_is_away_and_lose_nothing(
     team: list[Member], tmp_path: Path
 ) -> None:
@@ -117,6 +118,7 @@ async def test_writers_wait_for_an_admin_who_is_away_and_lose_nothing(
         assert await listed(dario) == [("aero", None)]
 
 
+@pytest.mark.slow
 async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continues_it(
     team: list[Member], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -166,6 +168,7 @@ async def test_a_removed_admin_gets_nothing_of_his_section_and_a_member_continue
     assert "Afresh" in titles(chiara) - titles(bruno)
 
 
+@pytest.mark.slow
 async def test_a_refused_removal_is_forgotten_in_the_section_too(team: list[Member]) -> None:
     anna, bruno, chiara, dario, elena = team
     await anna.daemon.social.circles.new("board", CircleRequest(("Bruno", "Chiara"), team="aero"))
@@ -207,6 +210,7 @@ def _join_aero(admin: AnyNode, *guests: AnyNode) -> None:
         one.pkn("join", link)
 
 
+@pytest.mark.slow
 def test_one_removal_ends_the_sections_and_names_the_other_circles(tmp_path: Path) -> None:
     anna, bruno, chiara = (InsideNode(name, tmp_path) for name in ("Anna", "Bruno", "Chiara"))
     with running(anna, bruno, chiara):

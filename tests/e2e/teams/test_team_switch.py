@@ -16,6 +16,8 @@ from tests.support.machines import befriend, key, meet, readable, write
 from tests.support.settling import settle
 from tests.support.titles import titles
 
+pytestmark = pytest.mark.slow
+
 
 def is_admin(person: Inside) -> bool:
     view = person.daemon.social.people.view

@@ -13,6 +13,8 @@ import pytest
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def ann(tmp_path: Path) -> Iterator[InsideNode]:

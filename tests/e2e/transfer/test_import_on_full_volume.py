@@ -12,7 +12,7 @@ import pytest
 from tests.support.harness import Node, running
 from tests.support.sizes import sizes
 
-pytestmark = pytest.mark.needs("root")
+pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 
 
 @pytest.fixture

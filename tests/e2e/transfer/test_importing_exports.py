@@ -33,6 +33,7 @@ def _items(node: InsideNode) -> dict[str, dict[str, Any]]:
     return {item["title"]: item for item in node.pkn("list", "--limit", "1000")["items"]}
 
 
+@pytest.mark.slow
 def test_several_programs_at_once(ann: InsideNode, tmp_path: Path) -> None:
     made.write_evernote(tmp_path / "Kitchen.enex")
     made.write_joplin(tmp_path / "all.jex")
@@ -106,6 +107,7 @@ def test_a_bookmark_is_one_item_for_all_programs(ann: InsideNode, tmp_path: Path
     assert ann.pkn("show", mine)["text"] == "My words"
 
 
+@pytest.mark.slow
 def test_the_folder_of_a_vault_gives_tags_to_new_notes(ann: InsideNode, tmp_path: Path) -> None:
     for name in (".obsidian/app.json", "Top.md", "areas/home/Roof.md", "areas/Old.md"):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
@@ -117,6 +119,7 @@ def test_the_folder_of_a_vault_gives_tags_to_new_notes(ann: InsideNode, tmp_path
     assert [items[title]["tags"] for title in ("Top", "Roof", "Old")] == [[], ["areas/home"], []]
 
 
+@pytest.mark.slow
 def test_links_of_an_edited_note_stay(ann: InsideNode, tmp_path: Path) -> None:
     made.write_joplin(tmp_path / "all.jex")
     _import(ann, tmp_path / "all.jex")
@@ -143,6 +146,7 @@ def test_an_archive_that_no_disk_takes_is_refused(ann: InsideNode, tmp_path: Pat
     assert "cannot be unpacked" in said or "levels deep" in said
 
 
+@pytest.mark.slow
 def test_archives_and_exports_in_a_folder_stay_private(ann: InsideNode, tmp_path: Path) -> None:
     made.write_zip(tmp_path / "packed.zip", {"diary.md": "Mine"})
     made.write_zip(tmp_path / "drawing.vsdx", {"[Content_Types].xml": "<t/>"})
@@ -199,6 +203,7 @@ def test_different_notes_stay_different_items(ann: InsideNode, tmp_path: Path) -
     assert bring("Work", ("May", form), year=2012) == bring("Club", ("June", form), year=2013) == 1
 
 
+@pytest.mark.slow
 def test_an_undated_note_stays_undated(tmp_path: Path) -> None:
     with (
         running(one := InsideNode("Ann", tmp_path / "a")),
@@ -211,6 +216,7 @@ def test_an_undated_note_stays_undated(tmp_path: Path) -> None:
         assert other.pkn("show", item["id"])["dated"] is None
 
 
+@pytest.mark.slow
 def test_a_folder_of_a_released_home(tmp_path: Path) -> None:
     """Release 0.2.0 imported these files elsewhere, for trusted people, and retracted the picture."""
     unpack("archive-20", tmp_path)
@@ -222,6 +228,7 @@ def test_a_folder_of_a_released_home(tmp_path: Path) -> None:
         assert "is still for" not in anna.run("import", str(tmp_path / "files"), "--yes").stderr
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(system.user_id() == 0, reason="root opens every folder")
 def test_a_file_in_a_closed_folder_is_not_called_missing(ann: InsideNode, tmp_path: Path) -> None:
     (tmp_path / "closed").mkdir(mode=0)

@@ -40,6 +40,7 @@ async def take_in(person: Inside, path: Path) -> None:
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS)
 async def test_an_export_keeps_items_and_versions_that_a_restore_lost(tmp_path: Path, form: str) -> None:
     anna, out, kale = Inside("Anna", tmp_path), tmp_path / "out", tmp_path / "kale.md"
@@ -85,6 +86,7 @@ async def test_an_export_keeps_a_content_whose_original_is_gone(tmp_path: Path, 
     assert len(files_with(out, data[:100])) == 1
 
 
+@pytest.mark.slow
 async def test_a_backup_that_lacks_a_file_says_so_and_displaces_no_whole_one(tmp_path: Path) -> None:
     anna, scan, nights = Inside("Anna", tmp_path), tmp_path / "scan.bin", tmp_path / "nights"
     scan.write_bytes(os.urandom(2 << 20))
@@ -118,6 +120,7 @@ async def test_a_backup_that_lacks_a_file_says_so_and_displaces_no_whole_one(tmp
         assert not await alerts()
 
 
+@pytest.mark.slow
 async def test_a_backup_from_before_a_loss_is_kept(tmp_path: Path) -> None:
     anna = Inside("Anna", tmp_path)
     async with anna.running():
@@ -131,6 +134,7 @@ async def test_a_backup_from_before_a_loss_is_kept(tmp_path: Path) -> None:
     assert [path.read_bytes() for path in tmp_path.glob("*earlier*")] == [before]
 
 
+@pytest.mark.slow
 async def test_hidden_comments_outlast_a_lost_database(tmp_path: Path) -> None:
     anna, bruno, out = Inside("Anna", tmp_path), Inside("Bruno", tmp_path), tmp_path / "out"
     async with bruno.running():
@@ -150,6 +154,7 @@ async def test_hidden_comments_outlast_a_lost_database(tmp_path: Path) -> None:
                 assert len(files_with(out, b"slugs")) == 1
 
 
+@pytest.mark.slow
 async def test_an_imported_last_copy_becomes_the_file_of_its_item(tmp_path: Path) -> None:
     anna, out = Inside("Anna", tmp_path), tmp_path / "out"
     async with anna.running():

@@ -129,6 +129,7 @@ def test_a_newer_export_continues_its_pages(team: Team, circle: str, tmp_path: P
     assert set(_items(ben, circle)) == {*got, "Kitchen", "Pots"}
 
 
+@pytest.mark.slow
 def test_exports_within_a_folder_stay_private(team: Team, circle: str, tmp_path: Path) -> None:
     ann, ben = team
     made.write_folder(tmp_path / "old" / "wiki", made.WORKSHOP)
@@ -222,6 +223,7 @@ def test_files_that_were_imported_one_by_one_are_remembered(team: Team, circle: 
     assert _bring(team[0], tmp_path / "notion", circle)["unchanged"] == 1
 
 
+@pytest.mark.slow
 def test_two_archives_of_one_name_stay_apart(team: Team, circle: str, tmp_path: Path) -> None:
     ann, ben = team
     rules = "# Rules\n\nBe kind to each other, and close the door behind you in winter."
@@ -237,6 +239,7 @@ def test_two_archives_of_one_name_stay_apart(team: Team, circle: str, tmp_path: 
     assert {one["kind"] for one in listed} == {"page"}
 
 
+@pytest.mark.slow
 def test_other_exports_give_pages(team: Team, circle: str, tmp_path: Path) -> None:
     others.write_notion(tmp_path / "notion.zip", html=True)
     done = _bring(team[0], tmp_path / "notion.zip", circle)
@@ -247,6 +250,7 @@ def test_other_exports_give_pages(team: Team, circle: str, tmp_path: Path) -> No
     )
 
 
+@pytest.mark.slow
 def test_a_damaged_export_changes_nothing(team: Team, tmp_path: Path) -> None:
     ann, xml = team[0], str(made.WORKSHOP["entities.xml"])
     before = ann.pkn("list", "--limit", "200")["items"]

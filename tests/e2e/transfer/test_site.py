@@ -51,6 +51,7 @@ def everything(site: Path) -> bytes:
     return b"".join(bytes(path.relative_to(site)) + path.read_bytes() for path in found).lower()
 
 
+@pytest.mark.slow
 def test_links_reach_all_public_items_and_nothing_else(ann: InsideNode, tmp_path: Path) -> None:
     assert ann.pkn("export", "site", str(tmp_path), "--base", BASE)["items"] == ENTRIES_PER_LIST + 3
     reached = [tmp_path / "index.html"]
@@ -74,6 +75,7 @@ def test_links_reach_all_public_items_and_nothing_else(ann: InsideNode, tmp_path
     assert ann.pkn("export", "site", str(tmp_path), "--base", BASE)["written"] == 0
 
 
+@pytest.mark.slow
 def test_a_page_keeps_its_address_until_it_is_retracted(ann: InsideNode, tmp_path: Path) -> None:
     item = ann.publish("# Kelp\n\nIt grows fast.", "--to", "public", "--tag", "kelp")
     ann.pkn("export", "site", str(tmp_path))
@@ -85,6 +87,7 @@ def test_a_page_keeps_its_address_until_it_is_retracted(ann: InsideNode, tmp_pat
     assert b"kelp" not in everything(tmp_path)
 
 
+@pytest.mark.slow
 async def test_pages_of_an_interrupted_export_are_removed_later(tmp_path: Path) -> None:
     site, cem = tmp_path / "site", Inside("Cem", tmp_path)
     async with cem.running() as daemon:
@@ -99,6 +102,7 @@ async def test_pages_of_an_interrupted_export_are_removed_later(tmp_path: Path) 
     assert b"kelp" not in everything(site)
 
 
+@pytest.mark.slow
 def test_a_folder_with_private_exports_is_refused(ann: InsideNode, tmp_path: Path) -> None:
     ann.pkn("export", "markdown", str(tmp_path), "--tag", "ocelot")
     before = everything(tmp_path)
@@ -107,6 +111,7 @@ def test_a_folder_with_private_exports_is_refused(ann: InsideNode, tmp_path: Pat
     assert everything(tmp_path) == before
 
 
+@pytest.mark.slow
 def test_nothing_of_other_people_runs_on_the_site(ann: InsideNode, tmp_path: Path) -> None:
     ben, site = InsideNode("Ben", tmp_path), tmp_path / "site"
     (tmp_path / "x.svg").write_text('<svg xmlns="http://www.w3.org/2000/svg"><script>f()</script></svg>')
@@ -123,6 +128,7 @@ def test_nothing_of_other_people_runs_on_the_site(ann: InsideNode, tmp_path: Pat
         assert not html.parse(str(page)).xpath("//script[not(@src)] | //*[@onclick]")
 
 
+@pytest.mark.slow
 @pytest.mark.needs("chromium")
 def test_the_search_works_without_a_server(ann: InsideNode, chromium: Browser, tmp_path: Path) -> None:
     ann.pkn("export", "site", str(tmp_path))
@@ -138,6 +144,7 @@ def test_the_search_works_without_a_server(ann: InsideNode, chromium: Browser, t
     page.wait_for_selector("text=barchans")
 
 
+@pytest.mark.slow
 def test_private_notes_are_not_exported_into_a_site(ann: InsideNode, tmp_path: Path) -> None:
     ann.pkn("export", "site", str(tmp_path), "--tag", "sand")
     assert "choose another folder" in ann.run("export", "markdown", str(tmp_path)).stderr

@@ -16,7 +16,7 @@ from tests.life.wiki.steps import STEPS, begin_page, erase_all_secrets
 from tests.life.wiki.team import NothingToDo, Team
 from tests.life.wiki.watch_steps import quote, resolve, watch_folder, watch_page
 
-pytestmark = pytest.mark.needs("posix")
+pytestmark = [pytest.mark.slow, pytest.mark.needs("posix")]
 
 STEPS_BETWEEN_MEETINGS = 20
 LONG_SEEDS = [int(seed) for seed in os.environ.get("PKN_LIFE_SEEDS", "1 2 3 4").split()]

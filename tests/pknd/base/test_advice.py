@@ -79,6 +79,7 @@ def parsed(command: str) -> click.Context:
         group = found
 
 
+@pytest.mark.slow
 def test_no_other_file_of_the_daemon_names_a_command() -> None:
     named = [
         f"{path.relative_to(SOURCE)}: {text}"
@@ -89,6 +90,7 @@ def test_no_other_file_of_the_daemon_names_a_command() -> None:
     assert named == []
 
 
+@pytest.mark.slow
 def test_every_step_is_used_with_the_facts_that_its_words_need() -> None:
     used = set()
     for path, tree in modules_with("Step"):

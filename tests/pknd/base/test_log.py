@@ -48,6 +48,7 @@ def test_an_event_is_a_line_of_keys_and_values() -> None:
     assert re.fullmatch(pattern, out.getvalue())
 
 
+@pytest.mark.slow
 @given(st.text(max_size=60) | st.just(HOSTILE))
 def test_foreign_text_makes_neither_lines_nor_keys_nor_control_sequences(text: str) -> None:
     out = logged()
@@ -157,6 +158,7 @@ async def test_followers_get_each_new_event_from_any_thread() -> None:
         assert (await asyncio.wait_for(anext(entries), 5)).event == "test.thread"
 
 
+@pytest.mark.slow
 async def test_a_follower_that_does_not_read_costs_a_bounded_memory() -> None:
     logged()
     async with aclosing(log.LogHistory().entries(lines=1, follow=True)) as entries:

@@ -55,6 +55,7 @@ def test_each_thread_gets_its_own_reply(make: Make) -> None:
         assert list(threads.map(make().ask, requests)) == [one.upper() for one in requests]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("fault", [b"die", b"flood", b"chat"])
 def test_a_fault_costs_one_request(make: Make, fault: bytes) -> None:
     worker = make()

@@ -178,6 +178,7 @@ def errors(caplog: pytest.LogCaptureFixture, after: object) -> list[str]:
     return [re.sub(r"(.{1,4}?)\1{20,}", r"\1…", f"{after!a}: {error!a}") for error in found]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("route", "fields"),
     [pytest.param(*one, id=one[0], marks=() if one[0] in ALWAYS else pytest.mark.long) for one in REQUESTS],
@@ -213,6 +214,7 @@ async def test_forms(clumsy: Clumsy, browser: Browser, caplog: pytest.LogCapture
     assert not failed, "\n".join(failed)
 
 
+@pytest.mark.slow
 async def test_references(
     clumsy: Clumsy, control: aiohttp.ClientSession, browser: Browser, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -16,6 +16,8 @@ from pknd.storage.store.records.batch import Arrival, ingest_many
 from tests.support.inside import Inside
 from tests.support.people import NOW, Person
 
+pytestmark = pytest.mark.slow
+
 BEGINNING = "bafyrei"
 
 

@@ -108,6 +108,7 @@ async def test_a_stranger_who_is_connected_is_not_forgotten(kept: Kept) -> None:
     assert await kept.holds(note)
 
 
+@pytest.mark.slow
 async def test_all_strangers_together_have_a_tenth_and_the_longest_unseen_go_first(kept: Kept) -> None:
     notes: list[list[Record]] = []
     for number in range(20):
@@ -152,6 +153,7 @@ async def test_contents_of_the_farthest_and_oldest_make_room_first_and_own_never
     assert await kept.holds_content(own)
 
 
+@pytest.mark.slow
 async def test_a_content_that_went_can_be_fetched_again(kept: Kept) -> None:
     friend = Person("Friend")
     kept.near[friend.author] = 1
@@ -195,6 +197,7 @@ async def test_nothing_is_fetched_unasked_when_it_is_nearly_full(kept: Kept) -> 
     assert not await kept.retention.has_room()
 
 
+@pytest.mark.slow
 async def test_who_is_trusted_now_is_wanted_whole_again(kept: Kept) -> None:
     person = Person("Stranger")
     old = await kept.note(person, "Old", time=NOW - 5000)
@@ -210,6 +213,7 @@ async def test_who_is_trusted_now_is_wanted_whole_again(kept: Kept) -> None:
     assert await kept.holds(old)
 
 
+@pytest.mark.slow
 async def test_a_forgotten_strangers_retraction_and_removal_still_count(kept: Kept) -> None:
     sorry, robbed = Person("Sorry"), Person("Robbed")
     note = await kept.note(sorry, "Regretted")

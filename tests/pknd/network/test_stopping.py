@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from tests.support.inside import Inside
 from tests.support.machines import befriend, write
 from tests.support.office import circles, invite, join
 from tests.support.settling import settle
 from tests.support.titles import titles
+
+pytestmark = pytest.mark.slow
 
 HOUR = 3_600_000
 

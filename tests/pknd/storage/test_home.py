@@ -47,6 +47,7 @@ def test_a_file_is_no_home(tmp_path: Path) -> None:
         open_home(tmp_path / "file" / "home")
 
 
+@pytest.mark.slow
 @pytest.mark.needs("root")
 def test_a_folder_of_another_user_is_refused(tmp_path: Path) -> None:
     (tmp_path / "home").mkdir(mode=0o700)

@@ -38,6 +38,8 @@ from tests.support.homes import garbage
 from tests.support.inside import Inside
 from tests.support.people import NOW, Person
 
+pytestmark = pytest.mark.slow
+
 PAGE = 4096
 NOTES = 400
 

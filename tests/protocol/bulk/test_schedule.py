@@ -168,6 +168,7 @@ def test_a_slow_source_does_what_it_can_and_does_not_hold_up_the_end() -> None:
     assert result.by["fast"] > 90
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("delay", [0.4, 1.0])
 def test_a_source_that_is_late_with_each_answer_brings_its_share_and_keeps_no_reader_waiting(
     delay: float,
@@ -201,6 +202,7 @@ def test_a_source_that_falls_silent_gives_up_its_blocks() -> None:
     assert result.took < 15
 
 
+@pytest.mark.slow
 def test_a_source_that_joins_in_the_middle_helps_and_one_that_leaves_loses_nothing() -> None:
     blocks = cids(200)
     alone = play({"a": Peer(10 * MB, set(blocks))}, blocks)
@@ -307,6 +309,7 @@ def test_a_source_that_refuses_for_ever_counts_as_gone() -> None:
     assert 60 < now < 180
 
 
+@pytest.mark.slow
 def test_a_source_that_gives_one_block_at_a_time_stays_however_often_it_refuses_more() -> None:
     blocks = cids(4000)
     schedule: Schedule[str] = Schedule()
@@ -380,6 +383,7 @@ def test_a_block_that_was_handed_to_somebody_mute_comes_back(first: str) -> None
     assert schedule.next(5.0) == [FetchFrom("slow", block)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [2, 3])
 def test_some_who_are_all_slower_than_silence_is_waited_for_bring_everything(number: int) -> None:
     blocks = cids(8)
@@ -440,6 +444,7 @@ def swarms(draw: st.DrawFn) -> tuple[dict[str, Peer], list[Cid], int]:
     return peers, blocks, draw(st.integers(0, 2**32))
 
 
+@pytest.mark.slow
 @given(swarms(), st.booleans())
 def test_whatever_the_others_do_one_steady_holder_is_enough(
     swarm: tuple[dict[str, Peer], list[Cid], int], assumed: bool

@@ -92,6 +92,7 @@ def test_readers_of_replies_skip_keys_that_they_do_not_know() -> None:
     assert from_json(Inner, {"size": 1, "new": []}) == Inner(1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shape", SHAPES)
 @examples(10, 60)
 @given(data=st.data())

@@ -68,6 +68,7 @@ def publish_in_turn(net: Network, count: int, *, authors: int, apart: int = 6000
     return published
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("authors", [1, 200])
 @sizes("nodes", 50, 200)
 def test_each_node_gets_a_record_once_within_the_rounds(nodes: int, authors: int) -> None:
@@ -82,6 +83,7 @@ def test_each_node_gets_a_record_once_within_the_rounds(nodes: int, authors: int
     assert net.mean_receptions([record for record, _ in published]) <= 1.05
 
 
+@pytest.mark.slow
 @sizes("nodes", 50, 200)
 def test_with_one_packet_in_ten_lost_all_get_it_and_seldom_twice(nodes: int) -> None:
     net = Network(nodes, seed=2, loss=0.1, breaks=0.0001)
@@ -95,6 +97,7 @@ def test_with_one_packet_in_ten_lost_all_get_it_and_seldom_twice(nodes: int) -> 
     assert median(net.rounds_to(0.99, record, since) for record, since in published) <= log2(nodes) + 3
 
 
+@pytest.mark.slow
 @sizes("nodes", 8, 20)
 def test_one_author_s_many_records_go_in_few_messages_and_once(nodes: int) -> None:
     net = Network(nodes, seed=3)
@@ -109,6 +112,7 @@ def test_one_author_s_many_records_go_in_few_messages_and_once(nodes: int) -> No
     assert net.mean_receptions(records) <= 1.2
 
 
+@pytest.mark.slow
 @sizes("nodes", 36, 90)
 def test_where_interests_differ_each_gets_what_it_wants_and_nobody_else(nodes: int) -> None:
     # Of 30 authors each node wants a third; the first author everybody.
@@ -128,6 +132,7 @@ def test_where_interests_differ_each_gets_what_it_wants_and_nobody_else(nodes: i
     assert net.mean_receptions(later) <= 1.2
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [5, 6])
 @sizes("staying", 30, 100)
 def test_while_nodes_come_and_go_those_who_stay_get_everything(staying: int, seed: int) -> None:
@@ -155,6 +160,7 @@ def test_while_nodes_come_and_go_those_who_stay_get_everything(staying: int, see
     assert net.mean_receptions(records) <= 1.3
 
 
+@pytest.mark.slow
 def test_a_network_that_was_divided_has_everything_on_both_sides_afterwards() -> None:
     net = Network(100, seed=7)
     net.join_at_random(8)
@@ -178,6 +184,7 @@ def test_a_network_that_was_divided_has_everything_on_both_sides_afterwards() ->
     assert len(net.holders(after.id)) == 100
 
 
+@pytest.mark.slow
 @sizes("nodes", 100, 200)
 def test_after_a_third_has_died_the_tree_closes_again(nodes: int) -> None:
     left = nodes * 7 // 10
@@ -332,6 +339,7 @@ def test_when_a_neighbour_goes_what_it_was_asked_for_is_asked_of_another() -> No
     assert [g.device for g in node.timer(2) if isinstance(g, SendGraft)] == [Y]
 
 
+@pytest.mark.slow
 def test_a_flood_of_announcements_is_bounded_charged_and_then_not_heeded() -> None:
     limits = BroadcastLimits()
     node = machine(X, Y, limits=limits)
@@ -423,6 +431,7 @@ acts = st.lists(
 )
 
 
+@pytest.mark.slow
 @examples(50, 150)
 @given(acts)
 def test_whatever_happens_in_whatever_order_the_state_stays_within_bounds(
@@ -474,6 +483,7 @@ def test_whatever_happens_in_whatever_order_the_state_stays_within_bounds(
         assert node.next_wake is None or node.next_wake > now
 
 
+@pytest.mark.slow
 @sizes("seeds", 2, 4)
 def test_the_mean_of_many_seeds_stays_near_one(seeds: int) -> None:
     means = []

@@ -103,6 +103,7 @@ class Overlay:
         heapq.heappush(self._events, (self.now + seconds, self._sequence, act))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(2))
 @sizes("nodes", 60, 120)
 def test_views_are_bounded_and_the_network_is_one_even_when_a_third_dies(nodes: int, seed: int) -> None:
@@ -124,6 +125,7 @@ def test_a_few_are_all_connected() -> None:
     assert len(net.links) == 9 * 8 / 2
 
 
+@pytest.mark.slow
 def test_halves_of_a_divided_network_find_each_other_though_all_places_are_taken() -> None:
     net = Overlay(60, seed=2)
     for node in range(30, 60):
@@ -177,6 +179,7 @@ def test_who_is_one_too_many_is_a_stranger_if_there_is_one() -> None:
     assert hood.connected(NeighbourCandidate(9)) == 9
 
 
+@pytest.mark.slow
 @given(
     st.lists(
         st.tuples(st.sampled_from(["candidate", "in", "out", "fail", "timer"]), st.integers(0, 40)),
@@ -227,6 +230,7 @@ def test_a_large_circle_exchanges_no_more_neighbours_in_all_than_a_small_one() -
     assert in_an_hour[1] < 1.2 * in_an_hour[0]
 
 
+@pytest.mark.slow
 def test_the_members_of_a_section_find_each_other_in_a_large_team() -> None:
     overlay, board = Overlay(60, seed=1), range(0, 60, 10)
     overlay.run(30)

@@ -44,6 +44,7 @@ def nodes(world: World, count: int, kind: type[TreeSpreading] = TreeSpreading) -
     return made
 
 
+@pytest.mark.slow
 def test_in_a_full_mesh_each_record_reaches_each_node_about_once() -> None:
     world = World(seed=1)
     mesh = nodes(world, 8)
@@ -117,6 +118,7 @@ def test_with_lost_messages_all_is_everywhere_in_the_end(seed: int) -> None:
     assert world.run(10 * MINUTE, until=lambda: all(same(mesh[0], node) for node in mesh[1:])), seed
 
 
+@pytest.mark.slow
 def test_a_newcomer_who_meets_many_gets_what_they_hold_about_once() -> None:
     """What one brings by a comparison is announced by the others, and the other way round."""
     world = World(seed=6)

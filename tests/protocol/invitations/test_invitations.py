@@ -125,6 +125,7 @@ sent = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(sent)
 def test_every_invitation_fits_and_comes_out_as_it_went_in(invitation: Invitation) -> None:
     text = write_invitation(invitation)

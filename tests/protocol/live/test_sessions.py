@@ -89,6 +89,7 @@ class Network:
                 )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 100), marks=pytest.mark.long)])
 def test_each_acknowledged_batch_ends_in_every_line_once(seeds: range) -> None:
     for seed in seeds:

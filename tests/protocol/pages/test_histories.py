@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import Counter
 from random import Random
 
+import pytest
+
 from pkn_protocol.pages.rights import Knowledge
 from pkn_protocol.pages.rules import (
     after_placement,
@@ -20,6 +22,8 @@ from tests.protocol.pages.forgeries import PEOPLE, Forger
 from tests.protocol.pages.lives import Life
 from tests.protocol.pages.members import ADMIN, CIRCLE
 from tests.support.sizes import sizes
+
+pytestmark = pytest.mark.slow
 
 
 @sizes("lives", 40, 3000)

@@ -91,6 +91,7 @@ def test_a_malformed_field_counts_as_absent() -> None:
         assert (field_of(record, vector["field"]) is not None) == vector["valid"], vector
 
 
+@pytest.mark.slow
 @examples(30, 600)
 @given(_VALUES)
 def test_no_value_of_a_field_breaks_a_record_or_its_state(value: Value) -> None:

@@ -85,6 +85,7 @@ def assert_all_found(one: Holding, other: Holding, lacking: tuple[set[bytes], se
         assert len(names) <= len(due)
 
 
+@pytest.mark.slow
 @given(small, small)
 def test_each_side_finds_what_it_lacks_and_a_second_comparison_finds_nothing(
     one: Holding, other: Holding
@@ -95,6 +96,7 @@ def test_each_side_finds_what_it_lacks_and_a_second_comparison_finds_nothing(
     assert again.one.result is again.other.result is Ended.SAME
 
 
+@pytest.mark.slow
 @examples(20, 60)
 @given(st.dictionaries(rows, parts, max_size=8), st.integers(1, 2**40))
 def test_every_difference_is_found_whatever_its_number(
@@ -128,6 +130,7 @@ def test_who_holds_nothing_or_little_gets_all_in_either_direction(
     assert meet(other, one).total < 20 * 3 * (40 * 8 + 60)
 
 
+@pytest.mark.slow
 def test_long_lists_go_in_several_messages() -> None:
     one: Holding = {(b"", author(1), 5): cids("many", 70_000)}
     meeting = meet(one, {})
@@ -186,6 +189,7 @@ def test_ids_with_the_same_short_id_cost_their_author_alone(both: int, here: int
     assert meeting.total + again.total < (2 * (both + 20)) * 40 + 3000
 
 
+@pytest.mark.slow
 def test_ids_ground_for_a_key_cost_their_author_alone() -> None:
     """As if an author knew the key beforehand: their ids leave out the first thousand symbols."""
     key = comparison_key(SESSION, 1)
@@ -230,6 +234,7 @@ def losing(lost: int) -> Change:
     return change
 
 
+@pytest.mark.slow
 def test_a_comparison_that_loses_a_message_is_left_and_the_next_one_works() -> None:
     one, other = two_sides({(b"", author(n), 671): (400, 30, 30) for n in range(3)})
     whole = meet(one, other)
@@ -256,6 +261,7 @@ def test_a_peer_that_never_sends_enough_symbols_is_sent_away() -> None:
     assert error.value.code is CloseCode.BAD_MESSAGE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, 1, *(pytest.param(n, marks=pytest.mark.long) for n in range(2, 6))])
 def test_symbols_that_mean_nothing_cost_at_most_a_few_lists(seed: int) -> None:
     chance = random.Random(seed)
@@ -288,6 +294,7 @@ def test_symbols_that_mean_nothing_cost_at_most_a_few_lists(seed: int) -> None:
     assert meeting.trips < 2 * (2 * MOST_ASKS + 10)
 
 
+@pytest.mark.slow
 @examples(30, 80)
 @given(st.integers(0, 2**32), st.integers(0, 12))
 def test_whatever_a_peer_says_it_ends_or_is_a_fault_of_the_peer(seed: int, at: int) -> None:

@@ -74,6 +74,7 @@ def test_the_next_index_is_that_of_the_rule_in_whole_numbers(index: int, state: 
     assert indices[0] == following if following < MOST_SYMBOLS else indices[0] >= MOST_SYMBOLS
 
 
+@pytest.mark.slow
 @settings(max_examples=40, deadline=None)
 @given(sets, st.binary(min_size=16, max_size=16), st.integers(1, 50))
 def test_symbols_are_those_of_the_specification_word_for_word(
@@ -85,6 +86,7 @@ def test_symbols_are_those_of_the_specification_word_for_word(
     assert Symbols.from_bytes(made).to_bytes() == made
 
 
+@pytest.mark.slow
 @given(st.lists(sets, min_size=1, max_size=5), st.lists(st.integers(0, 9), min_size=1, max_size=4))
 def test_a_stream_is_the_same_however_it_is_cut(found: list[frozenset[int]], cuts: list[int]) -> None:
     several = Encoder(KEY, [words(values) for values in found])
@@ -109,6 +111,7 @@ def stream(here: list[Words], there: list[Words], key: bytes, step: int = 1) -> 
         yield decoder
 
 
+@pytest.mark.slow
 @examples(25, 60)
 @given(st.lists(st.tuples(sets, sets), min_size=1, max_size=5), st.integers(1, 30))
 def test_every_difference_of_every_set_is_found(
@@ -124,6 +127,7 @@ def test_every_difference_of_every_set_is_found(
         assert decoder.lengths[number] <= 4 * len(one ^ other) + 2 * step + 20
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("here", "there"), [(0, 400), (400, 0), (200, 200), (3000, 3000)])
 def test_the_number_of_differences_can_be_told_from_few_symbols(here: int, there: int) -> None:
     chance = np.random.default_rng(here + there)
@@ -156,6 +160,7 @@ def ground(key: bytes, count: int, beyond: int, chance: np.random.Generator) -> 
     return np.array(found[:count], np.uint64)
 
 
+@pytest.mark.slow
 def test_items_that_were_ground_have_no_effect_under_another_key() -> None:
     chance = np.random.default_rng(11)
     common, ours, theirs = (chance.integers(0, MASK, size, dtype=np.uint64) for size in (500, 50, 50))
@@ -170,6 +175,7 @@ def test_items_that_were_ground_have_no_effect_under_another_key() -> None:
     assert max(unknown) < 250
 
 
+@pytest.mark.slow
 @settings(max_examples=40, deadline=None)
 @given(sets, st.integers(0, 2**32), st.integers(1, 64))
 def test_invented_symbols_end_and_find_only_what_their_checks_say(

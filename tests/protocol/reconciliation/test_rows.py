@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -14,6 +15,7 @@ tables = st.dictionaries(keys, sums.filter(lambda row: row[0] > 0), max_size=10)
 KEY = comparison_key(b"session" * 4, 1)
 
 
+@pytest.mark.slow
 @given(tables, st.lists(st.tuples(keys, st.none() | sums)))
 def test_a_root_that_was_changed_row_by_row_is_that_of_the_table(
     table: dict[Key, RowSum], changes: list[tuple[Key, RowSum | None]]
@@ -27,6 +29,7 @@ def test_a_root_that_was_changed_row_by_row_is_that_of_the_table(
     assert root.rows == len(table)
 
 
+@pytest.mark.slow
 @given(tables, tables)
 def test_when_the_hour_moves_on_the_rows_that_changed_are_enough(
     before: dict[Key, RowSum], after: dict[Key, RowSum]

@@ -70,6 +70,7 @@ def test_the_rosters_of_the_vectors_give_their_members() -> None:
     assert [one.hex() for one in merged_members(rosters)[0]] == VECTORS["members"]
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.integers(0, 2), st.sampled_from(PEOPLE[:4]), st.booleans()), max_size=20))
 def test_the_owners_last_word_on_each_person_counts(acts: list[tuple[int, AuthorId, bool]]) -> None:
     rosters: list[tuple[dict[AuthorId, int], Membership]] = [({}, Membership())]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -28,6 +29,7 @@ def test_a_long_departure_can_be_sealed_and_counts_only_when_whole() -> None:
     assert (listed_from(parts), listed_from(parts[1:]), listed_from([])) == (8, None, None)
 
 
+@pytest.mark.slow
 @sizes("files", 2, 10)
 def test_among_500_members_a_file_gets_few_more_holders_than_it_needs(files: int) -> None:
     chance, counts = random.Random(1), []

@@ -42,6 +42,7 @@ items = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(items, st.integers(0, 2**48), st.none() | st.integers(0, 2**48))
 def test_an_item_comes_out_as_it_went_in(item: Item, time: int, expires: int | None) -> None:
     record = sign_record(author=ME, key=DEVICE, time=time, kind="note", body=item, expires=expires)

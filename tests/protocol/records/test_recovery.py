@@ -35,6 +35,7 @@ people = st.builds(
 epochs = st.builds(KnownEpoch, keys, st.just("trusted"), times)
 
 
+@pytest.mark.slow
 @settings(max_examples=50)
 @given(st.lists(people, max_size=40), st.lists(epochs, max_size=40))
 def test_a_state_comes_back_whole_with_the_author_key_and_with_the_device_key(

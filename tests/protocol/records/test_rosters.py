@@ -73,6 +73,7 @@ RECORDS = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(RECORDS, st.randoms(use_true_random=False))
 def test_the_state_of_a_circle_does_not_depend_on_the_order_of_its_rosters(rosters, random) -> None:
     expected = named_circles(rosters)

@@ -22,6 +22,7 @@ def read(name: str) -> Any:
     return json.loads((FOLDER / name).read_text("utf-8"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name",
     [

@@ -444,6 +444,7 @@ candidates = st.builds(
 )
 
 
+@pytest.mark.slow
 @given(
     st.lists(candidates, max_size=50, unique_by=lambda candidate: candidate.device),
     st.dictionaries(st.integers(0, 60).map(device), st.floats(0, 2000), max_size=50),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -47,6 +48,7 @@ PARTS = [
 TEXTS = st.lists(st.sampled_from(PARTS) | st.characters(), max_size=14).map("".join)
 
 
+@pytest.mark.slow
 @examples(100, 400)
 @given(TEXTS)
 def test_a_text_has_the_words_of_its_tokens_and_each_pair_of_them(text: str) -> None:

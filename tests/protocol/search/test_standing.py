@@ -68,6 +68,7 @@ _TYPED = st.lists(
 )
 
 
+@pytest.mark.slow
 @given(st.lists(_TYPED, min_size=1, max_size=8), st.lists(st.sampled_from(WORDS), max_size=6), st.booleans())
 def test_of_many_queries_those_match_that_would_score(
     typed: list[str], words: list[str], german: bool

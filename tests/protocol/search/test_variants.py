@@ -152,6 +152,7 @@ def compared_each_with_each(ranked: Sequence[Ranked], most: int) -> list[list[Ra
     return groups
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_groups_are_those_of_comparing_each_with_each(seed: int) -> None:
     chance = Random(seed)
@@ -175,6 +176,7 @@ def test_groups_are_those_of_comparing_each_with_each(seed: int) -> None:
     assert {1, 2} <= set(map(len, expected))
 
 
+@pytest.mark.slow
 def test_many_texts_that_are_half_alike_are_grouped_in_passing() -> None:
     chance = Random(5)
     common, others = chance.sample(range(1 << 24), 150), chance.sample(range(1 << 24), 900)

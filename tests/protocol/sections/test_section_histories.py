@@ -6,6 +6,8 @@ import random
 from collections import Counter
 from itertools import combinations
 
+import pytest
+
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.rosters import named_circle
 from pkn_protocol.records.signing import Ed25519Key
@@ -175,6 +177,7 @@ class History:
                 self.seen["unknown guest" if able else "needs a continuation"] += 1
 
 
+@pytest.mark.slow
 @sizes("histories", 30, 2000)
 def test_no_new_text_reaches_a_person_whose_removal_its_writer_knew(histories: int) -> None:
     seen = Counter[str]()

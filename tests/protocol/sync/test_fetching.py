@@ -130,6 +130,7 @@ def test_rows_of_authors_that_are_not_wanted_are_passed_over() -> None:
     assert fetching.idle
 
 
+@pytest.mark.slow
 @examples(30, 80)
 @given(
     seed=st.integers(0, 2**32),

@@ -20,6 +20,7 @@ def friends(world: World) -> tuple[Node, Node, Node]:
     return anna, bruno, chiara
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("comes_back", [True, False], ids=["connected anew", "gone"])
 def test_a_connection_may_end_at_any_moment(comes_back: bool) -> None:
     for moment in range(0, 400, 5):

@@ -120,6 +120,7 @@ class Owner:
         return True
 
 
+@pytest.mark.slow
 @examples(60, 150)
 @given(seed=st.integers(0, 2**32), floors=st.booleans())
 def test_a_kept_root_is_that_of_what_would_be_read(seed: int, floors: bool) -> None:

@@ -163,6 +163,7 @@ def test_a_newcomer_asks_for_standing_records_first_then_the_nearest_the_newest_
     assert asked == sorted(asked)
 
 
+@pytest.mark.slow
 def test_progress_says_how_much_is_to_come() -> None:
     world = World()
     ann, ben = friends(world, "Ann", "Ben")
@@ -190,6 +191,7 @@ def test_who_never_says_what_it_wants_is_left() -> None:
     assert not ours.open
 
 
+@pytest.mark.slow
 def test_two_who_hold_the_same_share_the_work_of_bringing_it() -> None:
     world = World()
     ann, ben, cat = friends(world, "Ann", "Ben", "Cat")
@@ -350,6 +352,7 @@ def test_records_whose_device_nobody_names_are_refused_once_and_not_asked_for_ag
     assert not ben.store.ids(ann.author) - {entry_of(device_block(ann.author)).facts.id}  # type: ignore[union-attr]
 
 
+@pytest.mark.slow
 def test_a_peer_that_refuses_without_end_is_sent_away() -> None:
     world = World()
     ann, ben = friends(world, "Ann", "Ben")
@@ -361,6 +364,7 @@ def test_a_peer_that_refuses_without_end_is_sent_away() -> None:
     assert ours.code is CloseCode.OVER_BUDGET
 
 
+@pytest.mark.slow
 @examples(15, 40)
 @given(seed=st.integers(0, 2**32), data=st.data())
 def test_whatever_happens_meanwhile_both_end_with_the_same(seed: int, data: st.DataObject) -> None:

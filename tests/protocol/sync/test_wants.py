@@ -26,6 +26,7 @@ def test_both_sides_hash_an_author_alike_and_others_do_not() -> None:
     assert PairKey.of(eve, DeviceId(BEN.public)).hash(author) != KEY.hash(author)
 
 
+@pytest.mark.slow
 @given(wants, wants)
 def test_changes_to_a_want_arrive_at_the_same_as_telling_it_anew(
     before: dict[AuthorId, tuple[int, Cid] | None], after: dict[AuthorId, tuple[int, Cid] | None]

@@ -27,6 +27,7 @@ def brought(log: ChangeLog, other: ChangeLog, device: str) -> ChangeLog:
     return log.received(other.changes, PEOPLE[device.upper()], DeviceId(DEVICES[device].public))
 
 
+@pytest.mark.slow
 def test_a_flood_that_others_bring_leaves_room_for_the_admins() -> None:
     start = signed(founded(), "A", Add(E))
     forks = [signed(start, "D", Key(number.to_bytes(32))).changes[-1] for number in range(MOST_PLAIN + 1)]
@@ -48,6 +49,7 @@ def test_a_member_makes_no_key_that_the_others_would_refuse() -> None:
     assert brought(promoted, signed(promoted, "D", KEY), "D") is not promoted
 
 
+@pytest.mark.slow
 def test_coming_and_going_ends() -> None:
     log = signed(founded(), "A", Remove(D, quit=True), Link(bytes(32), 9))
     for _ in range(MOST_RETURNS):
@@ -59,6 +61,7 @@ def test_coming_and_going_ends() -> None:
     assert not Team(signed(log, "A", Add(E)), {}).open_links(0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("act", ACTS)
 def test_a_damaged_change_is_refused(act: Act) -> None:
     block, device, chance = signed(founded(), "A", act).changes[-1].block, device_block("A"), random.Random(0)

@@ -92,6 +92,7 @@ def test_many_heads_are_merged_and_a_flood_is_refused() -> None:
     assert len(signed(brought(start, log, "B"), "A", KEY).heads) == 1
 
 
+@pytest.mark.slow
 def test_a_peer_that_is_a_little_ahead_gets_little_of_a_long_log() -> None:
     people = [AuthorId(number.to_bytes(32)) for number in range(1000)]
     log = signed(founded(), "A", *map(Add, people), *map(Remove, people[496:]))

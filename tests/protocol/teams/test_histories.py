@@ -12,6 +12,8 @@ import pytest
 from pkn_protocol.teams import log
 from tests.protocol.teams.history import History
 
+pytestmark = pytest.mark.slow
+
 BREAKS = [
     ("_note_seat", "self._ended.setdefault(place, removal)", "pass", "seats follow"),
     ("_note_seat", "(not add.past)", "0", "all members read"),

@@ -13,6 +13,7 @@ from tests.protocol.teams.strikes import Strike
 from tests.vectors.admins import CIRCLE, DEVICES, PEOPLE, played
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("histories", [60, pytest.param(2000, marks=pytest.mark.long)])
 def test_a_removal_holds(histories: int) -> None:
     seen = Counter[str]()

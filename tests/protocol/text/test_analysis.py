@@ -172,12 +172,14 @@ def test_long_words_are_cut_and_long_runs_without_spaces_are_not() -> None:
     assert len(analyse("漢" * 500, "zh")) == 499
 
 
+@pytest.mark.slow
 def test_marks_without_end_take_no_quadratic_time() -> None:
     # Sorting them would take hours.
     text = "a" + "\u0301\u0323" * 500_000
     assert analyse(text, "ru") == analyse("\u1ea1", "ru")
 
 
+@pytest.mark.slow
 def test_memory_of_tokens_is_bounded_whatever_is_read() -> None:
     for lang in ("en", *(f"q{number}" for number in range(50))):
         analyse(" ".join(f"{lang}{number}" for number in range(1000)), lang)

@@ -86,6 +86,7 @@ def merged_versions(texts: dict[int, str], parents: dict[int, set[int]], heads: 
     return merge_versions(Ancestry(parents), heads, texts.get, age=lambda v: (v, b""), name=str).merged
 
 
+@pytest.mark.slow
 @given(pages(), st.randoms())
 def test_any_two_versions_give_the_same_text_on_two_machines_and_lose_no_line(
     page: tuple[dict[int, str], dict[int, set[int]]], random: Random
@@ -101,6 +102,7 @@ def test_any_two_versions_give_the_same_text_on_two_machines_and_lose_no_line(
             assert set(texts[mine].split("\n")) - known <= lines
 
 
+@pytest.mark.slow
 def test_moved_lines_are_never_lost_and_hardly_ever_doubled() -> None:
     doubled = 0
     for random in map(Random, range(500)):
@@ -166,6 +168,7 @@ def test_more_than_two_versions_are_merged_at_once() -> None:
     assert not found.is_based and found.merged.conflicts
 
 
+@pytest.mark.slow
 @given(st.lists(st.tuples(st.integers(0, 9), st.sets(st.integers(0, 9))), max_size=9), st.randoms())
 def test_versions_stand_behind_those_they_were_written_from(
     drawn: list[tuple[int, set[int]]], random: Random

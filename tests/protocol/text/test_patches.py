@@ -36,6 +36,7 @@ def test_a_diff_gives_the_changed_text(before: str, after: str) -> None:
     assert patched(before, patch.diff) == after
 
 
+@pytest.mark.slow
 @given(TEXTS, TEXTS, st.binary(max_size=40))
 def test_any_diff_applies_or_is_refused(text: str, diff: str, data: bytes) -> None:
     known = {*text.split("\n"), *(line[1:] for line in diff.split("\n"))}

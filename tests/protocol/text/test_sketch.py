@@ -155,6 +155,7 @@ def together(blobs: list[bytes]) -> list[Sketch | str]:
     ]
 
 
+@pytest.mark.slow
 @given(st.lists(STEMS, min_size=1, max_size=24), st.data())
 def test_many_sketches_decoded_together_are_as_one_by_one(many: list[list[int]], data: st.DataObject) -> None:
     blobs = [bytearray(make_sketch(stems)) for stems in many]
@@ -177,6 +178,7 @@ def test_many_sketches_decoded_together_are_as_one_by_one(many: list[list[int]],
     ]
 
 
+@pytest.mark.slow
 def test_the_longest_sketches_and_empty_ones_among_many_are_read_too() -> None:
     many = (
         [make_sketch(list(range(0, 16 * MOST_STEMS, 16)))] * 2
@@ -187,6 +189,7 @@ def test_the_longest_sketches_and_empty_ones_among_many_are_read_too() -> None:
     assert together([]) == []
 
 
+@pytest.mark.slow
 @given(st.lists(STEMS, max_size=2 * sketch_making.FEWEST_TOGETHER))
 def test_sketches_made_together_are_those_made_alone(texts: list[list[int]]) -> None:
     assert sketch_making.make_sketches(texts) == [make_sketch(stems) for stems in texts]

@@ -15,6 +15,7 @@ CLASSES_SHA256 = "71e72a91d6438177f958093664f12a225dd9832f96a02d2394f473c4b96f32
 """SPEC, Text: SHA-256 of one byte a code point: 0 unassigned, 1 letter, mark or number, 2 other."""
 
 
+@pytest.mark.slow
 def test_every_code_point_is_unassigned_inside_a_word_or_outside_as_in_unicode_14() -> None:
     classes = bytes(
         0 if UNASSIGNED.match(char) else 1 if unicodedata.category(char)[0] in "LMN" else 2
@@ -23,6 +24,7 @@ def test_every_code_point_is_unassigned_inside_a_word_or_outside_as_in_unicode_1
     assert hashlib.sha256(classes).hexdigest() == CLASSES_SHA256
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(
     unicodedata.unidata_version != "14.0.0", reason="the table is of Unicode 14.0 (Python 3.11)"
 )

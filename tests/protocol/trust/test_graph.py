@@ -70,6 +70,7 @@ def test_who_was_judged_by_the_reader_takes_nothing_of_what_a_voucher_hands_on()
     assert weights(ME, {A, B}, {D}, {A: {A, B, C, D, ME}})[C] == 0.5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shape", ["beside each other", "in two layers", "all for all"])
 def test_a_crowd_of_ten_thousand_behind_one_voucher_weighs_no_more_than_one_person(shape: str) -> None:
     crowd = CROWD

@@ -81,11 +81,13 @@ def test_socket_and_folder_are_private_from_the_first_moment(home: Home) -> None
         assert stat.S_IMODE(home.socket.parent.stat().st_mode) == 0o700
 
 
+@pytest.mark.slow
 @pytest.mark.needs("root")
 async def test_another_user_cannot_reach_the_socket(server: Server) -> None:
     assert "PermissionError" in await ask_as_nobody(server.home.socket)
 
 
+@pytest.mark.slow
 @pytest.mark.needs("root")
 async def test_another_user_who_got_through_is_refused_by_the_daemon(server: Server) -> None:
     open_the_way(server.home.socket)
@@ -95,6 +97,7 @@ async def test_another_user_who_got_through_is_refused_by_the_daemon(server: Ser
     assert "did:key" not in answer
 
 
+@pytest.mark.slow
 @pytest.mark.needs("root")
 def test_a_socket_of_another_user_is_refused_by_the_client(tmp_path: Path) -> None:
     path = tmp_path / "s"

@@ -126,6 +126,7 @@ async def test_notion_pages_that_came_as_plain_files_are_not_doubled(tmp_path: P
         assert len(before) == 4 and await places(ann) == before
 
 
+@pytest.mark.slow
 async def test_a_dropped_folder_is_planned_imported_and_continued_by_a_newer_copy(tmp_path: Path) -> None:
     async with (
         wiki(tmp_path, "Ann", "Ben") as (ann, ben),
@@ -230,6 +231,7 @@ async def form_at(browser: Browser, address: str) -> tuple[str, dict[str, str]]:
     return form.action, {name: value.lstrip("\n") for name, value in form.form_values()}
 
 
+@pytest.mark.slow
 async def test_templates_and_copies_stay_in_the_team_with_their_pictures(tmp_path: Path) -> None:
     files = {"hr/minutes.md": "# Minutes template\n\n![logo](logo.svg)\n\n## Agenda\n", "hr/logo.svg": LOGO}
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ben.daemon) as bens:
@@ -255,6 +257,7 @@ async def test_templates_and_copies_stay_in_the_team_with_their_pictures(tmp_pat
         assert "no templates yet" in (await bens.get("/templates?circle=aero"))[1]
 
 
+@pytest.mark.slow
 async def test_new_things_go_to_the_team_that_the_user_is_in(anna: Inside, browser: Browser) -> None:
     async def readers() -> set[str]:
         views = [html.fromstring((await browser.get(one))[1]) for one in ("/write", "/bookmarks", "/folders")]

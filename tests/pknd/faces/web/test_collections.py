@@ -5,6 +5,8 @@ from __future__ import annotations
 import json
 import re
 
+import pytest
+
 from tests.support.folders import imported, write
 from tests.support.page import anna, browser, part_of
 
@@ -67,6 +69,7 @@ async def test_a_handbook_is_browsed_written_into_and_rearranged(anna, browser, 
         assert "cannot be a folder" in page
 
 
+@pytest.mark.slow
 async def test_a_folder_is_followed_into_a_folder_of_the_tree(browser, tmp_path):
     form = {"path": str(write(tmp_path / "book", FILES)), "into": "handbook"}
     assert "Readers will see the names" in (await browser.send("/folders", do="plan", **form))[1]

@@ -109,6 +109,7 @@ def test_a_terminal_shows_only_the_block_of_a_conflict_as_typed() -> None:
     assert "\n".join(rendered(f"- top\n\n{table}\n- end\n", 60) or ()) == f"• top\n\n{table}\n• end"
 
 
+@pytest.mark.slow
 async def test_a_choice_runs_no_markup_keeps_code_and_settles_the_title(
     anna: Inside, browser: Browser
 ) -> None:
@@ -130,6 +131,7 @@ async def test_a_choice_runs_no_markup_keeps_code_and_settles_the_title(
     assert (now.title, now.conflicts) == ("Oat", 0) and (now.text or "").endswith(code)
 
 
+@pytest.mark.slow
 async def test_a_click_settles_one_place_of_a_page_that_has_changed_meanwhile(tmp_path: Path) -> None:
     text = TEXT + "\n- [ ] weigh\n"
     async with friends(tmp_path) as (ann, ben), browser_of(ann) as anns:
@@ -163,6 +165,7 @@ async def test_a_click_settles_one_place_of_a_page_that_has_changed_meanwhile(tm
         assert "wording" not in (await anns.get(f"/items/{page}"))[1]
 
 
+@pytest.mark.slow
 async def test_a_file_beside_another_is_named_and_discarded(
     anna: Inside, browser: Browser, tmp_path: Path
 ) -> None:
@@ -201,6 +204,7 @@ async def test_a_text_without_its_base_is_taken_in_or_discarded(
     )
 
 
+@pytest.mark.slow
 async def test_a_page_is_read_edited_and_exported_while_a_change_is_on_its_way(tmp_path: Path) -> None:
     async with Inside("Ann", tmp_path).running() as ann, browser_of(ann) as anns:
         bens_home = Inside("Ben", tmp_path)
@@ -230,6 +234,7 @@ async def test_a_page_is_read_edited_and_exported_while_a_change_is_on_its_way(t
             await reads(ann, page, TEXT.replace("daily", "hourly").replace("230", "250"))
 
 
+@pytest.mark.slow
 async def test_an_edit_by_a_colleague_leaves_a_page_in_its_owners_export(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben), browser_of(ben) as bens:
         page = await team_page(ann)
@@ -254,6 +259,7 @@ async def test_an_edit_by_a_colleague_leaves_a_page_in_its_owners_export(tmp_pat
         assert not (await ann.library.items.edit(page, EditRequest(text=TEXT + "More.\n"))).warnings
 
 
+@pytest.mark.slow
 async def test_typed_fields_that_are_not_saved_are_quoted(anna: Inside, browser: Browser) -> None:
     typed = "---\ntitle: Spelt\ntags: [bread]\nOwner: Ada\n# ask Bo\nkind: book\nlang: en\n---\n" + TEXT
     made = await anna.daemon.library.items.publish(PublishRequest(text=typed))
@@ -265,6 +271,7 @@ async def test_typed_fields_that_are_not_saved_are_quoted(anna: Inside, browser:
         assert ("tags: [bread]" in page) == (address != "/write")
 
 
+@pytest.mark.slow
 async def test_a_newcomer_without_the_past_gets_the_merged_text_in_one_join(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben), Inside("Cai", tmp_path).running() as cai:
         page = await team_page(ann)

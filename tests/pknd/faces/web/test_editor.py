@@ -5,6 +5,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import aiohttp
+import pytest
 from lxml import html
 
 from pkn_protocol.control.items import EditRequest, PublishRequest
@@ -35,6 +36,7 @@ async def titles(person: Inside) -> dict[str, str]:
     return {one.title: one.item for one in (await person.daemon.library.items.listed(ListFilter())).items}
 
 
+@pytest.mark.slow
 async def test_files_outlast_a_refusal_and_go_with_their_note(anna: Inside, browser: Browser) -> None:
     items, text = anna.daemon.library.items, '![](a%20b.png "One") ![[c.png|40]] %%![](mine.png)%%'
     files = [(name, photo("PNG")) for name in ("a b.png", "c.png", "mine.png")]
@@ -52,6 +54,7 @@ async def test_files_outlast_a_refusal_and_go_with_their_note(anna: Inside, brow
     assert 200 not in [(await browser.get(one))[0] for one in pictures]
 
 
+@pytest.mark.slow
 async def test_a_tick_finds_its_task_after_other_edits(anna: Inside, browser: Browser) -> None:
     text = "%%\n- [ ] Salt\n%%\n```\n- [ ] Salt\n```\n- [ ] Salt\n\n> 1. [ ] Salt\r\n> 2. [X] Rye\n"
     item = await published(anna, text)
@@ -118,12 +121,14 @@ async def test_an_edit_attaches_only_the_files_that_its_writer_names(tmp_path: P
         assert (await seen(ben, page)).text == before
 
 
+@pytest.mark.slow
 async def test_an_edit_of_an_item_that_has_left_the_machine_is_kept(browser: Browser, anna: Inside) -> None:
     item = await published(anna, "# Rye")
     _, page = await browser.send(f"/items/{item[:20]}{'a' * 10}{item[30:]}/edit", text="Emmer is old.")
     assert "Emmer is old." in page
 
 
+@pytest.mark.slow
 async def test_a_path_in_a_very_long_text_attaches_nothing(anna: Inside, tmp_path: Path) -> None:
     text, path = "![](passport.png)\n\n", tmp_path / "long.md"
     path.write_text(text + ("x" * 1023 + "\n") * (SHOWN_TEXT_BYTES // 1024), "utf-8")
@@ -133,6 +138,7 @@ async def test_a_path_in_a_very_long_text_attaches_nothing(anna: Inside, tmp_pat
     assert (await seen(anna.daemon, note.item)).linked == ()
 
 
+@pytest.mark.slow
 async def test_writer_and_reader_are_told_of_missing_pictures(browser: Browser) -> None:
     text = '![Plan "&lt;b&gt;"](../../plan.png) ![](sub/map.png) ![[pond.png|200]] ![Here](c.png)'
     text += " [[a/../../b]]\n\n```mermaid\ngraph TD\nA --> B\n```"
@@ -148,6 +154,7 @@ async def test_writer_and_reader_are_told_of_missing_pictures(browser: Browser) 
     assert not shown.xpath(".//a[@href]"), "no page can be made in a folder called .."
 
 
+@pytest.mark.slow
 async def test_an_untitled_text_is_named_by_its_words_or_files(anna: Inside, browser: Browser) -> None:
     _, page = await browser.get("/write")
     files = [(name, name.encode()) for name in ("Rota.csv", "Keys.csv")]
@@ -157,6 +164,7 @@ async def test_an_untitled_text_is_named_by_its_words_or_files(anna: Inside, bro
     assert {"Rota.csv and Keys.csv", "Plan.csv", "Ask Ida"} <= set(await titles(anna))
 
 
+@pytest.mark.slow
 async def test_an_edit_keeps_the_line_ends_of_windows(anna: Inside, browser: Browser) -> None:
     item = await published(anna, "# Rye\r\n\r\nSalt.\r\n")
     await submit(browser, (await browser.get(f"/items/{item}/edit"))[1], text="# Rye\n\nWater.\n")

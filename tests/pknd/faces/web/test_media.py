@@ -9,6 +9,7 @@ import sqlite3
 from io import BytesIO
 from pathlib import Path
 
+import pytest
 from PIL import Image
 
 from pkn_protocol.control.items import PublishRequest
@@ -24,6 +25,7 @@ async def publish(person: Inside, path: Path, data: bytes) -> str:
     return (await person.daemon.library.items.publish(PublishRequest(path=str(path)))).item
 
 
+@pytest.mark.slow
 async def test_lists_show_small_pictures(anna: Inside, browser: Browser, tmp_path: Path) -> None:  # noqa: F811
     item = await publish(anna, tmp_path / "reeds.jpg", photo("JPEG", size=(1500, 1000)))
     _, found = await browser.get("/search?q=reeds")
@@ -47,6 +49,7 @@ async def test_a_pdf_has_its_first_words_and_opens(anna: Inside, browser: Browse
     assert status == 404
 
 
+@pytest.mark.slow
 async def test_no_file_waits_for_a_pdf_that_is_being_indexed(anna: Inside, tmp_path: Path) -> None:  # noqa: F811
     await publish(anna, tmp_path / "book.pdf", pdf("A long book."))
 

@@ -57,6 +57,7 @@ async def test_a_trouble_is_told_and_what_was_written_stays(browser: Browser) ->
     assert "pkn " not in re.sub(r"<title>.*?</title>", "", page)
 
 
+@pytest.mark.slow
 async def test_an_edit_is_a_new_version(anna: Inside, browser: Browser) -> None:
     item = await published(anna, "# Stall\n\nThe flow lets go.")
     status, page = await browser.send(
@@ -154,6 +155,7 @@ async def test_port_and_browsers_are_kept_until_the_page_is_shut(anna: Inside, b
     assert (await browser.get("/"))[0] == 403
 
 
+@pytest.mark.slow
 async def test_a_picture_travels_with_its_note_and_without_its_place(anna: Inside, browser: Browser) -> None:
     _, page = await browser.get("/write")
     found = re.search(r'name="token" value="([^"]+)"', page)
@@ -173,6 +175,7 @@ async def test_a_picture_travels_with_its_note_and_without_its_place(anna: Insid
     assert MAKER.encode() not in data
 
 
+@pytest.mark.slow
 async def test_versions_can_be_compared_and_brought_back(anna: Inside, browser: Browser) -> None:
     item = await published(anna, "# Stall\n\nThe flow lets go.")
     await browser.send(f"/items/{item}/edit", title="Stall", text="# Stall\n\nThe flow leaves.", tags="")
@@ -210,6 +213,7 @@ async def two_versions(anna: Inside, one: str, other: str) -> str:
     return first.item
 
 
+@pytest.mark.slow
 async def test_looking_at_two_versions_joins_nothing(anna: Inside, browser: Browser) -> None:
     item = await two_versions(anna, "# Boxes\n\nNo perch!\n\nClean.", "# Boxes\n\nNo perch.\n\nWash.")
     status, page = await browser.get(f"/items/{item}/merge")
@@ -217,6 +221,7 @@ async def test_looking_at_two_versions_joins_nothing(anna: Inside, browser: Brow
     assert len((await anna.daemon.library.items.show(item, fetch=False, timeout_s=1)).heads) == 2
 
 
+@pytest.mark.slow
 async def test_an_edit_keeps_what_was_written_meanwhile(anna: Inside, browser: Browser) -> None:
     first = await anna.daemon.library.items.publish(PublishRequest(text="# Boxes\n\nNo perch."))
     await anna.daemon.library.items.edit(first.id, EditRequest(text="# Boxes\n\nFrom the terminal."))
@@ -225,6 +230,7 @@ async def test_an_edit_keeps_what_was_written_meanwhile(anna: Inside, browser: B
     assert len((await anna.daemon.library.items.show(first.item, fetch=False, timeout_s=1)).heads) == 2
 
 
+@pytest.mark.slow
 async def test_a_text_with_a_password_can_be_published_all_the_same(browser: Browser) -> None:
     fields = {"title": "Server", "text": KEY, "to": "public"}
     status, page = await browser.send("/write", **fields)
@@ -268,6 +274,7 @@ async def test_half_a_word_finds_the_whole_one(anna: Inside, browser: Browser) -
     assert "Over the waves" not in (await browser.get("/search?part=list&q=alba+"))[1]
 
 
+@pytest.mark.slow
 async def test_a_list_goes_on_to_its_oldest_note(anna: Inside, browser: Browser) -> None:
     for number in range(31):
         await published(anna, f"# Walk {number}.")
@@ -341,6 +348,7 @@ async def test_a_machine_is_invited_and_renamed_in_the_page(anna: Inside, browse
     assert "24 recovery words" in (await browser.get("/devices"))[1]
 
 
+@pytest.mark.slow
 async def test_the_picture_of_a_private_text_does_not_go_to_the_readers_of_the_form(
     anna: Inside, browser: Browser
 ) -> None:

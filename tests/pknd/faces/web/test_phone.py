@@ -68,6 +68,7 @@ async def posted(phone, path, **headers):
         return answer.status, await answer.text()
 
 
+@pytest.mark.slow
 async def test_every_route_needs_pairing_and_is_closed_unless_it_is_listed(anna):
     routes = {(one.method, one.path) for one in all_routes()}
     assert routes >= ALLOWED and not [path for _, path in ALLOWED if path.startswith(FORBIDDEN)]
@@ -84,6 +85,7 @@ async def test_every_route_needs_pairing_and_is_closed_unless_it_is_listed(anna)
             assert "aero" not in (await stranger.get(path))[1]
 
 
+@pytest.mark.slow
 async def test_only_an_own_editor_attends_a_shared_draft_on_a_phone_too(anna, browser):
     await anna.daemon.social.circles.new("aero", CircleRequest())
     request = PublishRequest(text="# Oven\n\nHot. %%ask Ben%%\n", kind=Kind.PAGE, audience="aero")
@@ -187,6 +189,7 @@ async def test_removal_ends_streams_and_the_last_one_closes_the_port(anna, brows
         assert (await other.get("/"))[0] == 403
 
 
+@pytest.mark.slow
 async def test_pairing_and_certificate_outlast_restarts_and_a_taken_port(tmp_path):
     anna = Inside("Anna", tmp_path)
     async with anna.running(), phone_of(anna) as phone:

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
+import pytest
 from markupsafe import Markup
 
 import pkn_client
@@ -57,6 +58,7 @@ def text_in(view: str, part: str) -> str:
     return " ".join(part_of(view, part).text_content().split())
 
 
+@pytest.mark.slow
 @sizes("many", 60, 2000)
 async def test_a_view_costs_the_same_at_any_age_and_history_comes_in_pages(tmp_path: Path, many: int) -> None:
     async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as browser:
@@ -80,6 +82,7 @@ async def test_a_view_costs_the_same_at_any_age_and_history_comes_in_pages(tmp_p
         assert f"Version {many - 50} " in (await browser.get(f"/items/{item}/history?page=2"))[1]
 
 
+@pytest.mark.slow
 @sizes("many", 105, 1005)
 async def test_comments_come_in_pages_with_whole_threads(tmp_path: Path, many: int) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ann.daemon) as browser:
@@ -132,6 +135,7 @@ async def test_backlinks_are_counted_and_come_in_pages(tmp_path: Path) -> None:
         assert sorted(map(int, re.findall(r"Part (\d+)", " ".join(views)))) == list(range(55))
 
 
+@pytest.mark.slow
 async def test_a_kept_text_follows_its_targets_the_readers_rights_and_an_erasure(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ben.daemon) as browser:
         door = await page(ann, "# Door\n\nSay qqsesame.\n")
@@ -161,6 +165,7 @@ async def test_a_kept_text_follows_its_targets_the_readers_rights_and_an_erasure
         assert 'class="task"' not in await read()
 
 
+@pytest.mark.slow
 async def test_what_changed_covers_all_since_the_last_reading(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ben.daemon) as browser:
         text = "# Leave\n\nAsk **early**.\n\n| Kind | Days |\n|---|---|\n| Paid | 25 |\n\nThe end.\n"
@@ -195,6 +200,7 @@ async def test_what_changed_covers_all_since_the_last_reading(tmp_path: Path) ->
         assert re.findall("<ins>(.*?)</ins>", view) == ["Added", "Unpaid"]
 
 
+@pytest.mark.slow
 def test_differences_are_marked_within_the_structure() -> None:
     def marked(before: str, after: str) -> str | None:
         return compared(Markup(before), Markup(after))

@@ -29,6 +29,7 @@ async def downloaded(browser: Browser, path: str) -> bytes:
         return await answer.read()
 
 
+@pytest.mark.slow
 async def test_a_page_once_opened_is_there_after_a_restart(tmp_path: Path) -> None:
     anna = Inside("Anna", tmp_path)
     async with aiohttp.ClientSession(cookie_jar=aiohttp.CookieJar(unsafe=True)) as session:

@@ -6,6 +6,8 @@ import re
 from functools import partial
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.summaries import ListFilter
 from tests.support.authoring import PAGE
 from tests.support.feed_texts import entry, rss
@@ -47,6 +49,7 @@ async def test_a_podcast_is_followed_played_and_left(anna: Inside, browser: Brow
     assert [(await browser.get(path))[0] for path in ("/feeds", "/feeds.opml")] == [403, 403]
 
 
+@pytest.mark.slow
 async def test_a_folder_is_followed_after_its_plan(anna: Inside, browser: Browser, tmp_path: Path) -> None:
     notes = str(write(tmp_path / "notes", {"kale.md": KALE, "d.md": "---\ndraft: true\n---\nx", "key": KEY}))
     assert (await browser.send("/folders", do="plan", path="notes"))[0] == 422

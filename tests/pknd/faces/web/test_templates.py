@@ -58,12 +58,14 @@ def unknown_names(folder: Path, planted: str = "") -> set[str]:
     return used - known
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("folder", FOLDERS, ids=lambda folder: folder.name)
 def test_templates_use_only_names_that_exist(folder: Path) -> None:
     planted = "{% if false %}{{ itme }}{{ item.titel }}{% endif %}"
     assert unknown_names(folder, planted) == {"itme", "titel"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("error", ["{{ itme }}", "{{ item.titel }}", "{% if item.titel %}{% endif %}"])
 async def test_a_typing_error_fails_its_view(anna, browser: Browser, monkeypatch, error: str) -> None:
     def with_error(loader, environment, name, read=PackageLoader.get_source):

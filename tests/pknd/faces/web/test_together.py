@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.summaries import ListFilter
@@ -15,6 +17,8 @@ from tests.support.inside import until_so
 from tests.support.page import Browser, browser_of, part_of
 from tests.support.settling import settle
 from tests.support.titles import listed_titles
+
+pytestmark = pytest.mark.slow
 
 
 async def ids(daemon: Daemon, title: str) -> list[str]:

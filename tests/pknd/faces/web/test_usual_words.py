@@ -32,6 +32,7 @@ def words_of(template: Path) -> Iterator[str]:
             yield one.value
 
 
+@pytest.mark.slow
 def test_no_template_has_jargon() -> None:
     texts = [(one.name, text) for one in TEMPLATES for text in words_of(one)]
     texts += [(step, way.words) for step, way in WAYS.items()]

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import re
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.invitations import InviteRequest
 from pkn_protocol.control.people import ConnectRequest
@@ -13,6 +15,7 @@ from tests.support.inside import DEADLINE_SECONDS, Inside
 from tests.support.page import browser_of, published
 
 
+@pytest.mark.slow
 async def test_a_first_visit_ends_on_the_front_page_of_the_team(tmp_path, monkeypatch):
     monkeypatch.setattr("pknd.faces.web.settings.welcome._FRONT_PAGE_SECONDS", DEADLINE_SECONDS)
     anna, new = Inside("Anna", tmp_path), Inside("new", tmp_path)

@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.control.items import PublishRequest
@@ -23,6 +25,7 @@ async def words(browser: Browser, address: str, part: str) -> str:
     return " ".join(part_of((await browser.get(address))[1], part).text_content().split())
 
 
+@pytest.mark.slow
 async def test_a_team_shares_its_pins_and_each_member_has_their_own_favourites(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ann.daemon) as anns:
         rota, keys, resin = [await page(ann, f"# {title}\n\nText.\n") for title in ("Rota", "Keys", "Resin")]
@@ -63,6 +66,7 @@ async def test_a_team_shares_its_pins_and_each_member_has_their_own_favourites(t
             assert "Resin" not in (await bens.get("/viewed"))[1]
 
 
+@pytest.mark.slow
 async def test_a_home_names_what_colleagues_did_since_the_last_visit(tmp_path: Path, monkeypatch) -> None:
     monkeypatch.setattr("pknd.library.reading.shelf._VISIT_MS", 1000)
     files = {f"hr/{n}.md": f"# Rule {n}" for n in range(5)}
@@ -107,6 +111,7 @@ async def test_a_home_names_what_colleagues_did_since_the_last_visit(tmp_path: P
         assert not re.search("Remove|Invit|Delete the", await words(anns, HOME, "main"))
 
 
+@pytest.mark.slow
 async def test_a_folder_is_typed_as_the_tree_shows_it(tmp_path: Path) -> None:
     files = {"hr/index.md": "# People", "hr/us/tax.md": "# Tax"}
     async with wiki(tmp_path, "Ann") as (ann,), browser_of(ann.daemon) as anns:
@@ -154,6 +159,7 @@ async def test_the_sidebar_has_the_open_folders_and_results_are_filtered(anna, b
     assert "People / us" in await words(browser, "/search?q=tax", "main")
 
 
+@pytest.mark.slow
 async def test_my_notes_leave_a_teams_pages_to_the_team(anna, browser, tmp_path) -> None:
     await browser.send("/circles/new", name="aero")
     await imported(
@@ -167,6 +173,7 @@ async def test_my_notes_leave_a_teams_pages_to_the_team(anna, browser, tmp_path)
     assert "Tax" in await words(browser, "/folder?circle=aero&path=/hr", "pages")
 
 
+@pytest.mark.slow
 async def test_an_open_sidebar_follows_changes_and_a_lost_right(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ben.daemon) as bens:
         rota = await page(ann, "# Rota\n")
@@ -194,6 +201,7 @@ async def test_a_browser_gets_a_static_file_once(browser) -> None:
         assert (await browser.get(f"/static/{name}"))[0] == 404
 
 
+@pytest.mark.slow
 async def test_a_pin_ends_when_its_page_goes_to_other_readers(anna, browser) -> None:
     await browser.send("/circles/new", name="aero")
     await anna.daemon.social.circles.new("board", CircleRequest(team="aero"))

@@ -55,6 +55,7 @@ def test_spellings_of_one_page() -> None:
     assert len(set(map(canonical_address, others))) == len(others)
 
 
+@pytest.mark.slow
 @given(st.text("a1:/@[]%?#&=.\\℀ ", max_size=20))
 def test_no_address_raises(rest: str) -> None:
     private_reason(f"http://{rest}")

@@ -100,6 +100,7 @@ def test_no_bytes_in_a_shortcut_do_harm(data: bytes, name: str) -> None:
         assert address is None or address.lower().startswith(("http://", "https://"))
 
 
+@pytest.mark.slow
 @given(st.text(max_size=300))
 def test_any_text_is_captured(text: str) -> None:
     captured = capture_markdown("---\n" + text, fallback_title="file")

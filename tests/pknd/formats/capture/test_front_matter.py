@@ -281,6 +281,7 @@ def test_aliases_are_other_names_and_no_addresses() -> None:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "part", ["- a\n", "a: &x [*x]\n", "#a ", "[[a", "a:: b\n", "`", "%%", "<!--", "\n ", "= "]
 )

@@ -111,6 +111,7 @@ def test_a_note_about_secrets_is_none(name: str, tmp_path: Path) -> None:
 
 
 # A pattern that backtracks would take hours.
+@pytest.mark.slow
 @pytest.mark.timeout(30)
 @pytest.mark.parametrize(
     "piece", ["a:", " ", "- ", '"auths":', '"password":"x",', "-----BEGIN A ", "//a:_", "machine ", "[", "x_"]
@@ -231,6 +232,7 @@ def test_what_a_shell_lists_is_judged_like_the_folder_itself(tmp_path: Path) -> 
     assert [one.path.name for one in walk(listed) if one.ignored is None] == ["a.md"]
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("git") is None, reason="git is not here")
 def test_patterns_mean_what_they_mean_to_git(tmp_path: Path) -> None:
     chance = Random(4)

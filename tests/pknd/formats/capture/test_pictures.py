@@ -90,6 +90,7 @@ def tags_of(film: Path) -> str:
     return str(subprocess.run(asked, check=True, capture_output=True, text=True).stdout)
 
 
+@pytest.mark.slow
 @pytest.mark.needs("ffmpeg")
 @pytest.mark.parametrize("kind", ["mp4", "mov"])
 def test_a_film_keeps_its_title_and_loses_its_place(kind: str, tmp_path: Path) -> None:

@@ -116,6 +116,7 @@ def test_no_text_calls_anybody(text: str) -> None:
             assert source.startswith("/items/")
 
 
+@pytest.mark.slow
 async def test_a_text_that_takes_too_long_is_shown_as_written() -> None:
     renderer, patient = Renderer(seconds=0.3), Renderer(seconds=60)
     slow = "- *a*\n" * 500_000 + "\n<script>"

@@ -82,6 +82,7 @@ async def test_a_server_says_when_to_come_again(site: Site) -> None:
     assert found[-1].message == '127.0.0.1 answered "404 Not Found"'
 
 
+@pytest.mark.slow
 async def test_hostile_bodies_end_at_the_limits(site: Site) -> None:
     async def endless(writer: asyncio.StreamWriter) -> None:
         writer.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/html\r\n\r\n")

@@ -150,6 +150,7 @@ async def test_odd_answers_are_read(site: Site, answer: bytes) -> None:
     assert f"{read.media_type}{read.charset}".isprintable()
 
 
+@pytest.mark.slow
 async def test_a_daemon_follows_a_feed_through_the_proxy_of_its_setting(proxy: Site, tmp_path: Path) -> None:
     feed = b'<rss version="2.0"><channel><title>Wings</title></channel></rss>'
     node = Node("Anna", tmp_path)

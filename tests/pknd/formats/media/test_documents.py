@@ -82,6 +82,7 @@ def test_rare_and_unknown_encodings_are_read(reader: MediaReader, declared: str)
     assert read(reader, ".eml", mail).text == text
 
 
+@pytest.mark.slow
 def test_late_imports_work_when_confined_or_are_reported(tmp_path: Path) -> None:
     (tmp_path / "library.py").write_text("def late():\n    import colorsys\n    print('works')\n")
     program = (
@@ -141,6 +142,7 @@ def test_damage_gives_text_or_a_reason_and_ends_no_process(reader: MediaReader, 
         assert (found.text or found.problem) and found.problem is not Problem.READER
 
 
+@pytest.mark.slow
 def test_the_content_tells_the_type_when_the_suffix_is_wrong() -> None:
     for name in ("shed.png", "shed.pdf", "shed"):
         assert media_type(photo("JPEG"), name, whole=True) == "image/jpeg"

@@ -42,6 +42,7 @@ def test_a_picture_has_the_size_that_one_sees(reader: MediaReader, kind: str) ->
     assert facts(reader, "image/x", photo(kind, turned=SIDEWAYS)) == Facts(width=40, height=64)
 
 
+@pytest.mark.slow
 @pytest.mark.needs("ffmpeg")
 @pytest.mark.parametrize("kind", ["mp4", "mov", "webm", "mkv"])
 def test_a_film_has_title_size_and_duration(reader: MediaReader, kind: str, tmp_path: Path) -> None:
@@ -52,6 +53,7 @@ def test_a_film_has_title_size_and_duration(reader: MediaReader, kind: str, tmp_
     assert found.title == ("" if kind == "mov" else "Harbour")
 
 
+@pytest.mark.slow
 @pytest.mark.needs("ffmpeg")
 @pytest.mark.parametrize("kind", ["mp3", "ogg", "flac", "m4a"])
 def test_a_recording_is_called_by_artist_and_title(reader: MediaReader, kind: str, tmp_path: Path) -> None:
@@ -85,6 +87,7 @@ def test_damaged_files_cost_nothing_else(reader: MediaReader) -> None:
     assert facts(reader, "image/jpeg", whole["image/jpeg"]) == Facts(width=64, height=40)
 
 
+@pytest.mark.slow
 def test_a_file_that_wants_more_memory_than_there_is_cannot_be_read(reader: MediaReader) -> None:
     # After a full flush, each further mebibyte packs into the same bytes.
     packer, zeros = zlib.compressobj(1), bytes(1024 * 1024)
@@ -98,6 +101,7 @@ def test_a_file_that_wants_more_memory_than_there_is_cannot_be_read(reader: Medi
     assert facts(reader, "image/png", photo("PNG")) == Facts(width=64, height=40)
 
 
+@pytest.mark.slow
 def test_after_a_death_the_next_file_is_read(reader: MediaReader) -> None:
     data = photo("PNG")
     assert facts(reader, "image/png", data) is not None
@@ -116,6 +120,7 @@ def test_after_a_death_the_next_file_is_read(reader: MediaReader) -> None:
     assert facts(reader, "image/png", data) is not None
 
 
+@pytest.mark.slow
 def test_the_process_can_open_neither_files_nor_sockets(reader: MediaReader) -> None:
     facts(reader, "image/png", photo("PNG"))
     limits = Path(f"/proc/{reader.process}/limits")

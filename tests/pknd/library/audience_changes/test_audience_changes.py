@@ -50,6 +50,7 @@ def records_of(daemon: Daemon) -> bytes:
     return b"".join(block for (block,) in rows)
 
 
+@pytest.mark.slow
 async def test_a_draft_is_shared_without_its_past_and_taken_back(pair: Pair) -> None:
     ann, ben = pair
     draft = await write(ann, "# Plan\n\nqqfirst", "private")
@@ -87,6 +88,7 @@ async def test_a_draft_is_shared_without_its_past_and_taken_back(pair: Pair) -> 
     assert b"qqdoubt" not in records_of(ann)
 
 
+@pytest.mark.slow
 async def test_attachments_go_along_and_the_file_goes_on(pair: Pair, tmp_path: Path) -> None:
     ann, ben = pair
     folder, text = tmp_path / "notes", "# One\n\n![](own.svg) ![](both.svg) [two](two.md)\n"
@@ -115,6 +117,7 @@ async def test_attachments_go_along_and_the_file_goes_on(pair: Pair, tmp_path: P
     assert "Last." in ((await seen(ann, one.id)).text or "")
 
 
+@pytest.mark.slow
 async def test_a_handbook_imported_for_more_readers_moves_and_can_be_undone(
     pair: Pair, tmp_path: Path
 ) -> None:
@@ -135,6 +138,7 @@ async def test_a_handbook_imported_for_more_readers_moves_and_can_be_undone(
     assert (await seen(ben, old.id)).targets == old.targets
 
 
+@pytest.mark.slow
 async def test_nobody_takes_the_place_of_anothers_item(pair: Pair) -> None:
     ann, ben = pair
     gone, unseen = await write(ann, "# Gone", "trusted"), await write(ben, "# Unseen", "private")
@@ -151,6 +155,7 @@ async def test_nobody_takes_the_place_of_anothers_item(pair: Pair) -> None:
     await refused(seen(ann, gone.id), "retracted")
 
 
+@pytest.mark.slow
 async def test_two_teams_learn_nothing_of_each_other(pair: Pair, tmp_path: Path) -> None:
     ann, ben = pair
     async with Inside("Cleo", tmp_path).running() as cleo:
@@ -175,6 +180,7 @@ async def test_two_teams_learn_nothing_of_each_other(pair: Pair, tmp_path: Path)
         await reaches(ann, await cleo.library.items.edit(note.id, EditRequest(text="# Tip\n\nBetter.")))
 
 
+@pytest.mark.slow
 async def test_a_file_follows_the_moves_of_another_machine(anna: Inside, tmp_path: Path) -> None:
     ann, laptop = anna.daemon, another_machine(anna)
     await imported(ann, tmp_path / "notes", "private", a_md="# A")
@@ -189,6 +195,7 @@ async def test_a_file_follows_the_moves_of_another_machine(anna: Inside, tmp_pat
             assert (done.by_audience, (await seen(ann, "A")).versions) == ({now: 1}, 2)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("audience", ["trusted", "public"])
 async def test_an_older_backup_keeps_what_was_made_private_but_not_what_was_retracted(
     tmp_path: Path, audience: str
@@ -263,6 +270,7 @@ async def test_an_old_reference_deletes_nothing_of_the_new_item(anna: Inside) ->
     await refused(ann.library.items.comment(new.id), "conflict")
 
 
+@pytest.mark.slow
 async def test_a_move_shares_no_key_and_no_id_of_a_namesake(anna: Inside, tmp_path: Path) -> None:
     ann = anna.daemon
     (file := tmp_path / "team.kdbx").write_bytes(bytes.fromhex("03d9a29a67fb4bb5") + bytes(100))

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.folders import FollowRequest
 from pkn_protocol.control.items import EditRequest
@@ -14,6 +16,8 @@ from tests.support.homes import back_up, go_back
 from tests.support.inside import Inside, until_so
 from tests.support.machines import another_machine, join, meet
 from tests.support.settling import settle
+
+pytestmark = pytest.mark.slow
 
 
 async def test_links_and_files_outlast_a_wrong_clock_and_a_restore(tmp_path: Path) -> None:

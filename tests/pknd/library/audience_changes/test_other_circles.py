@@ -60,6 +60,7 @@ async def picture(daemon: Daemon, folder: Path) -> str:
     return upload.item
 
 
+@pytest.mark.slow
 async def test_an_interrupted_move_of_a_leavers_page_loses_nothing(tmp_path: Path) -> None:
     async with two_circles(tmp_path) as (ann, ben, cem):
         text = f"{TEXT}\n![](pkn:{(file := await picture(ben, tmp_path))})\n"
@@ -163,6 +164,7 @@ async def test_a_folder_moves_with_its_links_titles_and_order(tmp_path: Path) ->
         await reads(ben, "Lunch", "# Lunch")
 
 
+@pytest.mark.slow
 async def test_a_script_still_copies_a_page_that_others_wrote_on(tmp_path: Path) -> None:
     async with two_circles(tmp_path) as (ann, ben, _):
         page = (await write(ann, TEXT, "team", kind=Kind.PAGE)).item
@@ -176,6 +178,7 @@ async def test_a_script_still_copies_a_page_that_others_wrote_on(tmp_path: Path)
         await reads(ben, page, TEXT + "\nSalt.\n")
 
 
+@pytest.mark.slow
 async def test_the_new_circle_learns_only_the_text_and_the_plan_names_what_stays(tmp_path: Path) -> None:
     async with two_circles(tmp_path) as (ann, ben, cem):
         page = (await write(ben, "# Layoffs", "team", kind=Kind.PAGE, folder="secret/hr")).item
@@ -208,6 +211,7 @@ async def test_the_new_circle_learns_only_the_text_and_the_plan_names_what_stays
         assert (body.path, body.formerly, body.source, body.owner) == ("/hr", None, None, None)
 
 
+@pytest.mark.slow
 async def test_a_copy_has_the_attachments_that_its_plan_names(tmp_path: Path) -> None:
     async with two_circles(tmp_path) as (ann, ben, cem), browser_of(ann) as browser:
         page = (await write(ann, TEXT, "team", kind=Kind.PAGE)).item
@@ -223,6 +227,7 @@ async def test_a_copy_has_the_attachments_that_its_plan_names(tmp_path: Path) ->
         await lists(cem, "oven.svg:board", "Rye:board")
 
 
+@pytest.mark.slow
 def test_a_script_erases_the_work_of_others_only_with_a_flag(tmp_path: Path) -> None:
     ann, ben = InsideNode("Ann", tmp_path), InsideNode("Ben", tmp_path)
     with running(ann, ben):
@@ -240,6 +245,7 @@ def test_a_script_erases_the_work_of_others_only_with_a_flag(tmp_path: Path) -> 
         assert ann.pkn(*move, "--others")["moved"] == []
 
 
+@pytest.mark.slow
 async def test_the_usual_import_does_not_undo_a_move_to_other_readers(tmp_path: Path) -> None:
     async with two_circles(tmp_path) as (ann, ben, cem):
         book = write_files(tmp_path / "book", {"hr/pay.md": "# Pay\n", "hr/rye.md": TEXT, "it.md": "# IT\n"})

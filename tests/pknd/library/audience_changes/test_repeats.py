@@ -12,6 +12,8 @@ from tests.support.machines import another_machine, befriend, join, meet
 from tests.support.people import Person
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("audience", ["public", "trusted"])
 async def test_the_private_item_comes_back_once_although_its_key_is_newer_than_the_backup(tmp_path, audience):

@@ -24,6 +24,7 @@ from pknd.daemon import Daemon
 from tests.support.inside import Inside
 
 
+@pytest.mark.slow
 async def test_one_version_is_not_taken_back_alone_nor_all_for_one(tmp_path: Path) -> None:
     anna = Inside("Anna", tmp_path)
     async with anna.running() as daemon:
@@ -62,6 +63,7 @@ async def _titles(daemon: Daemon) -> list[str]:
     return sorted(one.title for one in (await daemon.library.items.listed(ListFilter(limit=200))).items)
 
 
+@pytest.mark.slow
 async def test_what_came_from_a_folder_is_taken_back_also_when_it_is_gone(tmp_path: Path) -> None:
     anna, garden = Inside("Anna", tmp_path), tmp_path / "garden"
     _garden(garden, 40)
@@ -85,6 +87,7 @@ async def test_what_came_from_a_folder_is_taken_back_also_when_it_is_gone(tmp_pa
             await _retracted(daemon, old)
 
 
+@pytest.mark.slow
 async def test_an_item_that_was_left_to_others_goes_with_its_folder(tmp_path: Path) -> None:
     anna, garden = Inside("Anna", tmp_path), tmp_path / "garden"
     _garden(garden, 1)
@@ -100,6 +103,7 @@ async def test_an_item_that_was_left_to_others_goes_with_its_folder(tmp_path: Pa
         assert anna.env.store.read_now(lambda db: db.execute(left).fetchone()) is None
 
 
+@pytest.mark.slow
 async def test_the_last_import_is_taken_back_and_nothing_before_it(tmp_path: Path) -> None:
     anna, garden = Inside("Anna", tmp_path), tmp_path / "garden"
     _garden(garden, 3)

@@ -29,6 +29,8 @@ from tests.support.records import EPOCH
 from tests.support.settling import settle
 from tests.support.sizes import sizes
 
+pytestmark = pytest.mark.slow
+
 MOST_READS = 5
 FEW = 20
 """Versions after which `replaces` is full."""

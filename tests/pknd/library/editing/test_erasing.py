@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
@@ -19,6 +21,8 @@ from tests.support.folders import write
 from tests.support.machines import meet
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, change, page, wiki
+
+pytestmark = pytest.mark.slow
 
 TEXT = "# Router\n\nIt stands in the hall.\n\nAsk at the desk.\n"
 PICTURE = '<svg xmlns="http://www.w3.org/2000/svg"><!-- qqpassport --></svg>'

@@ -19,6 +19,8 @@ from tests.support.released import ReleasedNode
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, page, wiki
 
+pytestmark = pytest.mark.slow
+
 HERS, HIS = TEXT.replace("daily", "hourly"), TEXT.replace("230", "250")
 BOTH = HERS.replace("230", "250")
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 import shutil
 from random import Random
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import MoveRequest, TreeRequest
 from pkn_protocol.control.errors import ErrorCode
@@ -97,6 +99,7 @@ def test_any_drag_gives_the_wanted_order_and_ranks_stay_valid():
     assert new_ranks("abc", ranks, {"b"}, "b".__eq__) is None
 
 
+@pytest.mark.slow
 async def test_a_team_orders_titles_and_renames_its_tree(anna, tmp_path):
     ann, member = anna.daemon, Inside("Ben", tmp_path)
     async with member.running() as ben:
@@ -139,6 +142,7 @@ async def test_a_team_orders_titles_and_renames_its_tree(anna, tmp_path):
         assert (await seen(ben, "Pay")).id == (await seen(ben, "Pay")).item
 
 
+@pytest.mark.slow
 async def test_the_own_tree_reaches_the_second_machine_and_no_friend(anna, tmp_path):
     ann, laptop, friend = anna.daemon, another_machine(anna), Inside("Ben", tmp_path)
     await join(laptop, anna)
@@ -170,6 +174,7 @@ async def test_a_move_that_a_wrong_clock_outdates_is_reported(anna):
     assert "dated ahead" in (await move(ann, "b/", title="Now")).notes[0]
 
 
+@pytest.mark.slow
 async def test_an_import_takes_the_books_order_and_later_only_its_changes(anna, tmp_path):
     ann, book = anna.daemon, write(tmp_path / "book", BOOK)
     await ann.social.circles.new("team", CircleRequest(()))
@@ -190,6 +195,7 @@ async def test_an_import_takes_the_books_order_and_later_only_its_changes(anna, 
     )
 
 
+@pytest.mark.slow
 async def test_a_successors_import_keeps_the_teams_order_and_adds_its_own_changes(anna, tmp_path):
     ann, member = anna.daemon, Inside("Ben", tmp_path)
     async with member.running() as ben:
@@ -216,6 +222,7 @@ async def test_a_successors_import_keeps_the_teams_order_and_adds_its_own_change
         assert await outline(ann, "team") == expected.replace("America", "Abroad")
 
 
+@pytest.mark.slow
 async def test_contents_that_come_late_keep_what_people_have_ordered(anna, tmp_path):
     book = write(tmp_path / "book", {name: text for name, text in BOOK.items() if name != "SUMMARY.md"})
     await imported(anna, book)
@@ -224,6 +231,7 @@ async def test_contents_that_come_late_keep_what_people_have_ordered(anna, tmp_p
     assert await outline(anna.daemon) == ORDERED.replace(" About,", "").replace("Values", "About, Values")
 
 
+@pytest.mark.slow
 async def test_a_zip_and_a_followed_folder_are_ordered_too(anna, tmp_path):
     book, other = write(tmp_path / "book", BOOK), Inside("Ben", tmp_path)
     await imported(anna, tmp_path / shutil.make_archive(str(book), "zip", book), folder_names=True)

@@ -21,6 +21,8 @@ from tests.support.machines import another_machine, join, meet
 from tests.support.settling import settle
 from tests.support.sharing import rows
 
+pytestmark = pytest.mark.slow
+
 
 async def befriend(one: Daemon, other: Daemon) -> None:
     await one.social.people.trust(did_key(other.social.people.view.me), petname=None)

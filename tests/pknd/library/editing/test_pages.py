@@ -5,6 +5,8 @@ from __future__ import annotations
 import sqlite3
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
@@ -21,6 +23,7 @@ from tests.support.inside import Inside
 from tests.support.people import NOW, Person
 
 
+@pytest.mark.slow
 async def test_friends_continue_public_pages_and_cut_from_the_rest(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
         page = await ann.library.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public"))
@@ -54,6 +57,7 @@ async def test_friends_continue_public_pages_and_cut_from_the_rest(tmp_path: Pat
         assert await refused(seen(ann, page.id), ErrorCode.RETRACTED)
 
 
+@pytest.mark.slow
 async def test_a_change_is_merged_with_what_came_while_the_editor_was_open(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
         page = await ann.library.items.publish(
@@ -76,6 +80,7 @@ async def test_a_change_is_merged_with_what_came_while_the_editor_was_open(tmp_p
         assert (shown.title, shown.tags) == ("Rye bread", ("oven",))
 
 
+@pytest.mark.slow
 async def test_nothing_is_written_before_all_conflicts_are_decided(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
         page = await ann.library.items.publish(PublishRequest(text=TEXT, kind=Kind.PAGE, audience="public"))
@@ -117,6 +122,7 @@ async def test_without_the_text_that_both_changed_every_difference_has_marks(tmp
         assert (found.conflicts, found.is_based, found.published) == (2, False, None)
 
 
+@pytest.mark.slow
 async def test_a_cutting_shows_at_its_origin_and_gives_its_changes_back(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
         note = await ann.library.items.publish(PublishRequest(text=TEXT, audience="public"))
@@ -153,6 +159,7 @@ async def test_a_cutting_shows_at_its_origin_and_gives_its_changes_back(tmp_path
         )
 
 
+@pytest.mark.slow
 async def test_an_earlier_version_comes_back_whatever_is_current(tmp_path: Path) -> None:
     async with Inside("Ann", tmp_path).running() as ann:
         note = await ann.library.items.publish(PublishRequest(text=TEXT, tags=("bread",), dated=86_400_000))
@@ -179,6 +186,7 @@ async def test_an_earlier_version_comes_back_whatever_is_current(tmp_path: Path)
         )
 
 
+@pytest.mark.slow
 async def test_the_version_of_a_stranger_is_hidden_until_somebody_takes_it_over(tmp_path: Path) -> None:
     inside, chiara = Inside("Ann", tmp_path), Person("Chiara")
     async with inside.running() as ann:
@@ -197,6 +205,7 @@ async def test_the_version_of_a_stranger_is_hidden_until_somebody_takes_it_over(
         assert (shown.title, shown.author, len(shown.heads)) == ("Rye, by Chiara", own.author, 1)
 
 
+@pytest.mark.slow
 async def test_a_file_that_changed_does_not_hide_what_others_wrote(tmp_path: Path) -> None:
     path = tmp_path / "rye.md"
     path.write_text(TEXT)
@@ -214,6 +223,7 @@ async def test_a_file_that_changed_does_not_hide_what_others_wrote(tmp_path: Pat
         assert (await seen(ann, page.id)).text == TEXT.replace("daily", "weekly").replace("230", "240")
 
 
+@pytest.mark.slow
 def test_a_reader_who_sees_few_authors_has_one_current_version(
     db: sqlite3.Connection, anna: Person, bruno: Person, chiara: Person
 ) -> None:

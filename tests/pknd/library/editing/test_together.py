@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.discovering import WhoRequest
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published, PublishRequest
@@ -22,6 +24,8 @@ from tests.support.homes import back_up, go_back
 from tests.support.inside import Inside
 from tests.support.machines import another_machine, befriend, have_same_state, join, meet
 from tests.support.titles import listed_titles
+
+pytestmark = pytest.mark.slow
 
 HOT, WEEKLY = TEXT.replace("230", "240"), TEXT.replace("daily", "weekly")
 BOTH = HOT.replace("daily", "weekly")

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
@@ -32,6 +34,7 @@ async def place(daemon: Daemon, item: str, path: str | None = None) -> None:
     await publisher.write([], records=await publisher.sign([draft]))
 
 
+@pytest.mark.slow
 async def test_a_link_outlasts_a_rename_and_a_drop_also_for_a_newcomer(tmp_path: Path) -> None:
     async with friends(tmp_path) as (ann, ben):
         await ann.social.circles.new("team", CircleRequest())

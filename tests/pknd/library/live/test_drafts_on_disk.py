@@ -47,6 +47,7 @@ async def kept(person: Inside) -> list[str]:
     return [(await seen(person.daemon, cid_text(item))).text or "" for (item,) in items]
 
 
+@pytest.mark.slow
 async def test_unpublished_words_outlast_tidying_and_are_kept_without_a_secret(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ada", "Ben") as (ada, ben):
         item, library = await page(ada, TEXT), ada.daemon.library

@@ -25,6 +25,8 @@ from tests.support.settling import settle
 from tests.support.titles import titles
 from tests.support.wiki import CIRCLE, change, page, wiki
 
+pytestmark = pytest.mark.slow
+
 TEXT = "# Minutes\n\nPresent: all\n\nWe agreed\n"
 
 

@@ -34,6 +34,7 @@ async def known(reader: Reader, anna: Person, bruno: Person, chiara: Person) -> 
     await reader.knows(anna, bruno, chiara)
 
 
+@pytest.mark.slow
 async def test_another_s_version_of_my_page_is_news_and_my_own_is_not(reader: Reader, anna: Person) -> None:
     await reader.trusts(anna)
     reader.look()
@@ -66,6 +67,7 @@ async def test_a_join_is_no_news_and_hides_none(reader: Reader, anna: Person, br
     assert (line.item.author_name, line.changed, line.heads) == ("Bruno", True, 1)
 
 
+@pytest.mark.slow
 async def test_a_new_version_of_what_i_commented_on_is_news(
     reader: Reader, anna: Person, bruno: Person
 ) -> None:
@@ -79,6 +81,7 @@ async def test_a_new_version_of_what_i_commented_on_is_news(
     assert await reader.told() == [("version", "Corrected")]
 
 
+@pytest.mark.slow
 async def test_comments_on_what_is_mine_or_what_i_took_part_in_are_news(
     reader: Reader, anna: Person, bruno: Person, chiara: Person
 ) -> None:
@@ -116,6 +119,7 @@ async def test_comments_on_what_is_mine_or_what_i_took_part_in_are_news(
     assert await reader.told() == []
 
 
+@pytest.mark.slow
 async def test_a_cutting_of_what_is_mine_is_news_and_one_by_a_stranger_is_not(
     reader: Reader, anna: Person, bruno: Person, chiara: Person
 ) -> None:
@@ -160,6 +164,7 @@ async def test_who_is_trusted_decides_when_it_comes_and_when_it_is_shown(
     assert await reader.told() == []
 
 
+@pytest.mark.slow
 async def test_a_question_goes_to_who_published_on_it(reader: Reader, anna: Person, bruno: Person) -> None:
     await reader.trusts(anna)
     reader.look()
@@ -239,6 +244,7 @@ async def test_what_lies_ahead_is_told_when_its_time_has_come(reader: Reader, an
     assert await reader.told() == [("match", "Keels")]
 
 
+@pytest.mark.slow
 async def test_all_versions_that_come_at_once_are_one_item(reader: Reader, anna: Person) -> None:
     await reader.trusts(anna)
     reader.look()
@@ -264,6 +270,7 @@ async def test_of_somebody_who_never_looks_the_oldest_news_go(
     assert titles(await reader.told()) == ["Note 4", "Note 3", "Note 2"]
 
 
+@pytest.mark.slow
 async def test_news_are_followed_as_they_come(reader: Reader, anna: Person) -> None:
     await reader.trusts(anna)
     reader.look()
@@ -275,6 +282,7 @@ async def test_news_are_followed_as_they_come(reader: Reader, anna: Person) -> N
         assert (line.count, line.item.title) == (9, "Note 8")
 
 
+@pytest.mark.slow
 async def test_who_follows_with_little_room_is_told_everything_at_once(reader: Reader, anna: Person) -> None:
     await reader.trusts(anna)
     reader.look()
@@ -284,6 +292,7 @@ async def test_who_follows_with_little_room_is_told_everything_at_once(reader: R
     assert found == ["Note 1", "Note 0", "Note 3", "Note 2", "Note 4"]
 
 
+@pytest.mark.slow
 async def test_an_item_that_cannot_be_looked_at_does_not_hide_those_behind_it(
     reader: Reader, anna: Person
 ) -> None:
@@ -301,6 +310,7 @@ async def test_an_item_that_cannot_be_looked_at_does_not_hide_those_behind_it(
     assert asked == ["question"]
 
 
+@pytest.mark.slow
 async def test_a_saved_question_looks_at_nothing_that_was_there_before_it(
     reader: Reader, anna: Person
 ) -> None:
@@ -318,6 +328,7 @@ async def test_a_saved_question_looks_at_nothing_that_was_there_before_it(
     assert await reader.told() == []
 
 
+@pytest.mark.slow
 async def test_one_item_may_match_several_saved_questions(reader: Reader, anna: Person) -> None:
     await reader.trusts(anna)
     for name, query in (
@@ -347,6 +358,7 @@ async def test_sketches_that_are_not_believed_match_nothing(reader: Reader, anna
     assert await reader.told() == [("match", "Keels")]
 
 
+@pytest.mark.slow
 async def test_who_does_not_read_is_told_how_many_matches_there_were(reader: Reader, anna: Person) -> None:
     reader.look()
     async with asyncio.timeout(SECONDS), aclosing(reader.news.watch(WatchRequest("keels"))) as matches:
@@ -363,6 +375,7 @@ async def test_who_does_not_read_is_told_how_many_matches_there_were(reader: Rea
         assert isinstance(last, WatchMatch) and last.title == "Keels at last"
 
 
+@pytest.mark.slow
 async def test_no_more_watch_than_the_limit_and_who_ends_makes_room(reader: Reader) -> None:
     reader.look()
     streams = [reader.news.watch(WatchRequest("keels")) for _ in range(MOST_WATCHING)]
@@ -378,6 +391,7 @@ async def test_no_more_watch_than_the_limit_and_who_ends_makes_room(reader: Read
         await stream.aclose()
 
 
+@pytest.mark.slow
 async def test_no_more_questions_are_saved_than_the_limit(reader: Reader) -> None:
     for number in range(MOST_WATCHES):
         await reader.news.save(f"keels {number}", WatchRequest("keels"))
@@ -388,6 +402,7 @@ async def test_no_more_questions_are_saved_than_the_limit(reader: Reader) -> Non
     assert (await reader.news.save("one more", WatchRequest("keels"))).name == "one more"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "request_", "code"),
     [
@@ -414,6 +429,7 @@ async def test_what_cannot_be_saved_says_why(
     assert [watch.name for watch in (await reader.news.watches()).watches] == ["taken"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 async def test_whatever_happens_each_version_is_told_until_it_was_seen_replaced_or_taken_back(
     reader: Reader, anna: Person, seed: int

@@ -33,6 +33,7 @@ def rated(person: Person, item: Record, value: int, time: int = NOW) -> Record:
     return person.record("rating", Rating(item.id, value), item=item.item_id, time=time)
 
 
+@pytest.mark.slow
 async def test_answers_and_replies_are_told_as_that(
     reader: Reader, anna: Person, bruno: Person, chiara: Person
 ) -> None:
@@ -53,6 +54,7 @@ async def test_answers_and_replies_are_told_as_that(
     }
 
 
+@pytest.mark.slow
 async def test_ratings_of_one_item_are_one_line_and_those_of_others_are_none(
     reader: Reader, anna: Person, bruno: Person, chiara: Person
 ) -> None:
@@ -68,6 +70,7 @@ async def test_ratings_of_one_item_are_one_line_and_those_of_others_are_none(
     assert (line.item.title, line.remark, line.count, line.value) == ("Tides", "rating", 2, 3)
 
 
+@pytest.mark.slow
 async def test_a_share_is_news_to_its_author_and_to_whom_it_is_passed_on(
     reader: Reader, anna: Person, bruno: Person, chiara: Person
 ) -> None:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.kinds import Kind
@@ -13,6 +15,7 @@ from tests.support.inside import Inside
 URL = "https://example.org/sloes"
 
 
+@pytest.mark.slow
 async def test_the_same_address_is_the_same_item(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
     async with ann.running() as daemon:

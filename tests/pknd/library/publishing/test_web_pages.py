@@ -6,6 +6,8 @@ import asyncio
 import gzip
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.bookmarks import BookmarkFilter
 from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.records.ids import did_key
@@ -13,6 +15,8 @@ from tests.support.authoring import PAGE, finds, friends, hits, keep, reaches, s
 from tests.support.inside import Inside
 from tests.support.media_files import pdf
 from tests.support.site import redirect, serving, told
+
+pytestmark = pytest.mark.slow
 
 TITLE = "Tides & moons"
 

@@ -145,6 +145,7 @@ def histories(draw: st.DrawFn) -> list[Record]:
     return records
 
 
+@pytest.mark.slow
 @examples(20, 80)
 @given(histories(), st.randoms(use_true_random=False))
 def test_all_readers_have_the_same_remarks_in_any_order(history: list[Record], random: Any) -> None:
@@ -216,6 +217,7 @@ def test_what_was_not_written_for_the_author_of_a_sealed_item_is_not_passed_on(
     assert writer.pass_on() == 0
 
 
+@pytest.mark.slow
 def test_one_person_cannot_fill_the_readers_disks(writer: Writer) -> None:
     for number in range(MOST_PASSED_ON + 5):
         writer.take(comment(f"Remark {number}", time=NOW + number))
@@ -267,6 +269,7 @@ def test_the_authors_retraction_of_the_item_takes_all_of_it_away(writer: Writer)
         assert not counting(db)
 
 
+@pytest.mark.slow
 def test_a_home_of_an_earlier_program_learns_what_was_passed_on(writer: Writer, tmp_path: Path) -> None:
     """That program kept the records unread, and those that were taken back too."""
     kept, changed = comment("Kept"), comment("Changed")

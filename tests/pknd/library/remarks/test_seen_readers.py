@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.kinds import Kind
@@ -21,6 +23,8 @@ from tests.support.authoring import TEXT, friends, has_states, reads, refused, s
 from tests.support.inside import Inside
 from tests.support.page import browser_of
 from tests.support.settling import settle
+
+pytestmark = pytest.mark.slow
 
 
 async def test_remarks_go_only_to_the_readers_that_their_writer_saw(tmp_path: Path) -> None:

@@ -120,6 +120,7 @@ def test_filters_apply(db: sqlite3.Connection, anna: Person, bruno: Person) -> N
     assert len(find(db, "wing", wanted=Filter(since=NOW, now=NOW))) == 2
 
 
+@pytest.mark.slow
 def test_a_flood_of_stuffed_items_by_a_stranger_does_not_push_near_people_out(
     db: sqlite3.Connection, anna: Person, bruno: Person
 ) -> None:
@@ -261,6 +262,7 @@ def test_what_is_withheld_counts_half(db: sqlite3.Connection, anna: Person, brun
     assert both({vain: SOME_CID})[0] == before
 
 
+@pytest.mark.slow
 def test_the_best_few_of_many_ages_and_authors_are_the_first_of_all(
     db: sqlite3.Connection, anna: Person, bruno: Person, chiara: Person
 ) -> None:

@@ -7,6 +7,8 @@ import random
 import time
 from types import SimpleNamespace
 
+import pytest
+
 from pkn_protocol.records.ids import AuthorId, raw_cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.query import parse_query
@@ -23,6 +25,8 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.lookup import Filter
 from tests.support.people import NOW, Person
+
+pytestmark = pytest.mark.slow
 
 ANSWERS = 200
 

@@ -16,6 +16,8 @@ from pknd.storage.environment import Environment
 from tests.support.inside import DEADLINE_SECONDS
 from tests.support.party import TIME, Party
 
+pytestmark = pytest.mark.slow
+
 LIMIT = 10
 
 

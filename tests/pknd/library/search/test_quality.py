@@ -19,6 +19,8 @@ from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import Filter
 from tests.support.people import NOW, Person
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.needs("collection:cran")
 def test_answers_from_summaries_are_as_good_as_a_central_index(db: sqlite3.Connection, anna: Person) -> None:

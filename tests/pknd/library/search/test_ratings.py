@@ -17,6 +17,8 @@ from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import Filter, decoded, get
 from tests.support.people import NOW, Person
 
+pytestmark = pytest.mark.slow
+
 DAY = 86_400_000
 ME, CROWD = Person("me"), [Person(f"crowd {number}") for number in range(30)]
 

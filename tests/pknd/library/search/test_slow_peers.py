@@ -13,6 +13,8 @@ from tests.support.inside import Inside
 from tests.support.machines import befriend, write
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.slow
+
 SLOW, SILENT = 0.2, 3600.0
 
 

@@ -15,6 +15,7 @@ from pknd.storage.store.records.ingest import ingest
 from tests.support.people import NOW, Person
 
 
+@pytest.mark.slow
 def test_how_many_have_a_word_is_counted_once_until_something_changes(
     db: sqlite3.Connection, anna: Person, bruno: Person, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -59,6 +60,7 @@ def test_an_edit_of_the_same_length_counts(db: sqlite3.Connection, anna: Person,
     assert counted("drag lift") == (LEAST_NEAR - 1, 1)
 
 
+@pytest.mark.slow
 def test_what_is_withheld_has_no_part_in_figures(db: sqlite3.Connection, anna: Person, bruno: Person) -> None:
     for person in (anna, bruno):
         person.join(db)

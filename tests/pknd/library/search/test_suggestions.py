@@ -92,6 +92,7 @@ def test_the_words_of_blocked_people_are_not_suggested(db: sqlite3.Connection, a
     assert suggest(db, "bondary") == ()
 
 
+@pytest.mark.slow
 def test_counts_of_many_stems_are_those_of_each(db: sqlite3.Connection) -> None:
     chance = np.random.default_rng(1)
     stems = np.sort(chance.choice(1 << 24, 4000, replace=False)).astype(np.uint32)

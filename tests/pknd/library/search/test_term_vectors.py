@@ -25,6 +25,8 @@ from pknd.storage.store.records.lookup import Filter, get_row
 from tests.support.indexing import WORDS, texts, written
 from tests.support.people import NOW, Person
 
+pytestmark = pytest.mark.slow
+
 TOKENS = (
     *WORDS,
     "the",

@@ -36,6 +36,7 @@ def held(db: sqlite3.Connection) -> set[tuple[int, int, int]]:
     return set(found)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("plain", [True, False])
 @pytest.mark.parametrize("most_recent", [10, 100_000])
 def test_a_text_that_came_later_is_found_as_if_it_had_been_here(
@@ -102,6 +103,7 @@ def test_of_a_text_that_goes_no_word_stays(db: sqlite3.Connection, anna: Person)
     assert db.execute("SELECT count(*) FROM whole_document").fetchone() == (0,)
 
 
+@pytest.mark.slow
 def test_texts_do_not_wait_for_pdfs(db: sqlite3.Connection, anna: Person, tmp_path: Path) -> None:
     anna.join(db)
 

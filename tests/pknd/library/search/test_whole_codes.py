@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from tests.support.authoring import hits
 from tests.support.wiki import page, wiki
+
+pytestmark = pytest.mark.slow
 
 
 async def test_the_text_with_the_whole_code_is_first(tmp_path: Path) -> None:

@@ -40,6 +40,7 @@ async def only_item(one: Inside) -> tuple[Record, Item]:
     return held.record, held.record.body
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("then", ["publish", "import"])
 @pytest.mark.parametrize("name", ["note.md", "note.txt", "note.bin"])
 async def test_what_was_said_at_its_publication_holds_for_the_next_version(

@@ -14,6 +14,8 @@ from pkn_protocol.control.work import IMPORT, ImportRequest
 from pknd.base.advice import in_words
 from tests.support.inside import Inside
 
+pytestmark = pytest.mark.slow
+
 
 async def imported(home: Path, *paths: Path) -> dict[str, Any]:
     def run() -> dict[str, Any]:

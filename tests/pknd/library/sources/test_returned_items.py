@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from pknd.storage.store.social.recovery import begin_recovery
 from tests.support.folders import imported, items, write
 from tests.support.inside import Inside
+
+pytestmark = pytest.mark.slow
 
 
 async def test_a_folder_whose_items_came_back_is_not_doubled(tmp_path: Path) -> None:

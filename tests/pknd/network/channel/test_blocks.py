@@ -120,6 +120,7 @@ async def test_a_token_is_good_for_its_connection_alone_and_dies_with_it(make: P
         assert response.status == 401
 
 
+@pytest.mark.slow
 async def test_many_blocks_come_over_few_connections(
     make: PartyFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -156,6 +157,7 @@ async def test_one_peer_has_only_so_many_blocks_at_a_time(make: PartyFactory) ->
         assert response.status == 429
 
 
+@pytest.mark.slow
 async def test_only_who_asks_for_more_than_its_own_share_is_closed_for_it(make: PartyFactory) -> None:
     ada, bruno = await linked(make, limits=replace(Limits(), bulk_refusals=2, bulk_in_all=0))
     link = ada.link_to(bruno)

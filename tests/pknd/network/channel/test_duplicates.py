@@ -33,6 +33,7 @@ async def settled(one: Party, other: Party) -> None:
     assert the_same()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dials", [(1, 1), (3, 3), (4, 1), (1, 4), (5, 0), (0, 5)])
 async def test_dialling_each_other_at_once_leaves_one_connection(
     dials: tuple[int, int], make: PartyFactory

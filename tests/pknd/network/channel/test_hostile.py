@@ -79,6 +79,7 @@ async def test_garbage_on_the_port_ends_with_a_logged_reason(make: PartyFactory,
     assert all("TLS" in event["reason"] for event in refused)
 
 
+@pytest.mark.slow
 async def test_garbage_inside_tls_ends_with_a_logged_reason(make: PartyFactory, events: Events) -> None:
     ada = await make("ada")
     for garbage in (
@@ -236,6 +237,7 @@ async def test_unknown_messages_and_late_replies_are_no_fault(make: PartyFactory
     assert not ada.heard.violations and bruno.device in ada.network.connections
 
 
+@pytest.mark.slow
 async def test_a_peer_that_does_not_read_is_dropped_and_others_are_served(
     make: PartyFactory, short: Limits
 ) -> None:
@@ -307,6 +309,7 @@ async def test_unfinished_connections_are_bounded(make: PartyFactory, short: Lim
     await asyncio.wait_for(connected(), PATIENCE_SECONDS)
 
 
+@pytest.mark.slow
 async def test_strangers_have_only_so_many_places_and_near_people_always_one(
     make: PartyFactory, short: Limits
 ) -> None:

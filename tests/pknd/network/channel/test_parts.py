@@ -57,6 +57,7 @@ def test_connections_a_minute_are_bounded_and_come_back_with_time() -> None:
     assert sum(comes_and_goes(10.0) for _ in range(100)) == 10
 
 
+@pytest.mark.slow
 def test_a_flood_of_networks_is_forgotten_again() -> None:
     budgets = ArrivalBudgets(Limits())
     for number in range(10_000):

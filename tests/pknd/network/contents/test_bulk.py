@@ -39,6 +39,8 @@ from tests.support.inside import Inside, until
 from tests.support.party import LOOPBACK, Party
 from tests.support.settling import settle
 
+pytestmark = pytest.mark.slow
+
 MB = 1024 * 1024
 SIZE = 12 * MB + 345
 PARTS = [(0, 1), (MB - 1, MB + 1), (5 * MB, 7 * MB), (SIZE - 10, SIZE), (SIZE, SIZE + 5)]

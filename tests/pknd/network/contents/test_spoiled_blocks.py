@@ -24,6 +24,8 @@ from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import get
 from tests.support.inside import Inside, until
 
+pytestmark = pytest.mark.slow
+
 MB = 1024 * 1024
 
 

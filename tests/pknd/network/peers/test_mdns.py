@@ -95,6 +95,7 @@ async def test_an_unplugged_adapter_does_not_end_discovery(make, monkeypatch):
     assert ada.of(bruno.device)[0].addresses == (LOOPBACK,)
 
 
+@pytest.mark.slow
 async def test_a_goodbye_is_told_and_a_new_start_has_a_new_name(make: Callable[[], Seen]) -> None:
     ada, bruno = make(), make()
     await ada.discovery.start(LOOPBACK, 1234)
@@ -108,6 +109,7 @@ async def test_a_goodbye_is_told_and_a_new_start_has_a_new_name(make: Callable[[
     assert second.instance != first and second.port == 4322
 
 
+@pytest.mark.slow
 async def test_processes_of_one_machine_find_each_other(make: Callable[[], Seen]) -> None:
     ada, other = make(), DeviceId(os.urandom(32))
     await ada.discovery.start(LOOPBACK, 1234)

@@ -114,6 +114,7 @@ async def is_closed(stream: Stream) -> bool:
         return True
 
 
+@pytest.mark.slow
 async def test_only_trusted_people_who_seek_each_other_are_introduced(scene: Scene) -> None:
     anna, bruno, stranger = scene.anna, scene.bruno, scene.stranger
     await stranger.seek(bruno, as_guests=True)
@@ -126,6 +127,7 @@ async def test_only_trusted_people_who_seek_each_other_are_introduced(scene: Sce
     assert not any(isinstance(one, m.Present | m.Seek) for one in stranger.heard.messages)
 
 
+@pytest.mark.slow
 async def test_a_guest_gets_a_few_pipes_while_the_invitation_is_registered(scene: Scene) -> None:
     anna, guest = scene.anna, scene.stranger
     request = m.Relay(proof=handle_proof(HANDLE, guest.link.peer.transcript))
@@ -138,6 +140,7 @@ async def test_a_guest_gets_a_few_pipes_while_the_invitation_is_registered(scene
     assert (await guest.ask(request)).state is UNAVAILABLE
 
 
+@pytest.mark.slow
 async def test_tickets_unknown_used_twice_or_late_end_their_own_connection_only(scene: Scene) -> None:
     first, second = await scene.tickets()
     one, other = await scene.show(first[:9]), await scene.show(second)
@@ -153,6 +156,7 @@ async def test_tickets_unknown_used_twice_or_late_end_their_own_connection_only(
     assert await carries(other, one)
 
 
+@pytest.mark.slow
 async def test_half_sent_tickets_are_dropped_and_cost_no_cpu_meanwhile(scene: Scene) -> None:
     halves = [await scene.show(bytes(16)) for _ in range(8)]
     assert await carries(*await scene.pipe())
@@ -162,6 +166,7 @@ async def test_half_sent_tickets_are_dropped_and_cost_no_cpu_meanwhile(scene: Sc
     assert time.thread_time() - cpu < 1
 
 
+@pytest.mark.slow
 async def test_a_thousand_requests_cost_their_sender_the_connection(scene: Scene) -> None:
     anna, bruno, began = scene.anna, scene.bruno, time.monotonic()
     with contextlib.suppress(ConnectionClosed):
@@ -175,6 +180,7 @@ async def test_a_thousand_requests_cost_their_sender_the_connection(scene: Scene
         await anna.network.dial(LOOPBACK, scene.hugo.daemon.network.channel.port)
 
 
+@pytest.mark.slow
 async def test_one_person_cannot_take_all_pipes_and_a_helper_has_more(scene: Scene) -> None:
     for _ in range(8):
         await scene.pipe()
@@ -201,6 +207,7 @@ async def test_bytes_are_limited_by_the_second_and_by_the_day(scene: Scene) -> N
     assert await carries(*await scene.pipe())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["untrust", "off"])
 async def test_open_pipes_end_with_the_consent(scene: Scene, how: str) -> None:
     one, other = await scene.pipe()

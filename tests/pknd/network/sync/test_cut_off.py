@@ -6,9 +6,13 @@ import asyncio
 import threading
 from pathlib import Path
 
+import pytest
+
 from tests.support.inside import DEADLINE_SECONDS, Inside, until
 from tests.support.machines import befriend, readable, write
 from tests.support.settling import settle
+
+pytestmark = pytest.mark.slow
 
 
 async def test_the_daemon_hears_of_a_note_whose_sender_left_before_it_was_on_disk(tmp_path: Path) -> None:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.items import PublishRequest
 from pkn_protocol.control.query import QueryRequest, Scope
 from pkn_protocol.records.codec import sign_record
@@ -17,6 +19,8 @@ from tests.support.inside import Inside, until
 from tests.support.links import in_step
 from tests.support.settling import settle
 from tests.support.sizes import sizes
+
+pytestmark = pytest.mark.slow
 
 
 async def fill(one: Inside, count: int) -> None:

@@ -7,6 +7,8 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import CloseCode
 from pkn_protocol.control.items import PublishRequest
@@ -80,6 +82,7 @@ async def test_a_bad_record_ends_the_connection_and_the_good_ones_beside_it_are_
         assert held(inside, "note") == {record.id for record in good}
 
 
+@pytest.mark.slow
 async def test_records_by_a_device_that_nobody_names_are_refused_and_the_connection_stays(
     tmp_path: Path,
 ) -> None:
@@ -106,6 +109,7 @@ async def test_records_by_a_device_that_nobody_names_are_refused_and_the_connect
         assert ann.network.sync.peers()
 
 
+@pytest.mark.slow
 async def test_refusals_of_what_is_not_held_count_for_nothing(tmp_path: Path) -> None:
     async with met(tmp_path) as (inside, ann, peer, link):
         await link.send(peer.same_want())
@@ -119,6 +123,7 @@ async def test_refusals_of_what_is_not_held_count_for_nothing(tmp_path: Path) ->
         assert link.ended is None
 
 
+@pytest.mark.slow
 async def test_a_comparison_hours_away_is_put_off_since_a_wrong_clock_is_no_fault(tmp_path: Path) -> None:
     async with met(tmp_path) as (inside, _, _, link):
         await link.send(m.Compare(1, inside.now() + 10 * 3_600_000, 1, 1, bytes(16)))
@@ -126,6 +131,7 @@ async def test_a_comparison_hours_away_is_put_off_since_a_wrong_clock_is_no_faul
         assert link.ended is None
 
 
+@pytest.mark.slow
 async def test_records_that_are_given_without_end_are_taken_up_to_a_limit(tmp_path: Path) -> None:
     ann, mallory = Inside("Ann", tmp_path), Inside("Mallory", tmp_path)
     cut_off = asyncio.Event()

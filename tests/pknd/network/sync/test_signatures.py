@@ -58,6 +58,7 @@ def _started_process(signatures: Signatures) -> int:
     return signatures.process
 
 
+@pytest.mark.slow
 def test_each_is_judged_by_itself_with_and_without_a_process(
     signatures: Signatures, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -69,6 +70,7 @@ def test_each_is_judged_by_itself_with_and_without_a_process(
     assert signatures.verify(signed) == valid
 
 
+@pytest.mark.slow
 def test_no_process_for_a_few_or_where_one_processor_is_all(signatures: Signatures) -> None:
     alone = Signatures(processors=1)
     signed, valid = _spoiled(_signed(FEWEST))
@@ -79,6 +81,7 @@ def test_no_process_for_a_few_or_where_one_processor_is_all(signatures: Signatur
     assert alone.process is None
 
 
+@pytest.mark.slow
 def test_a_process_that_was_killed_is_done_without(signatures: Signatures) -> None:
     signed, valid = _spoiled(_signed(500))
     first = _started_process(signatures)
@@ -96,6 +99,7 @@ def test_the_process_ends_when_it_is_closed() -> None:
     assert not system.is_running(process)
 
 
+@pytest.mark.slow
 def test_a_process_that_was_stopped_holds_nobody_up() -> None:
     signatures = Signatures(processors=2, patience_s=0.2)
     signed, valid = _spoiled(_signed(1000))
@@ -108,6 +112,7 @@ def test_a_process_that_was_stopped_holds_nobody_up() -> None:
     signatures.close()
 
 
+@pytest.mark.slow
 def test_a_process_that_cannot_begin_is_not_begun_for_every_batch(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -145,6 +150,7 @@ def test_many_open_files_cost_no_batch(signatures: Signatures) -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
+@pytest.mark.slow
 def test_the_process_ends_with_one_that_was_killed() -> None:
     """As the daemon may be: nobody else holds an end of its pipes."""
     code = (
@@ -166,6 +172,7 @@ def test_the_process_ends_with_one_that_was_killed() -> None:
     wait_for("the process to end with the daemon", lambda: not system.is_running(process))
 
 
+@pytest.mark.slow
 def test_a_batch_is_finished_while_it_is_closed(signatures: Signatures) -> None:
     signed, valid = _spoiled(_signed(300) * 10)
     process = _started_process(signatures)

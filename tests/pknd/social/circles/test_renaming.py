@@ -12,6 +12,8 @@ from pknd.base.errors import DomainError
 from pknd.social.circles.service import NamedCircles
 from tests.support.office import circles, open_office
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("is_team", [False, True])
 async def test_a_member_who_is_removed_during_a_rename_stays_out(tmp_path: Path, is_team: bool) -> None:

@@ -7,6 +7,8 @@ from contextlib import AsyncExitStack, contextmanager
 from pathlib import Path
 from unittest.mock import patch
 
+import pytest
+
 from pkn_protocol.control.circles import Circle, CircleRequest
 from pkn_protocol.control.invitations import InviteRequest
 from pkn_protocol.control.items import EditRequest, PublishRequest
@@ -50,6 +52,7 @@ def changed_program() -> Iterator[None]:
         yield
 
 
+@pytest.mark.slow
 async def test_a_reader_comments_and_suggests_and_no_machine_shows_their_changes(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno", "Dario") as (anna, bruno, dario), AsyncExitStack() as stack:
         items, remarks = dario.daemon.library.items, dario.daemon.library.remarks
@@ -119,6 +122,7 @@ async def test_a_reader_comments_and_suggests_and_no_machine_shows_their_changes
             await is_unharmed(one)
 
 
+@pytest.mark.slow
 async def test_an_offline_edit_waits_for_an_admin_and_a_writer_gets_everything_back(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Bruno", "Dario") as (anna, bruno, dario):
         rota = await page(anna, "# Rota\n\nMonday.\n")
@@ -148,6 +152,7 @@ async def test_an_offline_edit_waits_for_an_admin_and_a_writer_gets_everything_b
         assert titles(bruno) == {"Rota", "Plans"} and "Sunday" in (await text_of(bruno.daemon, rota) or "")
 
 
+@pytest.mark.slow
 async def test_a_demoted_admin_keeps_the_past_and_a_link_admits_readers(tmp_path: Path) -> None:
     async with open_office(tmp_path) as office:
         anna, bruno, chiara, dario = office.people
@@ -216,6 +221,7 @@ async def test_the_browser_changes_roles_and_offers_a_reader_no_edit(tmp_path: P
         assert (await seen(anna.daemon, rota)).comments[0].suggestion is not None
 
 
+@pytest.mark.slow
 async def test_a_role_holds_on_a_second_machine_and_after_a_restore(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Anna", "Dario") as (anna, dario):
         rota = await page(anna, "# Rota\n\nMonday.\n")

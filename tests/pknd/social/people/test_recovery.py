@@ -144,6 +144,7 @@ async def test_an_older_state_that_comes_later_gives_nothing_back(home: Home) ->
     assert await home.trusts() == {chiara.author}
 
 
+@pytest.mark.slow
 async def test_opinions_formed_since_outlast_a_newer_state(home: Home) -> None:
     old = state_of(trusted(bruno, NOW - 900), time=NOW - 500)
     await home.bring(old)
@@ -154,6 +155,7 @@ async def test_opinions_formed_since_outlast_a_newer_state(home: Home) -> None:
     assert await home.trusts() == {chiara.author}
 
 
+@pytest.mark.slow
 async def test_nobody_is_trusted_by_a_state_of_which_parts_are_missing(home: Home) -> None:
     others = [Person(f"Friend {number}") for number in range(300)]
     old = state_of(trusted(bruno, NOW - 900), time=NOW - 500)

@@ -10,6 +10,8 @@ from dataclasses import replace
 from itertools import count
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.recovery import SelfState, open_recovery
 from pknd.social.people.founding_records import founding_records
@@ -24,6 +26,8 @@ from pknd.storage.store.social.recovery import own_recovery_records
 from pknd.storage.store.store import Store
 from tests.support.people import NOW, Person
 from tests.support.settling import settle
+
+pytestmark = pytest.mark.slow
 
 BUSY_DAY = 20
 """Records of the last day, after which a change waits for three minutes."""

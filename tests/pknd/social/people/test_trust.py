@@ -26,6 +26,7 @@ async def test_whom_one_does_not_trust_is_not_untrusted(tmp_path: Path) -> None:
         assert (await ann.social.people.person("bea")).trust is Trust.BLOCKED
 
 
+@pytest.mark.slow
 async def test_the_name_of_whom_one_trusts_no_longer_is_free(tmp_path: Path) -> None:
     wrong, right = did_key(Person("Anna").author), did_key(Person("Anna herself").author)
     async with Inside("Ann", tmp_path).running() as ann:
@@ -41,6 +42,7 @@ async def test_the_name_of_whom_one_trusts_no_longer_is_free(tmp_path: Path) -> 
             await ann.social.people.trust(wrong, petname="anna")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("act", ["untrust", "block"])
 async def test_whom_one_trusts_no_longer_one_vouches_for_no_longer(tmp_path: Path, act: str) -> None:
     bea, cat = Person("Bea").author, did_key(Person("Cat").author)

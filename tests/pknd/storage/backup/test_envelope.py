@@ -73,6 +73,7 @@ CONTENT = os.urandom(FRAME_BYTES + 5000)
 BACKUP = sealed(CONTENT)
 
 
+@pytest.mark.slow
 @settings(max_examples=100)
 @given(st.integers(0, len(BACKUP) - 1), st.integers(1, 255))
 def test_a_backup_with_one_byte_changed_is_refused(at: int, change: int) -> None:
@@ -103,6 +104,7 @@ def test_a_file_that_somebody_else_sealed_for_the_author_is_refused() -> None:
         opened(sealed(CONTENT, signer=OTHER))
 
 
+@pytest.mark.slow
 def test_a_passphrase_opens_a_backup_too() -> None:
     salt = bytes(16)
     key = passphrase_key("the blue tin on the shelf", salt)

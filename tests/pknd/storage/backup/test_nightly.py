@@ -28,6 +28,7 @@ def test_a_backup_is_due_at_three_in_the_night() -> None:
     assert last_night(ms(18, 3, 0)) == last_night(ms(18, 23, 59)) == ms(18, 3, 0)
 
 
+@pytest.mark.slow
 async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path: Path) -> None:
     anna, folder = Inside("Anna", tmp_path), tmp_path / "drive"
     async with anna.running() as daemon:
@@ -79,6 +80,7 @@ async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path:
     assert set(folder.iterdir()) == set(before)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("ahead", [31, 366])
 async def test_a_week_of_backups_is_kept_while_the_clock_jumps(tmp_path: Path, ahead: int) -> None:
     anna, made = Inside("Anna", tmp_path), []

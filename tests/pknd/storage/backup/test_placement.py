@@ -68,6 +68,7 @@ def test_a_kill_at_any_step_leaves_one_whole_home(tmp_path: Path, monkeypatch: p
     raise AssertionError("it never came to its end")
 
 
+@pytest.mark.slow
 def test_the_copy_that_a_killed_backup_left_is_deleted(tmp_path: Path) -> None:
     program = (
         "from pknd.storage.store.engine.backups import snapshot_prefix; print(snapshot_prefix(), end='')"

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from random import Random
 
+import pytest
 from sqlite_utils import Database
 
 from pknd.storage.store.migrations.m26_author_totals import author_totals
@@ -12,6 +13,8 @@ from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts
 from pknd.storage.store.records.retention import bytes_of
 from tests.support.people import NOW, Person
+
+pytestmark = pytest.mark.slow
 
 CHANGES = (
     *["INSERT OR IGNORE INTO block_use SELECT :cid, rowid FROM record WHERE rowid = :row"] * 6,

@@ -60,6 +60,7 @@ def _pool() -> list[Arrival]:
 POOL = _pool()
 
 
+@pytest.mark.slow
 @examples(25, 60)
 @given(batches=st.lists(st.lists(st.sampled_from(POOL), max_size=30), max_size=3))
 def test_a_batch_is_stored_as_its_records_one_by_one(

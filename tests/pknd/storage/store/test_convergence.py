@@ -9,6 +9,7 @@ from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -141,6 +142,7 @@ def stored(folder: str, name: str, records: Sequence[Record]) -> tuple[State, se
     return state, expected_heads(held, NEAR)
 
 
+@pytest.mark.slow
 @examples(15, 40)
 @given(histories(), st.randoms(use_true_random=False))
 def test_any_order_of_arrival_gives_the_same_store(history: list[Record], random: object) -> None:

@@ -21,6 +21,8 @@ from pknd.storage.store.records.sums import PeriodRow, sums_at
 from pknd.storage.store.store import Store
 from tests.support.people import Person
 
+pytestmark = pytest.mark.slow
+
 REPOSITORY = Path(__file__).resolve().parents[4]
 # Publishes for ever, each time in a few concurrent writes, and prints an id once it is acknowledged.
 WRITER = """

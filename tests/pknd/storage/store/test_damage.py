@@ -54,6 +54,7 @@ async def test_damage_in_a_large_database_is_found_after_the_start_and_ends_writ
     assert backups(tmp_path) == before
 
 
+@pytest.mark.slow
 async def test_damage_that_a_reader_meets_ends_writing_too(tmp_path: Path, anna: Person) -> None:
     await filled_home(tmp_path, anna, notes=NOTES)
     store = Store.open(tmp_path)
@@ -67,6 +68,7 @@ async def test_damage_that_a_reader_meets_ends_writing_too(tmp_path: Path, anna:
     await store.close()
 
 
+@pytest.mark.slow
 async def test_a_retraction_in_a_damaged_database_leaves_the_good_backups(
     tmp_path: Path, anna: Person
 ) -> None:
@@ -86,6 +88,7 @@ async def test_a_retraction_in_a_damaged_database_leaves_the_good_backups(
     assert backups(tmp_path) == before == list(good_backups(tmp_path))
 
 
+@pytest.mark.slow
 async def test_a_damaged_backup_is_passed_over_and_replaced(tmp_path: Path, anna: Person) -> None:
     await filled_home(tmp_path, anna, notes=NOTES)
     [good] = backups(tmp_path)
@@ -95,6 +98,7 @@ async def test_a_damaged_backup_is_passed_over_and_replaced(tmp_path: Path, anna
     assert list(good_backups(tmp_path)) == [good]
 
 
+@pytest.mark.slow
 async def test_no_group_of_writes_is_kept_where_one_met_damage(tmp_path: Path, anna: Person) -> None:
     await filled_home(tmp_path, anna, notes=NOTES)
     store = Store.open(tmp_path)

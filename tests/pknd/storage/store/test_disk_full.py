@@ -23,7 +23,7 @@ from tests.support.disk import small_volume
 from tests.support.homes import occupy
 from tests.support.people import NOW, Person
 
-pytestmark = pytest.mark.needs("root")
+pytestmark = [pytest.mark.slow, pytest.mark.needs("root")]
 
 
 @pytest.fixture

@@ -49,6 +49,7 @@ def fill(db: sqlite3.Connection, store: Store, person: Person, words: list[str])
     return records
 
 
+@pytest.mark.slow
 @sizes("count", 30, 120)
 async def test_a_retracted_word_is_in_no_file(count: int, store: Store, anna: Person) -> None:
     rng = random.Random(7)
@@ -70,6 +71,7 @@ async def test_a_retracted_word_is_in_no_file(count: int, store: Store, anna: Pe
     assert (await store.read(counts)).items == 0
 
 
+@pytest.mark.slow
 async def test_copies_that_pages_keep_when_they_divide_and_join_are_erased_too(
     store: Store, anna: Person
 ) -> None:
@@ -165,6 +167,7 @@ async def test_beginnings_are_deleted_once_a_retraction_and_what_was_open_is_los
     assert not second.path.exists()
 
 
+@pytest.mark.slow
 async def test_a_reader_elsewhere_delays_erasure_but_does_not_prevent_it(store: Store, anna: Person) -> None:
     [record] = await store.write(lambda db: fill(db, store, anna, ["zanzibarine"]))
     with contextlib.closing(sqlite3.connect(store.path, isolation_level=None)) as other:

@@ -440,6 +440,7 @@ def test_a_short_id_means_records_of_its_author_and_what_was_retracted(
     assert [cid for cid, _ in of_shorts(db, anna.author, [short])] == [note.id]
 
 
+@pytest.mark.slow
 def test_a_short_id_is_found_without_going_through_all_records_of_its_author(
     db: sqlite3.Connection, anna: Person
 ) -> None:

@@ -6,6 +6,8 @@ import sqlite3
 from collections.abc import Sequence
 from random import Random
 
+import pytest
+
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.rules import item_state
 from pkn_protocol.records.drops import read_drop
@@ -28,6 +30,8 @@ from tests.protocol.pages.members import ADMIN, CIRCLE, payload_of
 from tests.support.people import NOW
 from tests.support.records import EPOCH
 from tests.support.sizes import sizes
+
+pytestmark = pytest.mark.slow
 
 _QUERIES = (
     "SELECT id, head, shown, rowid IN (SELECT doc FROM document) FROM record"

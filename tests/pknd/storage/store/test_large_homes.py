@@ -5,6 +5,8 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable
 
+import pytest
+
 from pknd.library.search.local import admitted
 from pknd.storage.store.contents.blocks import missing_payloads
 from pknd.storage.store.news.unread import count_unseen
@@ -12,6 +14,8 @@ from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.lookup import Filter, counts, current, listed, of_kind
 from pknd.storage.store.records.retention import usage
 from tests.support.people import NOW, Person
+
+pytestmark = pytest.mark.slow
 
 
 def test_frequent_reads_do_not_go_through_all_records(db: sqlite3.Connection, anna: Person) -> None:

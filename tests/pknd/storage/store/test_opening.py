@@ -109,6 +109,7 @@ def overwritten_header(path: Path) -> None:
         file.write(bytes(100))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("harm", [garbage, overwritten_pages, cut_off, overwritten_header])
 async def test_a_damaged_database_is_refused_untouched(tmp_path: Path, anna: Person, harm: object) -> None:
     home = tmp_path / "it's a home"
@@ -122,6 +123,7 @@ async def test_a_damaged_database_is_refused_untouched(tmp_path: Path, anna: Per
     assert "\n" not in refused.value.line()
 
 
+@pytest.mark.slow
 async def test_after_a_crash_the_log_is_part_of_what_is_left_untouched(tmp_path: Path, anna: Person) -> None:
     running = tmp_path / "running"
     await filled_home(running, anna)
@@ -143,6 +145,7 @@ async def test_after_a_crash_the_log_is_part_of_what_is_left_untouched(tmp_path:
     await again.close()
 
 
+@pytest.mark.slow
 async def test_damage_found_later_is_named_as_such(tmp_path: Path, anna: Person) -> None:
     await filled_home(tmp_path, anna, notes=200)
     store = Store.open(tmp_path)
@@ -164,6 +167,7 @@ async def test_the_database_of_another_program_is_left_alone(tmp_path: Path) -> 
     assert contents(tmp_path) == before
 
 
+@pytest.mark.slow
 async def test_a_home_of_a_newer_version_is_left_alone(tmp_path: Path, anna: Person) -> None:
     await filled_home(tmp_path, anna)
     with contextlib.closing(sqlite3.connect(tmp_path / "pkn.db")) as db:
@@ -197,6 +201,7 @@ def tables(path: Path) -> set[str]:
         return {name for (name,) in db.execute("SELECT name FROM sqlite_master")}
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("later")
 async def test_a_migration_makes_a_backup_of_what_was(old_home: Path) -> None:
     await Store.open(old_home).close()
@@ -204,6 +209,7 @@ async def test_a_migration_makes_a_backup_of_what_was(old_home: Path) -> None:
     assert "record" in tables(backup) and "more" not in tables(backup)
 
 
+@pytest.mark.slow
 async def test_an_update_that_was_cut_off_is_finished_and_no_older_program_comes_between(
     old_home: Path, later: Migrations, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -272,6 +278,7 @@ async def test_a_backup_that_fails_leaves_the_one_before(store: Store, anna: Per
     assert list(before.parent.iterdir()) == [before]
 
 
+@pytest.mark.slow
 async def test_a_store_closes_in_order_after_backups_that_began_at_once_and_lost_their_callers(
     store: Store, anna: Person
 ) -> None:
@@ -293,6 +300,7 @@ async def test_a_store_closes_in_order_after_backups_that_began_at_once_and_lost
     assert list(good_backups(store.home)) == backups(store.home) != []
 
 
+@pytest.mark.slow
 def test_a_second_daemon_on_one_home_is_refused_with_the_pid_of_the_first(tmp_path: Path) -> None:
     program = (
         "import sys; from pathlib import Path; from pknd.storage.store.engine.lock import HomeLock;"

@@ -44,6 +44,7 @@ def tree_with(db, records):
     return TreeReader(db, Filter(now=NOW + YEAR), ANNA.author)
 
 
+@pytest.mark.slow
 def test_a_move_outlasts_concurrent_edits_older_programs_and_wrong_clocks(db):
     for number, order in enumerate(permutations(range(4))):
         first = version("/hr", NOW + YEAR - number)

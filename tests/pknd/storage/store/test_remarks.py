@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from contextlib import closing
 from pathlib import Path
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -133,6 +134,7 @@ def stored(records: Sequence[Record]) -> State:
         return state_of(db)
 
 
+@pytest.mark.slow
 @examples(20, 60)
 @given(histories(), st.randoms(use_true_random=False))
 def test_any_order_of_arrival_gives_the_same_remarks(history: list[Record], random: object) -> None:
@@ -170,6 +172,7 @@ def test_a_sealed_remark_that_was_taken_back_is_not_let_in(db: sqlite3.Connectio
     assert get(db, outer.id) is None and get(db, remark.id) is None
 
 
+@pytest.mark.slow
 def test_a_home_of_an_earlier_program_learns_what_its_remarks_say(tmp_path: Path) -> None:
     """That program kept ratings and tags without using them, and comments that were taken back."""
     comment = BRUNO.record("comment", Comment(ITEM.id, "Neap"), item=ITEM.id)

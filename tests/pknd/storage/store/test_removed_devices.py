@@ -107,6 +107,7 @@ def empty(tmp_path_factory: pytest.TempPathFactory) -> Iterator[sqlite3.Connecti
         yield db
 
 
+@pytest.mark.slow
 @examples(10, 30)
 @given(seed=st.integers(0, 2**32))
 def test_any_order_ends_as_if_the_thief_had_never_written(empty: sqlite3.Connection, seed: int) -> None:

@@ -55,6 +55,7 @@ class Follower:
                 self.rows[change.name] = change.new
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(5))
 async def test_news_tell_all_that_happens_to_rows(store: Store, seed: int) -> None:
     follower = Follower(store)
@@ -127,6 +128,7 @@ async def test_a_row_with_a_record_that_does_not_count_now_is_uneven(store: Stor
     assert sorted(follower.even.values()) == [False, True]
 
 
+@pytest.mark.slow
 async def test_snapshots_during_writes_know_exactly_what_they_contain(store: Store, anna: Person) -> None:
     history: dict[int, dict[RowName, RowSum]] = {0: {}}
     follower = Follower(store)

@@ -16,6 +16,8 @@ from tests.protocol.pages.members import CIRCLE, payload_of
 from tests.support.people import NOW, Person
 from tests.support.records import EPOCH
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("order", ["mixed", "in stretches"])
 def test_batches_with_gaps_and_comments_read_the_history_once_each(

@@ -15,6 +15,8 @@ from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts
 from tests.support.people import NOW, Person
 
+pytestmark = pytest.mark.slow
+
 NOTES = 30
 HEADER, FRAME = 32, 24 + 4096
 

@@ -15,6 +15,8 @@ from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.ids import did_key
 from tests.support.inside import Inside
 
+pytestmark = pytest.mark.slow
+
 
 async def stream(one: Inside, route: str, **body: object) -> dict[str, Any]:
     def run() -> dict[str, Any]:

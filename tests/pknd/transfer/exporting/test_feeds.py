@@ -42,6 +42,7 @@ def write_notes(folder: Path) -> None:
         sound.writeframes(bytes(2000))
 
 
+@pytest.mark.slow
 def test_any_text_gives_a_valid_feed() -> None:
     odd = AtomEntry("pkn:1", "a\x00\ud800 <b> & \x0b", 0, 2**48, "", html="<p>\x01&amp;</p>", tags=("a\x02",))
     found = read(atom_text(AtomFeed("did:key:z6?tag=a", "\x07", "", [odd]), now=0))
@@ -49,6 +50,7 @@ def test_any_text_gives_a_valid_feed() -> None:
     assert not read(atom_text(AtomFeed("did:key:z6", "Empty", "Ann", []), now=1_800_000_000_000)).entries
 
 
+@pytest.mark.slow
 async def test_public_items_become_a_feed_with_media_beside_it(tmp_path: Path) -> None:
     write_notes(tmp_path / "notes")
     async with Inside("Ann", tmp_path).running() as daemon:

@@ -31,6 +31,8 @@ from tests.support.settling import run, settle
 from tests.support.site import serving, told
 from tests.support.sizes import examples
 
+pytestmark = pytest.mark.slow
+
 PICTURE = b"\x89PNG\r\n\x1a\n"
 NAMES = [
     *("note", "Note", "NOTE", "café", "cafe\u0301", "-rf", "con", "a b", "50% off", "a#b", "what?", "x:y"),

@@ -56,6 +56,7 @@ async def only_feed(daemon: Daemon) -> Feed:
     return feed
 
 
+@pytest.mark.slow
 async def test_entries_are_private_news_that_are_found(tmp_path: Path, site: Site) -> None:
     page = b'<link rel="alternate" type="application/rss+xml" href="/rss"><p>hello'
     site.answers = {"/": told(page), "/rss": served(entry(1), entry(2), entry(3, "<p>A petrel</p>"))}
@@ -150,6 +151,7 @@ async def test_entries_expire_unless_somebody_wants_them(
         assert shown.text is not None and "albatross" in shown.text
 
 
+@pytest.mark.slow
 async def test_sites_are_asked_as_they_wish(tmp_path: Path, site: Site) -> None:
     site.answers = {"/old": redirect("/rss", "301 Moved Permanently"), "/rss": served(entry(1))}
     ann = Inside("Ann", tmp_path)
@@ -196,6 +198,7 @@ async def test_lists_of_feeds_go_in_and_out(tmp_path: Path, site: Site) -> None:
         assert [one.tags for one in again.known] == [("Sea-birds",)] * 2
 
 
+@pytest.mark.slow
 async def test_an_import_follows_a_list_of_feeds(tmp_path: Path, site: Site) -> None:
     site.answers = {"/a": served(entry(1), title="A")}
     feeds, outline = tmp_path / "feeds.xml", tmp_path / "outline.opml"
@@ -233,6 +236,7 @@ async def test_what_is_no_feed_is_refused_with_the_reason(tmp_path: Path, site: 
         assert not (await daemon.transfer.feeds.feeds()).feeds
 
 
+@pytest.mark.slow
 async def test_a_shared_entry_is_a_bookmark_without_the_text(tmp_path: Path, site: Site) -> None:
     text = f'<p><a href="https://wind.example/?token=hush">Far</a> {"out at sea " * 60} a petrel</p>'
     site.answers["/rss"] = served(entry(1, text).replace("/e/1", "https://wind.example/1"), entry(2))

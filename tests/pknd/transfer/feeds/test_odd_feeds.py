@@ -118,6 +118,7 @@ def listing(entries: str) -> bytes:
     return told(rss(*(form.format(*one.split(",")) for one in entries.split())), kind="text/xml")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("looks", "titles"),
     [

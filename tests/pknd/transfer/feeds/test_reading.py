@@ -114,6 +114,7 @@ def test_folders_of_a_list_are_tags(reader: FeedReader) -> None:
     assert reader.feeds_in(b"no list") is None
 
 
+@pytest.mark.slow
 def test_a_podcast_of_many_years_is_read_in_either_order(reader: FeedReader) -> None:
     entries = [entry(number) for number in range(3000)]
     for ordered in (entries, entries[::-1]):

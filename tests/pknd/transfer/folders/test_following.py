@@ -117,6 +117,7 @@ async def test_changes_go_out_as_one_version_and_a_renamed_file_stays_the_same_i
         assert "Leek" in await garden.items()
 
 
+@pytest.mark.slow
 async def test_a_folder_that_is_away_changes_nothing_and_goes_on_when_it_is_back(tmp_path: Path) -> None:
     async with following(tmp_path, {"leek.md": LEEK, "a/kale.md": "# Kale\n"}) as garden:
 
@@ -138,6 +139,7 @@ async def test_a_folder_that_is_away_changes_nothing_and_goes_on_when_it_is_back
         assert await garden.versions("Leek") == 2
 
 
+@pytest.mark.slow
 async def test_changes_while_the_daemon_was_off_are_found(tmp_path: Path) -> None:
     async with following(tmp_path, {"leek.md": LEEK, "kale.md": "# Kale\n"}) as garden:
         pass
@@ -152,6 +154,7 @@ async def test_changes_while_the_daemon_was_off_are_found(tmp_path: Path) -> Non
         assert (await garden.one.daemon.transfer.folders.listed()).folders == ()
 
 
+@pytest.mark.slow
 async def test_secrets_and_files_in_doubt_stay_narrow(tmp_path: Path) -> None:
     own = "---\naudience: private\n---\n# Own\n"
     files = {"own.md": own, "leek.md": LEEK, ".pknignore": "drafts\n"}
@@ -181,6 +184,7 @@ async def test_secrets_and_files_in_doubt_stay_narrow(tmp_path: Path) -> None:
         }
 
 
+@pytest.mark.slow
 async def test_a_picture_goes_out_with_the_note_that_shows_it(tmp_path: Path) -> None:
     async with following(tmp_path, {"leek.md": LEEK}) as garden:
         write(garden.folder, {"img/leek 1.png": PICTURE})
@@ -204,6 +208,7 @@ async def test_only_one_of_two_nested_folders_is_followed(tmp_path: Path) -> Non
             raise AssertionError
 
 
+@pytest.mark.slow
 async def test_an_earlier_state_that_comes_back_is_a_change(tmp_path: Path) -> None:
     async with following(tmp_path, {"bed/leek.md": LEEK, "kale.md": KALE}) as garden:
         bed = garden.folder / "bed"
@@ -219,6 +224,7 @@ async def test_an_earlier_state_that_comes_back_is_a_change(tmp_path: Path) -> N
             await garden.becomes("Kale", title)
 
 
+@pytest.mark.slow
 @pytest.mark.needs("posix")
 async def test_files_and_names_that_hurt(tmp_path: Path) -> None:
     names = ["caf\u00e9", "cafe\u0301", "x" * 252, "-rf", "two\nlines", "Twin", "twin"]
@@ -240,6 +246,7 @@ async def test_files_and_names_that_hurt(tmp_path: Path) -> None:
         await garden.becomes("Chard", "Leek", *titles)
 
 
+@pytest.mark.slow
 async def test_a_picture_waits_for_a_note_that_changes_as_it_is_imported(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -53,6 +53,7 @@ def comparable(results: Iterable[Analysed]) -> list[object]:
     ]
 
 
+@pytest.mark.slow
 def test_processes_give_the_results_of_the_daemon_in_order(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delattr(analysis_pool, "analyse_items")
     with closing(AnalysisPool(cores=2)) as pool:
@@ -97,6 +98,7 @@ def test_a_closed_pool_gives_its_results_and_starts_no_process() -> None:
     assert not processes()
 
 
+@pytest.mark.slow
 def test_a_large_import_is_found_and_leaves_no_process(tmp_path: Path) -> None:
     notes = tmp_path / "notes"
     notes.mkdir()

@@ -80,6 +80,7 @@ async def test_a_word_file_becomes_a_page_that_its_changes_continue(tmp_path: Pa
         assert (await ann.daemon.library.items.publish(wanted)).unchanged
 
 
+@pytest.mark.slow
 async def test_a_colleague_reads_documents_and_makes_a_page_of_one(tmp_path: Path) -> None:
     prices = "Stück;Preis für Käse\r\nMüsli;1,50 €\r\n"
     folder = write(
@@ -123,6 +124,7 @@ async def test_the_plan_tells_of_cropped_pictures_and_of_all_that_a_page_lacks(t
         assert "lacks 1 picture" in str((await ann.daemon.library.items.publish(wanted)).warnings)
 
 
+@pytest.mark.slow
 @pytest.mark.needs("pandoc")
 async def test_the_markup_of_other_wikis_becomes_linked_pages(tmp_path: Path) -> None:
     others = {

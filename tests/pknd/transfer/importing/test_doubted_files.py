@@ -20,6 +20,8 @@ from tests.support.settling import settle
 from tests.support.sharing import type_words
 from tests.support.titles import titles
 
+pytestmark = pytest.mark.slow
+
 
 def note(folder, title, text="It grows."):
     return write(folder, {f"{title}.md": f"# {title}\n\n{title}. {text}\n"})

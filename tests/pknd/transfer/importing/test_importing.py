@@ -18,6 +18,8 @@ from pknd.storage.store.records.lookup import Filter, Held, listed
 from pknd.transfer.importing.batches import BATCH
 from tests.support.inside import Inside
 
+pytestmark = pytest.mark.slow
+
 FILES = 2 * BATCH + 7
 
 

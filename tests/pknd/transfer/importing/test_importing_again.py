@@ -44,6 +44,7 @@ async def test_a_home_of_the_released_program_is_mended_and_not_doubled(tmp_path
         assert (again["imported"], again["linked"]) == (0, 0)
 
 
+@pytest.mark.slow
 async def test_what_only_narrower_notes_show_is_as_narrow_as_they_are(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
     notes = write(
@@ -94,6 +95,7 @@ async def test_what_only_narrower_notes_show_is_as_narrow_as_they_are(tmp_path: 
         assert (await imported(ann, notes))["imported"] == 0
 
 
+@pytest.mark.slow
 async def test_a_picture_that_is_imported_alone_is_for_those_who_see_its_note(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
     notes = write(
@@ -131,6 +133,7 @@ async def test_a_picture_that_comes_later_is_for_those_who_see_the_notes_of_befo
             }
 
 
+@pytest.mark.slow
 async def test_a_renamed_file_stays_one_item_and_nobody_speaks_of_edits(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
     text = "No heading here, so the title is the name of the file, whatever that is.\n"
@@ -158,6 +161,7 @@ async def test_a_renamed_file_stays_one_item_and_nobody_speaks_of_edits(tmp_path
         assert "you edited here" in note["note"]
 
 
+@pytest.mark.slow
 @pytest.mark.needs("posix")
 async def test_two_spellings_of_a_folder_are_one(tmp_path: Path) -> None:
     ann = Inside("Ann", tmp_path)
@@ -175,6 +179,7 @@ async def test_two_spellings_of_a_folder_are_one(tmp_path: Path) -> None:
         assert sum(map(len, (await items(ann)).values())) == 2
 
 
+@pytest.mark.slow
 async def test_what_an_earlier_program_read_wrongly_is_mended_and_what_was_said_stays(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -220,6 +225,7 @@ async def test_what_an_earlier_program_read_wrongly_is_mended_and_what_was_said_
         assert (await imported(ann, notes))["imported"] == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("encoding", ["utf-16", "latin-1"])
 async def test_a_picture_of_a_large_private_note_in_another_encoding_is_private(
     encoding: str, tmp_path: Path

@@ -27,6 +27,7 @@ async def imported(one: Inside, *paths: Path) -> None:
     await asyncio.to_thread(run)
 
 
+@pytest.mark.slow
 async def test_the_last_import_has_its_new_items_and_no_others(tmp_path: Path) -> None:
     ann, notes, more = Inside("Ann", tmp_path), tmp_path / "notes", tmp_path / "more"
     for folder, names in ((notes, ("leek", "kale")), (more, ("pear", "plum"))):
@@ -68,6 +69,7 @@ async def test_only_the_last_imports_are_remembered(tmp_path: Path) -> None:
         assert last is not None and (last.began, last.paths, last.items) == (KEPT + 4, (odd,), ())
 
 
+@pytest.mark.slow
 async def test_the_name_of_a_retracted_file_is_in_no_file_of_the_home(tmp_path: Path) -> None:
     ann, note, folder = Inside("Ann", tmp_path), tmp_path / "zanzibarine.md", tmp_path / "quokkaland"
     folder.mkdir()

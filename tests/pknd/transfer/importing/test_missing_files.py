@@ -7,6 +7,8 @@ import shutil
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 import pkn_client
 from pkn_protocol.control.work import IMPORT, ImportRequest
 from tests.support.inside import Inside
@@ -26,6 +28,7 @@ def names(summary: dict[str, Any]) -> list[str]:
     return [Path(one["path"]).name for one in summary["gone"]]
 
 
+@pytest.mark.slow
 async def test_what_is_gone_is_told_until_it_is_retracted(tmp_path: Path) -> None:
     folder, beside = tmp_path / "notes", tmp_path / "notes2"
     for place in (folder / "deep", beside):
@@ -48,6 +51,7 @@ async def test_what_is_gone_is_told_until_it_is_retracted(tmp_path: Path) -> Non
         assert names(await run_import(anna.folder, folder)) == ["gone.md"]
 
 
+@pytest.mark.slow
 async def test_what_was_moved_or_renamed_is_not_gone(tmp_path: Path) -> None:
     folder, elsewhere = tmp_path / "notes", tmp_path / "archive"
     folder.mkdir()

@@ -28,6 +28,7 @@ async def content(one: Inside, title: str) -> bytes:
     return data
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("audience", ["public", "trusted"])
 async def test_others_get_photos_without_the_place(tmp_path: Path, audience: str) -> None:
     assert len(LARGE) > REFERENCE_ABOVE_BYTES
@@ -47,6 +48,7 @@ async def test_others_get_photos_without_the_place(tmp_path: Path, audience: str
         assert MAKER.encode() not in await content(anna, "large.jpg")
 
 
+@pytest.mark.slow
 async def test_metadata_stays_where_it_is_wanted_or_nobody_else_sees_it(tmp_path: Path) -> None:
     folder = write(tmp_path / "photos", FILES)
     anna = Inside("Anna", tmp_path)
@@ -91,6 +93,7 @@ async def test_photos_that_the_released_program_shared_lose_the_place_when_impor
         assert (await imported(anna, folder, private))["imported"] == 0
 
 
+@pytest.mark.slow
 async def test_another_title_costs_no_copy(tmp_path: Path) -> None:
     folder = write(tmp_path / "photos", FILES)
     anna = Inside("Anna", tmp_path)
@@ -105,6 +108,7 @@ async def test_another_title_costs_no_copy(tmp_path: Path) -> None:
         assert (await imported(anna, folder))["unchanged"] == len(FILES)
 
 
+@pytest.mark.slow
 async def test_photos_that_came_back_from_friends_are_known_by_their_files(tmp_path: Path) -> None:
     folder = write(tmp_path / "photos", FILES)
     anna = Inside("Anna", tmp_path)
@@ -116,6 +120,7 @@ async def test_photos_that_came_back_from_friends_are_known_by_their_files(tmp_p
         assert (again["imported"], again["unchanged"]) == (0, len(FILES))
 
 
+@pytest.mark.slow
 async def test_formats_that_cannot_be_cleaned_are_counted(tmp_path: Path) -> None:
     raw = b"FUJIFILMCCD-RAW 0201" + bytes(range(256))
     folder = write(tmp_path / "photos", {"one.raf": raw, "two.raf": raw + b"2", **FILES})

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import shutil
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.collections import MoveRequest, TreeRequest
 from pkn_protocol.control.exporting import ExportRequest
@@ -38,6 +40,7 @@ async def done(steps):
     return [step async for step in steps][-1]
 
 
+@pytest.mark.slow
 async def test_items_follow_their_files_and_otherwise_stay_where_they_were_put(anna, tmp_path):
     book, daemon = write(tmp_path / "book", FILES), anna.daemon
     assert (await imported(anna, book, dry_run=True))["folders"] == ["/hr", "/hr/us"]
@@ -55,6 +58,7 @@ async def test_items_follow_their_files_and_otherwise_stay_where_they_were_put(a
     assert (tmp_path / "out/it/us/tax.md").exists()
 
 
+@pytest.mark.slow
 async def test_other_readers_learn_no_name_above_their_import(anna, tmp_path):
     book = write(tmp_path / "book", FILES)
     assert (await imported(anna, book, audience="private"))["folders"] == []
@@ -64,6 +68,7 @@ async def test_other_readers_learn_no_name_above_their_import(anna, tmp_path):
     assert await folders(anna.daemon, "public") == {"Tax": "/", "Leave": "/"}
 
 
+@pytest.mark.slow
 async def test_a_folder_from_before_is_asked_about_once(anna, tmp_path):
     book = write(tmp_path / "book", FILES)
     for name in FILES:
@@ -78,6 +83,7 @@ async def test_a_folder_from_before_is_asked_about_once(anna, tmp_path):
     assert await folders(anna.daemon) == TREE | {"Plan": "/layoffs"}
 
 
+@pytest.mark.slow
 async def test_a_refusal_holds_for_a_subfolder_and_below_another_folder_of_the_tree(anna, tmp_path):
     book = write(tmp_path / "book", FILES | {".obsidian/app.json": "{}"})
     await imported(anna, book, folder="a", folder_names=False)
@@ -94,6 +100,7 @@ async def test_a_refusal_holds_for_a_subfolder_and_below_another_folder_of_the_t
     assert (await folders(anna.daemon))["Bill"] == "/b/clients/acme"
 
 
+@pytest.mark.slow
 async def test_a_second_machine_goes_on_with_the_tree_and_with_a_refusal(anna, tmp_path):
     deals = {"acme/offer.md": "# Offer\n\nTen boats."}
     await imported(anna, write(tmp_path / "book", FILES), folder="a")
@@ -111,6 +118,7 @@ async def test_a_second_machine_goes_on_with_the_tree_and_with_a_refusal(anna, t
         assert await folders(laptop.daemon) == tree | {"Pay": "/a/hr", "Bill": "/"}
 
 
+@pytest.mark.slow
 async def test_a_removed_member_moves_nothing(anna, tmp_path):
     ann, member = anna.daemon, Inside("Ben", tmp_path)
     async with member.running() as ben:
@@ -168,6 +176,7 @@ async def test_a_followed_folder_is_renamed_on_the_disk(anna, tmp_path):
     )
 
 
+@pytest.mark.slow
 async def test_a_follower_shares_no_new_name_of_a_private_folder(anna, tmp_path):
     public = "---\naudience: public\n---\n# "
     book = write(tmp_path / "book", {"blog/one.md": public + "One", "therapy/diary.md": "# Diary"})
@@ -180,6 +189,7 @@ async def test_a_follower_shares_no_new_name_of_a_private_folder(anna, tmp_path)
     assert (await seen(anna.daemon, "Poem")).tags == ()
 
 
+@pytest.mark.slow
 async def test_members_share_one_tree(tmp_path):
     book = write(tmp_path / "book", FILES)
     async with friends(tmp_path) as (ann, ben):

@@ -38,6 +38,7 @@ async def import_folder(home: Path, folder: Path) -> dict[str, Any]:
     return await asyncio.to_thread(run)
 
 
+@pytest.mark.slow
 async def test_a_link_that_cannot_be_written_keeps_nothing_else_from_being_done(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -196,6 +196,7 @@ async def test_the_tree_has_the_order_of_the_sites_navigation(team, tmp_path, fi
     assert await outline(team) == "X[X, B, More[D, C], A]"
 
 
+@pytest.mark.slow
 async def test_scaffolding_that_a_page_shows_comes_along_once(team, tmp_path):
     files = {"docusaurus.config.js": "", "docs/a.md": "# A", "static/b.png": PNG, "static/c.png": PNG + b"c"}
     site = write(tmp_path / "site", files)
@@ -219,6 +220,7 @@ async def test_what_a_site_did_not_show_stays_private(team, tmp_path):
     }
 
 
+@pytest.mark.slow
 async def test_a_folder_from_the_same_template_is_no_newer_copy(team, tmp_path):
     shared = {"LICENSE.md": "# Licence\n\nTake it.", "CONDUCT.md": "# Conduct\n\nBe kind."}
     await brought(team, write(tmp_path / "a", {**shared, "README.md": "# Garden\n\nOur project."}))

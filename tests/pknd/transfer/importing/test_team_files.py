@@ -98,6 +98,7 @@ def test_a_source_is_the_hash_of_a_path():
     )
 
 
+@pytest.mark.slow
 async def test_an_admin_continues_a_leavers_notes_and_files(ann, ben, tmp_path):
     await bring(ben, tmp_path / "his", BOOK)
     await edit(ann, "Leave", "Ask first.", "Ask Ann first.")
@@ -124,6 +125,7 @@ async def test_an_admin_continues_a_leavers_notes_and_files(ann, ben, tmp_path):
     assert (other["continued"], list(named(other["unconfirmed"]))) == ([], ["README.md"])
 
 
+@pytest.mark.slow
 async def test_a_member_continues_a_colleagues_pages_after_a_yes(ann, ben, tmp_path):
     await bring(ann, tmp_path / "hers", BOOK, pages=True)
     before, logo = await tree(ann), (await seen(ben.daemon, "Welcome")).targets["logo.svg"]
@@ -159,6 +161,7 @@ async def test_a_member_continues_a_colleagues_pages_after_a_yes(ann, ben, tmp_p
     assert (await seen(ann.daemon, "Welcome")).targets["logo.svg"] != logo
 
 
+@pytest.mark.slow
 async def test_an_item_without_a_source_is_found_by_its_folder_and_name(ann, ben, tmp_path):
     first = write(tmp_path / "his", {"leave.md": LEAVE}) / "leave.md"
     request = PublishRequest(path=str(first), copy=True, audience="team", kind=Kind.PAGE, folder="hr")
@@ -187,6 +190,7 @@ async def test_an_item_without_a_source_is_found_by_its_folder_and_name(ann, ben
     assert "Sick" not in await text(ann)
 
 
+@pytest.mark.slow
 async def test_a_newcomer_without_the_past_loses_no_edit_to_a_file(ann, ben, tmp_path):
     await bring(ann, tmp_path / "hers", {"leave.md": LEAVE}, pages=True)
     await edit(ben, "Leave", "Thirty", "Forty")
@@ -200,6 +204,7 @@ async def test_a_newcomer_without_the_past_loses_no_edit_to_a_file(ann, ben, tmp
         assert await text(ben) == changed.replace("Thirty", "Forty").replace("Ask first", "Ask Ann")
 
 
+@pytest.mark.slow
 async def test_a_file_and_a_colleague_change_one_line(ann, ben, tmp_path):
     book = tmp_path / "book"
     await bring(ann, book, {"leave.md": LEAVE}, pages=True)
@@ -218,6 +223,7 @@ async def test_a_file_and_a_colleague_change_one_line(ann, ben, tmp_path):
     )
 
 
+@pytest.mark.slow
 async def test_only_a_changed_file_brings_its_item_back_from_the_trash(ann, ben, tmp_path):
     book = tmp_path / "book"
     await bring(ann, book, {"leave.md": LEAVE + "[Pay](pay.md)\n", "old.md": "# Old"})
@@ -270,6 +276,7 @@ async def test_an_export_leaves_in_the_trash_what_an_earlier_release_converted(a
     assert await tree(ann) == []
 
 
+@pytest.mark.slow
 async def test_a_file_does_not_publish_erased_words_again_unasked(ann, ben, tmp_path):
     book, secret = tmp_path / "book", LEAVE.replace("Ask first", "Type hunter22")
     await bring(ben, book, {"leave.md": LEAVE, "keys.md": "# Keys\n\nUnder the mat.\n"}, pages=True)
@@ -296,6 +303,7 @@ async def test_a_file_does_not_publish_erased_words_again_unasked(ann, ben, tmp_
     assert await text(ann) == clean + "\nMore.\n"
 
 
+@pytest.mark.slow
 async def test_after_a_restore_a_published_file_is_only_noted(ben, tmp_path):
     ann, book = Inside("Ann", tmp_path), tmp_path / "book"
     async with ann.running():

@@ -73,6 +73,7 @@ def found_by(reader: IndexReader, stem: int) -> dict[int, int]:
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("small")
 @examples(5, 25)
 @example(seed=0)
@@ -135,6 +136,7 @@ def test_what_is_forgotten_gives_its_space_back(db: sqlite3.Connection) -> None:
     assert index.languages(db) == set()
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("small")
 def test_scores_of_the_index_are_those_of_the_records(db: sqlite3.Connection) -> None:
     ANNA.join(db)

@@ -80,6 +80,7 @@ def best(db: sqlite3.Connection, notes: dict[int, Record], words: str, most: int
     return [notes[doc].body.title for doc, _ in found]  # type: ignore[union-attr]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("words", "expected"),
     [
@@ -97,6 +98,7 @@ def test_what_is_called_by_the_words_comes_before_what_mentions_them(
     assert best(filled, notes, words, len(expected)) == expected
 
 
+@pytest.mark.slow
 def test_what_is_excluded_is_not_found_by_its_name(
     filled: sqlite3.Connection, notes: dict[int, Record]
 ) -> None:

@@ -22,6 +22,8 @@ from pknd.storage.store.index.postings import IndexedTerms
 from pknd.storage.store.index.scores import Matches
 from tests.support.indexing import add_terms
 
+pytestmark = pytest.mark.slow
+
 DOCUMENTS = 100_000
 EVERYWHERE, OFTEN, RARE, RARER = 11, 12, 13, 14
 """Stems: in every document, in every third, in every 600th, and in every 1,000th."""

@@ -32,6 +32,7 @@ def add(db: sqlite3.Connection, doc: int, title: str, text: str | None, *tags: s
     add_documents(db, [NewDocument(doc, ANNA.record("note", item), public=True, text=whole)])
 
 
+@pytest.mark.slow
 def test_words_of_texts_titles_and_tags_are_found_by_their_beginning(db: sqlite3.Connection) -> None:
     add(db, 1, "Databases", "We run PostgreSQL, and its résumé is long.")
     add(db, 2, "Postgrex drivers", None)
@@ -52,6 +53,7 @@ def test_the_words_of_a_document_go_with_it(db: sqlite3.Connection) -> None:
     assert db.execute("SELECT * FROM document_words").fetchall() == []
 
 
+@pytest.mark.slow
 def test_counted_words_are_found_without_their_lists_and_go_with_the_last_document(
     db: sqlite3.Connection,
 ) -> None:
@@ -68,6 +70,7 @@ def test_counted_words_are_found_without_their_lists_and_go_with_the_last_docume
     assert db.execute("SELECT * FROM word").fetchall() == [("note", 147), ("ordinary", 147)]
 
 
+@pytest.mark.slow
 def test_a_counted_word_leaves_the_file_with_its_document(db: sqlite3.Connection, tmp_path: Path) -> None:
     def is_on_disk() -> bool:
         db.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
