@@ -249,6 +249,9 @@ class _Reader:
         return words[0] == "{" or (self._callouts > 0 and not words.strip(":"))
 
     def _paragraph_end(self, number: int) -> int:
+        following = self._lines[number + 1 : number + 3]
+        if following[:1] == [""] and not following[-1].lstrip(" ").startswith((":", "~")):
+            return number + 1  # Most paragraphs are one line.
         below = number + 2 if self._within(number + 1) == "" else number + 1
         is_term = (self._within(below) or "").lstrip(" ").startswith((": ", "~ "))
         last = number

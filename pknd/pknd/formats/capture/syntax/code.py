@@ -10,10 +10,13 @@ from collections.abc import Iterable, Iterator
 from pknd.formats.capture.syntax.blocks import Kind, Stretch, blocks_of, with_line_feeds
 from pknd.formats.capture.syntax.elements import TAG, closed_elements, is_markup
 from pknd.formats.capture.syntax.extensions import ADDRESS_SIGNS, DESTINATION, VARIABLES, WIKI, is_in_address
+from pknd.formats.capture.syntax.recent import scanned
 
 CODE = (Kind.FENCED, Kind.UNCLOSED, Kind.INDENTED, Kind.FORMULA, Kind.INLINE_CODE)
 _CODE_SIGNS = ("`", "~~~", "    ", "\t", "$", ":::")
 _SIGN = re.compile(r"[\\`$<\[\]]")
+_PLAIN = re.compile(r"(?>[^\\`$<\[\]]++|\[[^\\`$<\[\]]*+\])*+")
+"""Prose with nothing but simple links, as most is."""
 _TICKS = re.compile("`+")
 _AUTOLINK = re.compile(r"<[a-zA-Z][a-zA-Z0-9+.-]{1,31}:[^<>\0- ]*+>")
 _TARGET = re.compile(
@@ -40,15 +43,19 @@ _HTML = re.compile(
 )
 
 
-def stretches_of(written: str, *, has_indented: bool = True) -> list[Stretch]:
+def stretches_of(text: str, *, has_indented: bool = True) -> list[Stretch]:
     """List all that the renderer does not read as prose, in order. MDX has no indented code."""
+    return scanned(_scan, text, has_indented)
+
+
+def _scan(written: str, has_indented: bool) -> list[Stretch]:
     text, found = with_line_feeds(written), list[Stretch]()
     closed = closed_elements(text)
     # HTML is indented for its writer's eyes.
     for block in blocks_of(written, closed, has_indented=has_indented and not _is_html(text)):
         if block.kind is not Kind.PROSE:
             found.append(block)
-        elif _SIGN.search(text, block.begin, block.end):
+        elif not _PLAIN.fullmatch(text, block.begin, block.end):
             found += _within_prose(text, block, closed)
     return found
 

@@ -16,6 +16,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import accumulate
 
 from pknd.formats.capture.syntax.code import without_code
+from pknd.formats.capture.syntax.recent import scanned
 
 MARKDOWN, HTML = "text/markdown", "text/html"
 MARKS = ("%%", "<!--")
@@ -26,13 +27,15 @@ _MARGIN = rf"(?>[ \t>\ufeff]|{_BULLET})*+"
 # Four in a row end one comment and begin the next. Other runs are ornaments.
 _PERCENTS = r"(?<!%)%%(?!%)|(?<=[^%\n])%%(?=%%[^%\n])|(?<=[^%\n]%%)%%(?=[^%\n])"
 _TOKEN = re.compile(
+    # The first look spares most characters the other tries.
+    r"(?:^|(?=[\\\]`<{%]))(?:"
     rf"^(?P<margin>{_MARGIN})(?P<fence>`{{3,}}+(?=[^`\n]*$)|~{{3,}}|:::(?= ?mermaid))"
     r"|^(?P<indent>[ \t]++)(?=\S)"
     r"|\\[\\`<%]|\]\([^\s()]*+\)"
     r"|(?P<ticks>`+)"
     r"|<(?P<element>pre|code|script|style|textarea|div(?= class=.mermaid))(?=[\s>])"
     r"|\{(?:%-?|\{[<%]) ?(?P<shortcode>highlight|mermaid)\b"
-    rf"|(?P<html><!--)|(?P<percents>{_PERCENTS})",
+    rf"|(?P<html><!--)|(?P<percents>{_PERCENTS}))",
     re.MULTILINE | re.IGNORECASE,
 )
 _IN_HTML = re.compile(
@@ -66,8 +69,8 @@ def comment_spans(text: str, media_type: str | None) -> list[Span]:
     if media_type == HTML:
         return _spans(text, (one.span() for one in _IN_HTML.finditer(text) if one["comment"]))
     if text[0] == "\ufeff":
-        return [(begin + 1, end + 1) for begin, end in _in_markdown(text[1:])]
-    return _in_markdown(text)
+        return [(begin + 1, end + 1) for begin, end in scanned(_in_markdown, text[1:])]
+    return scanned(_in_markdown, text)
 
 
 def _in_markdown(text: str) -> list[Span]:
@@ -158,8 +161,8 @@ class _Scanner:
             self._ticks[len(run[0])].append(run.start())
 
     def comments(self) -> Iterator[Span]:
-        at = 0
-        while token := _TOKEN.search(self._text, at):
+        at, last_mark = 0, max(map(self._text.rfind, MARKS))
+        while at <= last_mark and (token := _TOKEN.search(self._text, at)):
             if token["html"] or token["percents"]:
                 end = self._html_end(token.start()) if token["html"] else self._percents_end(token.start())
                 if end is not None:

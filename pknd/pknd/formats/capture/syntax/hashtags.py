@@ -18,7 +18,9 @@ _IN_TAG = (
 _TAG = re.compile(rf"#(?<!\S#)(?:\[\[([^\]\n]{{1,100}})\]\]|(?![-/])((?>{_IN_TAG}|\.(?=[a-z]))++))")
 # Quick first look: the search for a plain first character is fast.
 _ANY = re.compile(r"#(?<![^\s\ufeff]#)[^\s#]")
-_LINK_OR_ANCHOR = re.compile(r"(?<!#)\[\[[^\[\]\n]++\]\]|\]\([^()\n]*+\)|\{:? #[^{}\n]*+\}")
+_LINK_OR_ANCHOR = re.compile(
+    r'(?<!#)\[\[[^\[\]\n]++\]\]|\]\([^()\n]*+\)|\{:? (?:[\w-]+="[^"\n]*" )?#[^{}\n]*+\}'
+)
 _MARK_BEFORE = re.compile(r"#(?<=[*>|]#)")
 _BLANK_LINE_ABOVE = re.compile(r"(?:\n[ \t]*\r?\n|\r[ \t]*\r)\Z")
 # #a1b2c3, #fff, #efefef, #abcdef; not #add or #facade.
