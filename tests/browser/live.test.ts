@@ -34,11 +34,13 @@ class Tab {
     public host: Host,
     own = TEXT,
     shared = TEXT,
+    isFormer = false,
   ) {
     this.source = open(own);
-    this.line = new Line(parse(shared), { title: "", tags: "" });
+    const base = open(shared).formerDoc();
+    this.line = new Line(isFormer ? base : parse(shared), { title: "", tags: "" }, base, "key");
     const plugins = [this.binding.plugin, sparingUndo, history(), tableEditing()];
-    this.state = EditorState.create({ doc: this.source.doc, plugins });
+    this.state = EditorState.create({ doc: isFormer ? base : this.source.doc, plugins });
     this.binding.onTyped = assert.ifError;
     this.line.receive(0, host.batches, host.head);
     this.binding.bind(this, this.line, host.batches.length ? null : this.line.start);
@@ -89,7 +91,7 @@ function settle(...tabs: Tab[]): void {
       tab.pull();
       tab.push();
     }
-  while (tabs.some((tab) => tab.line.pending.length || tab.line.head !== tab.host.head));
+  while (tabs.some((tab) => tab.line.hasOffers || tab.line.head !== tab.host.head));
   for (const { binding, state, line } of tabs) {
     assert.ok(line.doc.eq(tabs[0].line.doc));
     assert.equal(binding.shared(state.doc).textContent, line.doc.textContent);
@@ -114,6 +116,27 @@ test("two people's words at one place stay whole, and undo takes back only one's
   ann.run(undo);
   settle(ann, ben);
   assert.equal(ben.text(), TEXT.replace("end", "end abab"));
+});
+
+test("steps of release 0.4.0 keep their places in a text that it read otherwise", () => {
+  const text = "ssh <user>@<host> now\n\n**注意：**不要 https://a.org/b\\_c\n\n<server>\nname\n\nThe end.\n";
+  assert.equal(open(text).formerDoc().content.size, 68);
+  for (const first of [0, 1, 2]) {
+    const host = new Host();
+    const tabs = [true, false, false].map((isFormer) => new Tab(host, text, text, isFormer));
+    assert.deepEqual(tabs[1].line.offer(), []);
+    for (const [at, words] of ["end", "now", "The"].entries()) tabs[at].at(words).type(`${at}`);
+    settle(tabs[first], ...tabs);
+    assert.equal(tabs[1].text(), text.replace("now", "now1").replace("The end", "The2 end0"));
+  }
+  // A stored draft, in which such a place was deleted.
+  const old = new Tab(new Host(), text, text, true);
+  old.dispatch(old.state.tr.delete(0, old.state.doc.child(0).nodeSize));
+  old.at("end").type("s");
+  settle(old);
+  const { source, state } = new Tab(old.host, text, text);
+  const expected = text.slice(text.indexOf("**")).replace("end", "ends");
+  assert.deepEqual(source.save(state.doc), { text: expected, difference: null });
 });
 
 test("undo spares the words that a colleague typed into what it takes back", () => {

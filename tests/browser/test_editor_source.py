@@ -39,10 +39,7 @@ def test_editors_that_share_a_draft_agree(tmp_path: Path, rounds: int) -> None:
 @pytest.mark.parametrize("count", [80, pytest.param(2000, marks=pytest.mark.long)])
 def test_the_daemon_renders_and_hides_what_the_editor_does(tmp_path: Path, count: int) -> None:
     made = json.loads(_run("agreement.ts", tmp_path, str(count)))
-    unequal = [(text, found) for text, found in made["commented"] if list(comments_in(text)) != found]
-    # Among tangled marks and code the daemon may hide more than the editor shows, but never less.
-    assert len(unequal) <= len(made["commented"]) // 100, unequal
-    assert [text for text, found in unequal for one in found if one not in "".join(comments_in(text))] == []
+    assert [(text, found) for text, found in made["commented"] if list(comments_in(text)) != found] == []
     assert [(words, text) for text, read in made["edited"] if (words := disagreement(text, read))] == []
 
 
@@ -239,3 +236,33 @@ def test_pasted_plain_text_reaches_readers_with_all_its_signs_and_lines(tab: Pag
         if _lines(seen) != _lines(text) or missing:
             wrong.append((seed, text, saved, seen))
     assert wrong == []
+
+
+LOOKALIKES = [
+    "# Stop it\n\nStop-Service spooler\n\n# Start it\n\nStart-Service spooler",
+    "- *.log\r\n- __init__",
+    "1. Open \\\\srv\\share\\.git\n2. Type &amp; <b>",
+    "> Hi **Ida**\n\nThanks\n-- \nTom",
+    "+---+---+\n| a | b |\n|---|---|\n| 1 | 2 |\n+---+---+",
+    "script:\n - |\n   echo *a*\n - |\n   ls\n - |\n   pwd",
+    "Traceback\n    a + b\n    ~~~\n  c\n    ~~~",
+    "--- a/x.md\n+++ b/x.md\n-**a**\n+**b**\n - c",
+    "\\section{A}\n$$\na_1\n$$\n50\\% of \\{x\\} \\\\",
+]
+
+
+@pytest.mark.slow
+def test_texts_that_resemble_markdown_keep_their_signs_wherever_they_are_pasted(tab: Page) -> None:
+    def seen(text: str, place: str) -> list[str]:
+        saved = tab.evaluate("([text, place]) => pasted({'text/plain': text}, place)", [text, place])
+        page = cleaned(markdown_html(saved), lambda _: None)
+        shown = tab.evaluate("both => seen(...both)", [saved, str(page)])[0]
+        return filled(shown.replace("Z", ""))
+
+    def filled(text: str) -> list[str]:
+        return [line for line in _lines(text) if line]
+
+    places = ["", "## Z", "- Z", "> Z", "|Z|\n|-|\n|Z|", "```\nZ\n```"]
+    results = [(place, filled(text), seen(text, place)) for place in places for text in LOOKALIKES]
+    assert [one for one in results if one[1] != one[2]] == []
+    assert seen(r"**Open** C:\_a\.b \\srv\_c D:\\d \*", "") == [r"Open C:\_a\.b \\srv\_c D:\d *"]

@@ -18,7 +18,7 @@ import { keys } from "./keys.ts";
 import { Binding, REMOTE } from "./live/binding.ts";
 import { cursors } from "./live/cursors.ts";
 import { sparingUndo } from "./live/undo.ts";
-import { missingIn, open, parse, type Source, schema } from "./markdown/index.ts";
+import { commentsIn, missingIn, open, parse, type Source, schema } from "./markdown/index.ts";
 import { Menu } from "./menu.ts";
 import { pastePlugin } from "./paste/index.ts";
 import { pointer } from "./pointer.ts";
@@ -88,6 +88,7 @@ export class Editor {
         const { selection } = this.view.state;
         this.view.updateState(this.binding.apply(this.view.state, tr));
         if (tr.docChanged) host.changed();
+        if (tr.getMeta("uiEvent") && commentsIn(tr.doc).length > commentsIn(tr.before).length) host.hid();
         if ((tr.docChanged || tr.selectionSet) && !tr.getMeta(REMOTE))
           this.onSelected(
             tr.docChanged && selection.empty && selection.map(tr.doc, tr.mapping).eq(tr.selection),

@@ -13,6 +13,8 @@ export interface Host {
   title(): string;
   /** Called after each change. The Markdown is written only when the form asks for it. */
   changed(): void;
+  /** Called after a paste or a drop that brought hidden comments. */
+  hid(): void;
   submit(): void;
   /** Ask the daemon for the clean HTML of some Markdown. It may answer only for the first parts. */
   render(parts: string[]): Promise<DocumentFragment[]>;

@@ -385,3 +385,19 @@ def test_the_editor_copes_with_the_ways_of_safari(chromium: Browser, tmp_path: P
         made = published(page, anna, "Keep it for myself")
         assert made["text"].startswith("## Plan\n\n![")
         assert [one["name"] for one in made["linked"]] == ["picture.png"]
+
+
+@pytest.mark.slow
+def test_the_writer_hears_of_hidden_words_and_of_a_missing_check(chromium: Browser, tmp_path: Path) -> None:
+    anna = InsideNode("Anna", tmp_path)
+    with running(anna):
+        item = anna.publish("# Oven\n\nWear gloves.\n")
+        with writer(chromium, anna, f"items/{item}/edit") as page:
+            notice = page.locator("[data-read-back]")
+            caret_behind(page, "Wear")
+            paste(visual(page), " thick %%or thin%%")
+            expect(notice).to_contain_text("which only you see")
+            page.route("**/preview", lambda route: route.fulfill(body=""))
+            page.get_by_role("button", name="Done").click()
+            expect(notice).to_contain_text("was not compared")
+            assert "Wear thick" in published(page, anna, "Publish anyway")["text"]

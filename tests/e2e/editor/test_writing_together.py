@@ -331,3 +331,36 @@ def test_five_tabs_outlive_a_killed_host_and_a_split(chromium: Browser, tmp_path
         assert sorted(re.findall(r"w\d+x", shown["text"])) == meeting.words
         assert (re.sub(r" w\d+x", "", shown["text"]), shown["versions"]) == (SHARED, 2)
         first.context.close()
+
+
+@pytest.mark.slow
+def test_colleagues_write_a_text_that_an_earlier_editor_read_otherwise(
+    chromium: Browser, tmp_path: Path
+) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    text = "# Hosts\n\nssh <user>@<host>\n\nfor %%i in (a) do echo %%i\n\nThe end.\n"
+    with running(anna, bruno):
+        item = team_page(text, anna, bruno)
+        path = f"items/{item}/edit"
+        with tab(chromium, anna, path) as hers, tab(chromium, bruno, path) as his:
+            for writing, reading, place in [(hers, his, "user"), (his, hers, "The end")]:
+                caret_behind(writing, place)
+                writing.keyboard.type("s")
+                expect(visual(reading)).to_contain_text(f"{place}s")
+            done(hers)
+        assert own_text(anna, item) == text.replace("user", "users").replace("end", "ends")
+
+
+@pytest.mark.slow
+def test_a_comment_that_only_the_daemon_finds_enters_no_shared_draft(
+    chromium: Browser, tmp_path: Path
+) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    with running(anna, bruno):
+        # In a page of HTML the daemon takes no indentation for code.
+        item = team_page("<p>A</p>\n\n    b <!-- secret -->\n\nThe end.\n\n<p>C</p>\n", anna, bruno)
+        assert "secret" not in own_text(bruno, item)
+        path = f"items/{item}/edit"
+        with tab(chromium, bruno, path) as his, tab(chromium, anna, path) as hers:
+            expect(hers.get_by_text("so you write alone")).to_be_visible()
+            expect(visual(his)).not_to_contain_text("secret")

@@ -27,11 +27,12 @@ export class Draft {
     [this.key, this.title, this.text] = [key, title, text.replace(/\r\n?/g, "\n")];
     this.parted = withoutTitle(this.text, title);
     this.source = opened?.text === this.parted.body ? opened : open(this.parted.body);
-    this.line = new Line(this.source.doc, { title, tags: tags.join(", ") });
+    this.line = new Line(this.source.doc, { title, tags: tags.join(", ") }, this.source.formerDoc(), key);
   }
 
   textOf(doc: Node, title = this.line.fields.title): string {
-    return this.parted.whole(this.source.save(doc).text, title);
+    const { base, start } = this.line;
+    return this.parted.whole(this.source.save(doc === base ? start : doc).text, title);
   }
 
   docOf(text: string, title = this.line.fields.title): Node {

@@ -25,6 +25,7 @@ export interface Entry extends Content {
   seq: number;
   /** A numbered batch as it came. */
   text?: string;
+  isRereading?: boolean;
 }
 
 /** A change of `Line.doc` that was not typed here. `steps` make it, if they are known. */
@@ -81,12 +82,27 @@ export class Line {
   private open: { id: string; bytes: number } | null = null;
   private offeredAt = "";
 
+  /**
+   * The first batch counts its positions in `base`, the document that release 0.4.0 makes of the draft's text.
+   * If `start` differs, a batch leads there. All tabs name it after the draft's `key`, so it enters the line once.
+   */
   constructor(
     readonly start: Node,
     private readonly startFields: Required<Fields>,
+    readonly base = start,
+    key = "",
   ) {
-    this.confirmed = this.doc = start;
+    this.confirmed = this.doc = base;
     this.confirmedFields = startFields;
+    if (base === start) return;
+    this.type(stepsBetween(base, start));
+    const tab = key.slice(0, this.tab.length);
+    this.pending = this.pending.map((one) => ({ ...one, tab, id: idOf({ ...one, tab }), isRereading: true }));
+  }
+
+  /** Opening a page is no change, so the way to `start` waits for somebody's first one. */
+  get hasOffers(): boolean {
+    return this.pending.some((one) => this.entries.length > 0 || !one.isRereading);
   }
 
   get fields(): Required<Fields> {
@@ -107,7 +123,7 @@ export class Line {
 
   /** Return the batches to offer, once for each head. */
   offer(): Batch[] {
-    if (!this.pending.length || this.offeredAt === this.head) return [];
+    if (!this.hasOffers || this.offeredAt === this.head) return [];
     [this.offeredAt, this.open] = [this.head, null];
     const batches: Batch[] = [];
     let bytes = 0;
@@ -171,7 +187,7 @@ export class Line {
   docAt(count: number): Node {
     return stepsIn(this.entries.slice(0, count)).reduce(
       (doc, step) => step.apply(doc).doc as Node,
-      this.start,
+      this.base,
     );
   }
 

@@ -9,6 +9,8 @@ import { type Change, tryStep, withStep } from "./changes.ts";
 export interface Run {
   id: string;
   steps: (Step | null)[];
+  /** Nobody typed its words, so it yields to any change at their place. */
+  isRereading?: boolean;
 }
 
 export interface Rebased<T> {
@@ -66,6 +68,13 @@ function* formsOf(step: Step, mapping: Mapping, doc: Node, changes: Change[]): G
   }
 }
 
+function isTouched(step: Step, mapping: Mapping): boolean {
+  if (!(step instanceof ReplaceStep)) return false;
+  const [from, to] = [mapping.mapResult(step.from, 1), mapping.mapResult(step.to, -1)];
+  if (step.from === step.to) return from.deletedAcross;
+  return from.deleted || to.deleted || to.pos - from.pos !== step.to - step.from;
+}
+
 /** Move `old` behind `over`. Both began at one document, and `over` led to `doc`. A run in both counts once. */
 export function rebase<T extends Run>(old: readonly T[], over: readonly Run[], doc: Node): Rebased<T> {
   const mapping = new Mapping();
@@ -94,7 +103,8 @@ export function rebase<T extends Run>(old: readonly T[], over: readonly Run[], d
   }
 
   const tr = new Transform(doc);
-  const redo = (step: Step, slot: number): Step | null => {
+  const redo = (step: Step, slot: number, run: Run): Step | null => {
+    if (run.isRereading && isTouched(step, mapping.slice(slot + 1))) return null;
     for (const form of formsOf(step, mapping.slice(slot + 1), tr.doc, changes)) {
       if (!tryStep(tr, form)) continue;
       changes = withStep(changes, form.getMap(), false);
@@ -109,7 +119,7 @@ export function rebase<T extends Run>(old: readonly T[], over: readonly Run[], d
   };
   const runs = old.flatMap((run) => {
     const slots = undone.get(run.id);
-    return slots ? { ...run, steps: run.steps.map((step, at) => step && redo(step, slots[at])) } : [];
+    return slots ? { ...run, steps: run.steps.map((step, at) => step && redo(step, slots[at], run)) } : [];
   });
   return { runs, doc: tr.doc, mapping, changes };
 }

@@ -2,6 +2,7 @@
 
 import type { Node } from "prosemirror-model";
 import type { Editor } from "../editor.ts";
+import { Masks } from "../markdown/comments.ts";
 import { applied, type Batch, encoded, type Fields, MOST_STEPS } from "./batches.ts";
 import { fewSteps } from "./changes.ts";
 import { type Cursor, cursorOf, cursorsKey, drawn } from "./cursors.ts";
@@ -58,6 +59,8 @@ export interface Desk {
   failed(error: unknown): void;
 }
 
+const marksIn = (text: string) => text.split(/%%|<!--/).length;
+
 export class Session {
   readonly tab = newName();
   draft: Draft | null = null;
@@ -87,13 +90,13 @@ export class Session {
   }
 
   get isSettled(): boolean {
-    return this.isBound && !this.draft?.line.pending.length;
+    return this.isBound && !this.draft?.line.hasOffers;
   }
 
   note(): Note | null {
     if (!this.draft || !this.isBound) return null;
-    const { entries, pending } = this.draft.line;
-    const ahead = pending.length > 0 || this.editor.binding.holdsWords(this.editor.view.state.doc);
+    const { entries, hasOffers } = this.draft.line;
+    const ahead = hasOffers || this.editor.binding.holdsWords(this.editor.view.state.doc);
     const last = entries.at(-1)?.id ?? "";
     return { key: this.draft.key, tab: this.draft.line.tab, count: entries.length, last, ahead };
   }
@@ -135,6 +138,12 @@ export class Session {
       this.offer();
       this.desk.changed();
     }
+  }
+
+  /** Tell whether the daemon took a comment out of the draft's start that this editor reads as text. */
+  wouldExpose(versions: string, stored: string): boolean {
+    if (!this.draft || versions !== this.versions) return false;
+    return marksIn(new Masks().mask(stored)) > marksIn(this.draft.text);
   }
 
   /** Join with a text that has nothing new but what was typed since the editor opened it. */
@@ -241,7 +250,7 @@ export class Session {
   /** Go on in another draft. The daemon brings what was numbered in the former one, as an earlier draft. */
   private follow({ line }: Draft): void {
     this.former = null;
-    this.bind(line.confirmed);
+    this.bind(line.entries.length ? line.confirmed : line.start);
     this.set(Object.assign({}, ...line.pending.map((one) => one.fields)));
     if (this.draft) this.respell(this.draft);
   }

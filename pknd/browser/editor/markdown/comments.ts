@@ -1,8 +1,7 @@
 // Hidden comments, found by the daemon's rules (SPEC, Records, Hidden comments). The daemon removes them before it
 // reads Markdown. Here each becomes a short stand-in, so that no rule of Markdown can cut one apart.
 
-import { markdown } from "./dialect.ts";
-import { closedElements } from "./prose.ts";
+import { withoutCode } from "./code.ts";
 
 type Span = [begin: number, end: number];
 
@@ -66,6 +65,7 @@ class Scanner {
   constructor(
     private readonly text: string,
     private readonly knowsCode = true,
+    private readonly knowsLoops = true,
   ) {
     this.budget = MOST_READINGS * text.length;
   }
@@ -94,7 +94,7 @@ class Scanner {
   }
 
   private percentsEnd(begin: number): number | null {
-    if (this.isInLoop(begin)) return null;
+    if (this.knowsLoops && this.isInLoop(begin)) return null;
     const [text, inside, size] = [this.text, begin + 2, this.text.length];
     const end = this.next(PERCENTS, inside);
     const endsLine = search(/[ \t\r]*(?:\n|$)/y, text, end + 2) !== null;
@@ -208,39 +208,47 @@ class Scanner {
   }
 }
 
-/** Find the comments in what only the scanner takes for code, such as between backticks in two cells. */
-function inDoubtfulCode(text: string, known: Span[]): Span[] {
-  const marks = /%%|<!--|(?=-->)/g;
-  const edges = [0, ...known.flat(), text.length];
-  // Each other mark gets its offset as a label, which shows where the parser puts it.
-  let labelled = "";
-  for (let index = 0; index < edges.length; index += 2)
-    labelled += text
-      .slice(edges[index], edges[index + 1])
-      .replace(marks, (mark, at) => `${mark}\ue000${edges[index] + at}\ue000`);
-  if (!/%%.*%%|<!--.*-->/s.test(labelled)) return [];
-  const tokens = markdown
-    .parse(labelled, { closed: closedElements(labelled) })
-    .flatMap((one) => one.children ?? one);
-  const words = tokens.filter(({ type }) => type === "text" || type.startsWith("html"));
-  const labels = new Set(words.flatMap(({ content }) => content.match(/\ue000\d+\ue000/g) ?? []));
-  const prose = text.replace(/%%|<!--|-->/g, (mark, at) =>
-    labels.has(`\ue000${at}\ue000`) ? mark : "`".repeat(mark.length),
-  );
-  // The daemon may read nested marks and elements otherwise, and would then share what the editor shows as hidden.
-  return [...new Scanner(prose, false).comments()].filter(([begin, end]) =>
-    /^(?:(?!%%|<!--|<code|<pre).)*(?:%%|-->)$/s.test(text.slice(begin + 2, end)),
-  );
+const isMarked = (text: string) => text.includes("%%") || text.includes("<!--");
+
+/** An empty comment hides nothing. */
+const filled = (text: string, spans: Iterable<Span>) =>
+  [...spans].filter((span) => /[^<!>% \t\r\n-]/.test(text.slice(...span)));
+
+/** Widen a comment by the spaces that the daemon removes with it. */
+function withSpace(text: string, [begin, end]: Span, least: number): Span {
+  let first = begin;
+  while (first > least && " \t".includes(text[first - 1])) first--;
+  if (first && text[first - 1] !== "\n") return [text.charAt(end).trim() ? begin : first, end];
+  const rest = search(/[ \t\r]*(?:\n|$)/y, text, end);
+  return rest ? [first, endOf(rest)] : [begin, end + Number(text[end] === " ")];
 }
 
-/** Find where each hidden comment begins and ends. An empty one hides nothing. */
-export function commentSpans(whole: string): Span[] {
-  if (!whole.includes("%%") && !whole.includes("<!--")) return [];
+/** Find the comments in what only the scanner takes for code, such as between backticks in two cells. */
+function inDoubtfulCode(text: string, known: Span[]): Span[] {
+  const [cuts, removed] = [[] as number[], [0]];
+  let [rest, at] = ["", 0];
+  for (const span of known) {
+    const [begin, end] = withSpace(text, span, at);
+    rest += text.slice(at, begin);
+    at = end;
+    cuts.push(rest.length);
+    removed.push(end - rest.length);
+  }
+  rest += text.slice(at);
+  if (!isMarked(rest)) return [];
+  return filled(rest, new Scanner(withoutCode(rest), false).comments())
+    .filter(([begin, end]) => /(?:%%|-->)$/.test(rest.slice(begin + 2, end)))
+    .map(([begin, end]) => [begin + removed[below(cuts, begin + 1)], end + removed[below(cuts, end)]]);
+}
+
+/** Find where each hidden comment begins and ends. `isFormer` asks for those that release 0.4.0 saw. */
+export function commentSpans(whole: string, isFormer = false): Span[] {
+  if (!isMarked(whole)) return [];
+  if (isFormer) return filled(whole, new Scanner(whole, true, false).comments());
   const start = Number(whole[0] === "\ufeff");
   const text = whole.slice(start).replace(/\r(?!\n)/g, "\n");
-  const hides = (span: Span) => /[^<!>% \t\r\n-]/.test(text.slice(...span));
-  const known = [...new Scanner(text).comments()].filter(hides);
-  const more = inDoubtfulCode(text, known).filter(hides);
+  const known = filled(text, new Scanner(text).comments());
+  const more = inDoubtfulCode(text, known);
   return [...more, ...known.filter(([at]) => !more.some(([begin, end]) => begin < at && at < end))]
     .sort(([one], [other]) => one - other)
     .map(([begin, end]) => [begin + start, end + start]);
@@ -275,9 +283,9 @@ export class Masks {
     return text.includes(OPEN) ? text.replaceAll(OPEN, this.standIn(OPEN)) : text;
   }
 
-  mask(text: string): string {
+  mask(text: string, isFormer = false): string {
     let [masked, at] = ["", 0];
-    for (const [begin, end] of commentSpans(text)) {
+    for (const [begin, end] of commentSpans(text, isFormer)) {
       masked += this.guard(text.slice(at, begin)) + this.standIn(text.slice(begin, end));
       at = end;
     }

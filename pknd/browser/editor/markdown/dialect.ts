@@ -25,4 +25,6 @@ export interface Context {
   closed: ReadonlySet<string>;
   /** Pasted Markdown keeps its line breaks, and the signs within its words. */
   isPasted?: boolean;
+  /** Read as release 0.4.0 did. The steps of shared drafts count in that document, so it must never change. */
+  isFormer?: boolean;
 }

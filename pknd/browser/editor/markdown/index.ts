@@ -6,6 +6,7 @@ import { type Difference, differenceOf, exposedComments } from "./check.ts";
 import { asHtml } from "./comments.ts";
 import type { Line } from "./origin.ts";
 import { Pairing } from "./pairing.ts";
+import { EAST_ASIAN } from "./prose.ts";
 import { expanded, type Reading, read } from "./read.ts";
 import { schema } from "./schema.ts";
 import { Writer } from "./write.ts";
@@ -39,6 +40,14 @@ export class Source {
     this.reading = read(text);
     this.doc = this.reading.root.node;
     this.pairing = new Pairing(this.reading.root);
+  }
+
+  /** Return the document that release 0.4.0 made of the text. */
+  formerDoc(): Node {
+    const mayDiffer =
+      /<|%%|(?::\/\/|www\.)\S{0,2000}[_*$\\&~=`[^{]/.test(this.text) || EAST_ASIAN.test(this.text);
+    const former = mayDiffer ? read(this.text, { isFormer: true }).root.node : this.doc;
+    return former.eq(this.doc) ? this.doc : former;
   }
 
   /** Write an edited document. Only changed blocks are read back, which is cheap enough for drafts. */

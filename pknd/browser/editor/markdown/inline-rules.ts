@@ -17,6 +17,7 @@ const ANCHOR =
   /\{:? ?(?:#|id=["']?)[\w.:-]+[^{}]*\}$|(?<!\S)\{:? ?(?:\.[\w-]|(?:style|class|title|data-[\w-]+)=")[^{}\n]{0,200}\}$|(?:(?<!\S)|(?<=\]\]))\^[A-Za-z0-9-]+$/y;
 const ATTRIBUTES = /(?<=[)\]*_`])\{:? ?(?:[.#][\w-]|[\w-]+=|data-)[^{}\n]{0,200}\}/y;
 const ADDRESS_SO_FAR = /(?:https?:\/\/|\bwww\.)[^\s<>()[\]`]*$/;
+const FORMER_ADDRESS = /(?<=(?:^|[\s*_~(])https?):\/\/[\p{L}\p{N}][^\s<\u2e00]*/uy;
 const INNER_SIGNS = /(?:_+|\*|\$)(?=[./=&-]?[A-Za-z0-9])/y;
 /** How far before a sign its address may begin. */
 const NEAR_CHARS = 500;
@@ -74,10 +75,28 @@ const kept: Rule = (state, silent) => {
 /** Read the underscores of `https://example.org/__init__.py` as text. Only the daemon links bare addresses. */
 const innerSigns: Rule = (state, silent) => {
   const [signs] = match(INNER_SIGNS, state) ?? [];
-  if (!signs || !ADDRESS_SO_FAR.test(state.src.slice(Math.max(0, state.pos - NEAR_CHARS), state.pos)))
+  if (
+    !signs ||
+    state.env.isFormer ||
+    !ADDRESS_SO_FAR.test(state.src.slice(Math.max(0, state.pos - NEAR_CHARS), state.pos))
+  )
     return false;
   if (!silent) state.pending += signs;
   state.pos += signs.length;
+  return true;
+};
+
+/** Release 0.4.0 read neither emphasis nor escapes in a bare address. */
+const formerAddress: Rule = (state, silent) => {
+  if (!state.env.isFormer || silent || state.linkLevel || state.src[state.pos] !== ":") return false;
+  FORMER_ADDRESS.lastIndex = state.pos;
+  const [address] = FORMER_ADDRESS.exec(state.src.slice(0, state.posMax)) ?? [];
+  if (!address) return false;
+  const opened = address.split("(").length;
+  let [end, closed] = [address.length, address.split(")").length];
+  while (/[?!.,:*_~'";[\]]/.test(address[end - 1]) || (address[end - 1] === ")" && closed-- > opened)) end--;
+  state.pending += address.slice(0, end);
+  state.pos += end;
   return true;
 };
 
@@ -105,6 +124,7 @@ export function inlineRules(markdown: MarkdownIt): void {
   ruler.before("link", "wiki_link", wikiLink);
   ruler.before("emphasis", "marked", marked);
   ruler.after("image", "kept", kept);
+  ruler.push("former_address", formerAddress);
   ruler.after("text", "inner_signs", innerSigns);
   ruler.before("escape", "backslash", backslash);
   for (const { name, fn } of ruler.__rules__)

@@ -28,6 +28,7 @@ export const closedElements = (text: string) =>
   new Set(Array.from(text.matchAll(/<\/([a-z]+)\s*>/gi), ([, name]) => name.toLowerCase()));
 
 function isMarkup({ src, env }: { src: string; env: Env }, at: number): boolean {
+  if (env.isFormer) return true;
   MARKUP.lastIndex = at;
   const found = MARKUP.exec(src);
   return found !== null && (!found[1] || (env.closed as Set<string>).has(found[1].toLowerCase()));
@@ -45,6 +46,7 @@ export function proseRules({ block, inline }: MarkdownIt): void {
   inline.State = class extends inline.State {
     scanDelims(start: number, canSplitWord: boolean) {
       const run = super.scanDelims(start, canSplitWord);
+      if (this.env.isFormer) return run;
       const end = start + run.length;
       const before = [...this.src.slice(Math.max(0, start - 2), start)].at(-1) ?? "";
       const rest = this.src.slice(end, Math.min(end + 2, this.posMax));

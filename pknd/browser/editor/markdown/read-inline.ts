@@ -26,6 +26,9 @@ const MARKS = new Map<string, Mark>([
   ),
   ...TAGS.map((name) => [name, schema.mark("tag", { name })] as const),
 ]);
+/** The backslashes of `C:\_old` and `\\server\.git` escape nothing. Those of `C:\\old` do. */
+const IN_WINDOWS_PATH = /(?:\b[A-Za-z]:|%\w+%)\\(?!\\)\S*$|(?<![^\s("])\\\\\w\S*$/;
+const PATH_CHARS = 260;
 const CODE = schema.mark("code");
 
 /** Turn pairs such as `<b>` and `</b>` into marks. Markdown's own signs cannot stand everywhere. */
@@ -48,12 +51,13 @@ const plainText = (tokens: Token[]): string =>
     .map((one) => (one.children ? plainText(one.children) : one.tag === "br" ? " " : one.content))
     .join("");
 
-export function readPieces(source: string, { masks, references, closed, isPasted }: Context): Piece[] {
+export function readPieces(source: string, context: Context): Piece[] {
+  const { masks, references, closed, isPasted, isFormer } = context;
   const tokens: Token[] = [];
   markdown.inline.parse(
     source.replaceAll("\0", "\ufffd"),
     markdown,
-    { references, closed, isPasted },
+    { references, closed, isPasted, isFormer },
     tokens,
   );
   if (source.includes("</")) pairTags(tokens);
@@ -105,9 +109,12 @@ export function readPieces(source: string, { masks, references, closed, isPasted
       case "text":
         addText(content);
         break;
-      case "text_special":
-        add(schema.text(content, marks), spelling);
+      case "text_special": {
+        const isPath =
+          isPasted && IN_WINDOWS_PATH.test(source.slice(Math.max(0, at - PATH_CHARS), at + 1).trimEnd());
+        add(schema.text(isPath ? spelling : content, marks), spelling);
         break;
+      }
       case "softbreak":
         add(isPasted ? schema.node("hard_break").mark(marks) : schema.text(" ", marks), spelling);
         break;

@@ -191,7 +191,7 @@ class Builder {
 export function read(text: string, known: Partial<Context> = {}): Reading {
   const head = text.startsWith("\ufeff") ? "\ufeff" : "";
   const masks = new Masks();
-  const masked = masks.mask(text).slice(head.length);
+  const masked = masks.mask(text, known.isFormer).slice(head.length);
   const hasReturns = masked.includes("\r");
   const lines = hasReturns ? masked.split(/\r\n?|\n/) : masked.split("\n");
   const ends = hasReturns
@@ -202,7 +202,7 @@ export function read(text: string, known: Partial<Context> = {}): Reading {
   const tokens: Token[] = [];
   const references = Object.assign(Object.create(null), known.references);
   const closed = new Set([...closedElements(masked), ...(known.closed ?? [])]);
-  const context = { masks, references, closed, isPasted: known.isPasted };
+  const context = { masks, references, closed, isPasted: known.isPasted, isFormer: known.isFormer };
   markdown.block.parse(`${lines.join("\n").replaceAll("\0", "\ufffd")}\n`, markdown, context, tokens);
   const root = new Origin("doc", 0, lines.length, null, lines.map(expanded));
   const builder = new Builder(tokens, lines, context);

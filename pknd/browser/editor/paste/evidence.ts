@@ -1,15 +1,19 @@
 // Evidence of what a pasted text is. Code, logs and mail are full of Markdown's signs, so one sign proves nothing.
 
-const FENCED = /^[ \t>]*(`{3,}|~~~)[\w+# -]*\n[\s\S]*?\n[ \t>]*\1[ \t]*$/gm;
+const FENCED = /^(?! {4,}~)[ \t>]*(`{3,}|~~~)[\w+# -]*\n[\s\S]*?\n[ \t>]*\1[ \t]*$/gm;
 const CODE_SPAN = /(?<![^\s(*[])`[^`\n]+`(?!\w)/g;
 const HEADING = /(?<=^|\n\n)#{1,6} [^\s#].*(?<!#)(?=\n|$)/g;
 const ENTRY = /^ *(?:[-*+]|\d{1,3}\.) +\S/gm;
 const BELOW_HEADING = /^#+ .*\n\n\p{Lu}\p{Ll}/gmu;
 /** YAML has comments and lists too. */
 const NESTED_KEY = /^[ -]*[a-z_][\w.-]*:\n +\S/m;
+/** Lines that give away a script, a patch, a mail's signature, or a drawn table. */
+const FOREIGN = /^#!|^@@ -\d|^--- .*\n\+{3} |^-- $|^\+[-=][-=+]+\+$/m;
+/** Signs that Markdown would swallow. A bare list is too little evidence for that. */
+const FRAGILE = /\\[!-/:-@[-`{-~]|__\w|&#?\w+;|<\/?[a-z]+>/;
 /** Marks that other texts hardly have: a table's rule, a task, a callout, a formula, links, and bold words. */
 const CLEAR = [
-  /^(?=.*\|)[| :]*-[-| :]*$/gm,
+  /^(?<=\|.*\n)(?=.*\|)(?! *- ) *(?:\| *)?:?-+:? *(?:\| *:?-+:? *)*\|? *$/gm,
   /^ *[-*+] \[[ xX]\] \S|^> ?\[!\w+\]|^\$\$\n[^$]+\n\$\$$/gm,
   /(?<![\w\])])\[[^[\]\n]*\]\(<?(?:(?:https?|mailto|pkn):|[#/]|[\w%./ -]+\.\w{2,4}[#)>])/g,
   /(?<![^\s(!])(?<!= )\[\[(?:\p{L}|\d{4}-)[^[\]\n,"$]*\]\]/gu,
@@ -20,6 +24,7 @@ const TECHNICAL = [
   /[{};\\]$|^\s*(?:\/[/*]|#[!a-z]|@@ |[$%] |>>> |<[/?]?[a-z][\w:]*[ >])/,
   /^\s*(?:- )?["a-z_][\w".-]*:(?: |$)|^\s*(?:\w+ )?[\w.$[\]-]+ ?[:+]?=|^\s*(?:\w+ )?[\w.]+\(.*\):?$/,
   /^\s*[a-z./][\w./-]*(?: [\w.-]+){0,2} (?:--?[a-z]|[~.]?\/|["$])|^(?:import|from|cd|sudo|export) \S+(?: \S+){0,3}$/,
+  /^\s*(?:Get|Set|New|Add|Remove|Start|Stop|Restart|Install|Import|Invoke|Write)-[A-Z]/,
   /^\W?(?:\d{4}-\d\d-\d\d.|\w{3} +\d+ )?\d\d:\d\d:\d\d/,
 ];
 const SENTENCE = /^[\s>]*\p{L}.*(?:\p{L}[.!?]|[。！？])$|(?: \p{L}+[,.]?){7}/u;
@@ -57,7 +62,7 @@ function isList(lines: string[]): boolean {
 
 export function isMarkdown(text: string): boolean {
   if (hasFrontMatter(text)) return true;
-  if (/^#!|^@@ -\d/m.test(text.replace(FENCED, ""))) return false;
+  if (FOREIGN.test(text.replace(FENCED, ""))) return false;
   const prose = shortened(text.replace(FENCED, ""));
   const bare = prose.replace(CODE_SPAN, "Code");
   const lines = linesIn(bare);
@@ -69,7 +74,11 @@ export function isMarkdown(text: string): boolean {
   const against = lines.filter(isTechnical).length + count(bare, /^(#+) .*\n\1(?!#)/gm);
   if (clear) return clear + outline > against;
   const others = Math.max(1, lines.length - headings);
-  return (2 * outline >= others || isList(lines)) && 4 * against < others && !NESTED_KEY.test(bare);
+  return (
+    (2 * outline >= others || (isList(lines) && !FRAGILE.test(bare))) &&
+    4 * against < others &&
+    !NESTED_KEY.test(bare)
+  );
 }
 
 /** Tell whether lines are laid out by spaces or tabs, and are no prose. */

@@ -14,6 +14,12 @@ const LONGEST_MS = 5000; // of typing without a pause
 const COMPARE_MS = 5000; // longer than the renderer may take for a usual page
 const EXCERPT_CHARS = 60;
 const NAMED_MARK = /^(<{7}|>{7}) (.*)$/gm;
+const HIDDEN =
+  "The pasted words between %% or <!-- --> are hidden comments, which only you see. To show them to readers, undo and paste as plain text, with Shift held.";
+const UNCHECKED = "pkn sent no preview, so the text was not compared with what readers will get. Try again.";
+
+const placeOf = (words = "") =>
+  words ? `The part that begins with “${words.slice(0, EXCERPT_CHARS)}”` : "A part of the text";
 
 function remembered(mode = "") {
   try {
@@ -26,6 +32,7 @@ function remembered(mode = "") {
 
 // The visual editor in its form. `module` is the built script.
 export class Visual {
+  hidden = element("p", {}, HIDDEN);
   timer = 0;
   isComparing = false;
   changedAt = 0; // of the first change that the textarea lacks
@@ -41,6 +48,7 @@ export class Visual {
     const place = part(form, "[data-visual]");
     // The form would keep its whole draft at each key.
     place.addEventListener("input", (event) => event.stopPropagation());
+    place.addEventListener("keydown", () => this.hidden.remove());
     // The marks of a merge name its two sides. In other texts such lines are quotations of Git.
     this.unnamed = (value = "") => (form.elements.merged ? value.replace(NAMED_MARK, "$1") : value);
     const marks = form.elements.merged ? [...text.defaultValue.matchAll(NAMED_MARK)] : [];
@@ -48,6 +56,7 @@ export class Visual {
       sides: marks.slice(0, 2).map(([, , name]) => name.replace(/^./, (first) => first.toUpperCase())),
       title: () => title?.value ?? part(form, "h1").textContent,
       changed: () => this.changed(),
+      hid: () => this.alert.replaceChildren(this.hidden),
       submit: () => form.requestSubmit(),
       render: (parts) => rendered(form, attachments, parts),
       complete: async (source, q) => {
@@ -99,7 +108,9 @@ export class Visual {
     const words = this.editor.difference();
     if (words === null) return true;
     const advice = "cannot be saved as you see it. Change it, or look at what readers would get.";
-    this.refuse(words, advice, "Show it as it would be saved", () => this.editor.showAsSaved());
+    this.refuse(`${placeOf(words)} ${advice}`, "Show it as it would be saved", () =>
+      this.editor.showAsSaved(),
+    );
     return false;
   }
 
@@ -108,28 +119,25 @@ export class Visual {
     if (this.isComparing) return;
     this.isComparing = true;
     showState("Sending…");
-    // Without an answer the form is sent, and its own answer says what is wrong.
     const words = await Promise.race([
-      this.editor.unread(this.field.defaultValue).catch(() => null),
-      new Promise((done) => setTimeout(done, COMPARE_MS, null)),
+      this.editor.unread(this.field.defaultValue).catch(() => undefined),
+      new Promise((done) => setTimeout(done, COMPARE_MS)),
     ]);
     this.isComparing = false;
     const advice = "would look different to readers. Change it, or switch to Markdown for a preview.";
     if (words === null) publish();
-    else this.refuse(words, advice, "Publish anyway", publish);
+    else
+      this.refuse(words === undefined ? UNCHECKED : `${placeOf(words)} ${advice}`, "Publish anyway", publish);
   }
 
-  /** @param {string} words @param {string} advice @param {string} label @param {() => void} act */
-  refuse(words, advice, label, act) {
-    const place = words
-      ? `The part that begins with “${words.slice(0, EXCERPT_CHARS)}”`
-      : "A part of the text";
+  /** @param {string} reason @param {string} label @param {() => void} act */
+  refuse(reason, label, act) {
     const choose = () => {
       this.alert.replaceChildren();
       act();
     };
     this.alert.replaceChildren(
-      element("p", {}, element("b", {}, "Nothing was published. "), `${place} ${advice}`),
+      element("p", {}, element("b", {}, "Nothing was published. "), reason),
       Object.assign(action(label, choose), { className: "button" }),
     );
     // The state in the top bar is the draft's again.

@@ -24,6 +24,8 @@ const ENDED = {
 
 const TOGETHER = "One person’s Done publishes the words of all, also of those who have left.";
 const APART = "In the visual editor you write together. Here your texts are merged afterwards.";
+const EXPOSING =
+  "A hidden comment in this text looks like code, so you write alone. Done merges your text with the others’.";
 const UNSHARED =
   "Your last change cannot be shared, so you go on alone. Done merges your text with the others’.";
 
@@ -172,6 +174,7 @@ export class Together {
     const { session, visual } = this;
     if (!session?.draft || !visual) return;
     const { text, base } = this.inputs;
+    if (!this.note && session.wouldExpose(base.value, text.defaultValue)) return this.stop(EXPOSING);
     const own = FIELDS.filter(
       (name) => this.inputs[name].value !== (this.fields?.[name] ?? this.inputs[name].defaultValue),
     );
