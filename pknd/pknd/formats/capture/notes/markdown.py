@@ -35,7 +35,9 @@ def capture_markdown(
         # A comment may narrow the readers, and says nothing else.
         fields = replace(read_front_matter(shared), body=seen)
         said = stated(fields, tags)
-        hidden = {*possible_links("\n".join(comments_in(text))), *_links(front, text)}
+        hidden = set(possible_links(comments := "\n".join(comments_in(text))))
+        if "]" in comments or fields.entries != front.entries:
+            hidden.update(_links(front, text))  # A comment may use a link that is defined outside it.
     links = _links(fields, shared)
     heading, unsaved = heading_of(seen), unsaved_fields(text) if is_typed and body != text else ()
     data = body.encode("utf-8")
@@ -70,7 +72,9 @@ def capture_markdown(
 def _links(front: FrontMatter, text: str) -> tuple[str, ...]:
     """List the links in a Markdown text and its front matter."""
     if not front.is_exported:
-        return links_of(text)
+        if text == front.body or not text.endswith(front.body):
+            return links_of(text)
+        return tuple(dict.fromkeys((*links_of(text.removesuffix(front.body)), *links_of(front.body))))
     # `pkn export` writes the text's own id into the front matter, and that is no link.
     named = [href for entry in front.entries if entry.name == LINKS_FIELD for href in flat(entry.value)]
     return tuple(dict.fromkeys((*named, *links_of(front.body))))

@@ -136,7 +136,8 @@ def _with_text(captured: Captured, old: str, text: str, comments: list[str]) -> 
     """
     # The blank fields keep the text's first lines from being read as front matter.
     new = capture_markdown(f"---\nkind: note\n---\n{text}", fallback_title="", is_typed=False)
-    in_text, lost = set(links_of(old)), set(hashtags(old)) - set(hashtags(text))
+    in_text = set(links_of(without_comments(old)))
+    lost = set(hashtags(old)) - set(hashtags(text)) if captured.tags else set()
     seen = tuple(dict.fromkeys((*(href for href in captured.links if href not in in_text), *new.links)))
     hidden = {
         *captured.hidden_links,

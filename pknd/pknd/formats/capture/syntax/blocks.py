@@ -177,6 +177,10 @@ class _Reader:
             elif name == "footnote":
                 self._open.append(_Container(_OTHER, 4))
             elif name == "description" and number == self._description:
+                if self._open[-1:] == [_Container(_QUOTE)]:
+                    # The renderer counts these tabs from the margin of the quotation.
+                    written = self._text[self._starts[number] : self._starts[number + 1]]
+                    words = written.lstrip("> \t").rstrip().expandtabs(4)
                 self._open.append(_Container(_DESCRIPTION, indent + 2))
             else:
                 break

@@ -37,7 +37,8 @@ def hashtags(body: str) -> list[str]:
         return []
     body = without_comments(body)
     unseen = [stretch for stretch in stretches_of(body) if stretch.kind in (*CODE, Kind.DEFINITION)]
-    return _tags_in(_LINK_OR_ANCHOR.sub("`", TAG.sub("`", without_code(body, unseen))))
+    prose = without_code(body, unseen)
+    return _tags_in(_LINK_OR_ANCHOR.sub("`", TAG.sub("`", prose))) if _ANY.search(prose) else []
 
 
 def possible_hashtags(body: str) -> list[str]:
