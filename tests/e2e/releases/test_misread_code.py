@@ -69,6 +69,7 @@ def test_a_followed_folder_shares_nothing_that_was_hidden(tmp_path: Path) -> Non
         old.pkn("follow", str(notes), "--to", "public", "--rest", "0", "--yes")
         wait_for("the import", lambda: set(shared(old)) == {"Guide", "Loop"})
     texts |= {"Stray": f"{PRIVATE}```\n![](new.png)\n", "Fresh": "for %%i in (hazel) do echo %%i\n"}
+    texts["Loop"] = texts["Loop"].replace("walnut", "walnut pecan")
     save(notes, {title: f"{text}\nQuince {title}\n" for title, text in texts.items()})
     ben = Node("Ben", tmp_path)
     with running(new, ben):
@@ -80,3 +81,28 @@ def test_a_followed_folder_shares_nothing_that_was_hidden(tmp_path: Path) -> Non
         wait_for("the notes", lambda: all("Quince" in ben.run("show", one).stdout for one in items.values()))
         assert "hazel" in ben.pkn("show", items["Fresh"])["text"]
         assert "walnut" not in str(ben.pkn("show", items["Loop"]))
+
+
+def test_a_note_that_was_imported_as_private_keeps_a_doubtful_picture(tmp_path: Path) -> None:
+    ann, notes = Node("Ann", tmp_path), tmp_path / "notes"
+    save(notes, {"Diary": "Monday\n", "Guide": "Welcome\n"})
+    with running(ann):
+        ann.pkn("publish", str(notes / "Diary.md"), "--to", "private")
+        save(notes, {"Diary": "<center>![](scan.png)</center>\n"})
+        ann.pkn("import", str(notes), "--yes")
+        assert set(shared(ann)) == {"Guide"}
+
+
+def test_an_ended_alert_stays_away_when_a_colleague_edits(tmp_path: Path) -> None:
+    old, ann, ben = ReleasedNode("Ann", tmp_path, "0.4.0"), Node("Ann", tmp_path), Node("Ben", tmp_path)
+    with running(old):
+        old.pkn("circle", "new", "aero")
+        page = old.publish("# Plan\n\nIt`s a #draft, isn`t it?\n", "--to", "aero", "--kind", "page")
+    with running(ann, ben):
+        assert "'Plan'" in ann.run("doctor").stdout
+        ann.pkn("edit", page, "-", text="# Plan\n\nReady.\n")
+        ben.pkn("join", ann.pkn("invite", "--circle", "aero")["invitation"])
+        wait_for("the page", lambda: "Ready" in ben.run("show", page).stdout)
+        ben.pkn("edit", page, "-", text="# Plan\n\nAgreed.\n")
+        wait_for("the edit", lambda: "Agreed" in ann.run("show", page).stdout)
+        assert "'Plan'" not in ann.run("doctor").stdout

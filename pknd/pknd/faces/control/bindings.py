@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 from collections.abc import Awaitable
 from dataclasses import replace
@@ -134,7 +135,8 @@ def _items(router: Router, to: Services) -> None:
         detail = await to.remarks.quotes.placed(detail, since)
         if asked.hidden:
             return detail
-        shared = tuple(replace(one, text=without_comments(one.text)) for one in detail.comments)
+        comments = (replace(one, text=without_comments(one.text)) for one in detail.comments)
+        shared = await asyncio.to_thread(lambda: tuple(comments)) if detail.comments else ()
         return replace(detail, comments=shared, hidden_comments=())
 
     async def payload(request: web.Request) -> web.StreamResponse:

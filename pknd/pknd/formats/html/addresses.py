@@ -27,6 +27,8 @@ _STOP = r"\s\u2018-\u201f«»\u3001-\u3003\u3008-\u301f\uff01-\uff0f\uff1a-\uff1
 _REST = re.compile(rf"(?>(?!(?<=[a-z])[{SPACELESS}])[^/{_STOP}]){{0,300}}+(?:/[^{_STOP}]{{0,8000}})?")
 """The most that an address takes. East Asian words and punctuation follow it without a space."""
 _DOMAIN = re.compile(r"\.[^\W\d][\w-]+$")
+_NO_MAIL = re.compile(r"[\d.]+x\.(?:png|jpe?g|gif|webp|avif|svg)\b|[\w.-]+:[\w.~-]*/", re.ASCII)
+"""What follows the sign in `logo@2x.png` and `git@example.org:team/wiki`."""
 _LINKIFY = LinkifyIt()
 
 
@@ -68,6 +70,8 @@ def _with_links(words: str, markdown: MarkdownIt) -> Iterator[Token]:
         scheme, lead = ("mailto:", "a@") if found["name"] else ("http:", f"//{found['www'] or ''}")
         tail = rest[0][: max(_LINKIFY.test_schema_at(lead + rest[0], scheme, 0) - len(lead), 0)]
         if not (tail := tail.rstrip(":")) or (found["name"] and not _DOMAIN.search(tail)):
+            continue
+        if found["name"] and _NO_MAIL.match(rest[0]):
             continue
         head = f"mailto:{found['name']}@" if found["name"] else found["scheme"] or scheme + lead
         yield Token("text", "", 0, content=words[done : found.start()])

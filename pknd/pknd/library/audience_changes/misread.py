@@ -45,6 +45,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, backlinks, get, get_row
 from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.records.version_list import last_by
 from pknd.storage.store.settings import get_setting, put_setting
 from pknd.storage.store.sources.imports import roots_of
 from pknd.storage.store.sources.left_items import is_left
@@ -70,6 +71,8 @@ class MisreadItems:
     def __init__(self, env: Environment, people: CurrentView) -> None:
         self._env, self._people = env, people
         self._found: list[tuple[str, str]] = []
+        self._meant: set[Cid] = set()
+        """Tagged versions that the user has shared anew. No later status reads their texts again."""
         self._searched = asyncio.Event()
         self._waits_until = 0.0
 
@@ -133,16 +136,17 @@ class MisreadItems:
 
     def _is_meant(self, db: sqlite3.Connection, tagged: Held) -> bool:
         """Tell whether the user has removed the tag since, or the note's file overrules it."""
-        now = current_version(db, item := tagged.record.item_id)
-        if (
-            now is None
-            or not now.head
-            or now.record.id == tagged.record.id
-            or now.record.author != tagged.record.author
-        ):
+        if tagged.record.id in self._meant:
+            return True
+        state = state_of(db, item := tagged.record.item_id)
+        # A colleague's later version neither gives that consent nor withdraws it.
+        now = next(iter(last_by(db, item, tagged.record.author, state.heads)), tagged)
+        if not state.heads or now.record.id == tagged.record.id:
             return False
         text = read_text(db, self._env.store.files, now, most=ANALYSED_TEXT_BYTES) or ""
-        return came_of_file(db, item, now.record.id) or not _has_private_tag(as_written(db, now.record, text))
+        if came_of_file(db, item, now.record.id) or not _has_private_tag(as_written(db, now.record, text)):
+            self._meant.add(tagged.record.id)
+        return tagged.record.id in self._meant
 
 
 class _Search:

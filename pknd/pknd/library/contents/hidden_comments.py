@@ -119,9 +119,15 @@ def former_comments(captured: Captured) -> set[bytes]:
 
 
 def was_hidden(db: sqlite3.Connection, passages: set[bytes], items: Iterable[Cid], me: AuthorId) -> bool:
-    """Tell whether the user's last version of one of the items hid one of the passages."""
+    """Tell whether the user's last version of one of the items hid one of the passages.
+
+    Only their beginnings count, or a changed word in a passage would reveal the others.
+    """
+    beginnings = tuple({passage[: len("%%i in (")] for passage in passages})
     own = (held for item in items for held in last_by(db, item, me, state_of(db, item).heads))
-    return any(hidden.strip() in passages for held in own for _, hidden in insertions_of(db, held.record))
+    return any(
+        hidden.strip().startswith(beginnings) for held in own for _, hidden in insertions_of(db, held.record)
+    )
 
 
 def as_written(db: sqlite3.Connection, record: Record, text: str) -> str:

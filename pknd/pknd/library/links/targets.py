@@ -17,7 +17,7 @@ from pknd.formats.capture.files.reading import stem_of_name
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of, possible_links
 from pknd.library.links.file_names import Names
-from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.store.sources.imports import roots_of
 from pknd.storage.store.sources.source_files import sources_below
 
@@ -41,14 +41,14 @@ def hrefs_of(captured: Captured) -> tuple[str, ...]:
     return local_hrefs(found)
 
 
-def private_hrefs(captured: Captured) -> tuple[str, ...]:
+def private_hrefs(captured: Captured, audience: str | None) -> tuple[str, ...]:
     """List the links that count as those of a private note, though no reader sees them.
 
     They stand in hidden comments, or in a text that limits its readers. There a stray backtick must not
-    make a picture a file of its own.
+    make a picture a file of its own. `audience` is that of the text's item, if it has one.
     """
     is_note = captured.media_type == "text/markdown" or (captured.name or "").lower().endswith(NOTE_SUFFIXES)
-    if captured.audience in (None, PUBLIC) or not is_note:
+    if (captured.audience in (None, PUBLIC) and audience != PRIVATE) or not is_note:
         return captured.hidden_links
     unseen = set(local_hrefs(possible_links(captured.text or ""))) - set(hrefs_of(captured))
     return (*captured.hidden_links, *sorted(unseen))

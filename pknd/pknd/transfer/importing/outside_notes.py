@@ -49,7 +49,7 @@ def shown_before(
         captured, audience = _as_published(db, files, note), audience_of_source(db, note)
         if captured is None or audience is None:
             continue
-        for hrefs, readers in ((hrefs_of(captured), audience), (private_hrefs(captured), PRIVATE)):
+        for hrefs, readers in ((hrefs_of(captured), audience), (private_hrefs(captured, audience), PRIVATE)):
             found = {names.find(href, str(note.path)) for href in hrefs}
             yield from ((one, readers) for one in found if one is not None and is_wanted(one, note))
 

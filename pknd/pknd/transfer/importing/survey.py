@@ -218,12 +218,13 @@ class Survey:
                 waiting += self.sites.brought_by(path, hrefs)
             for kind, name in captured.omissions:
                 self.unfolded.omissions.add(kind, name or path.name)
-            if hidden := private_hrefs(captured):
+            before = None if source is None else audience_of_source(db, source)
+            if hidden := private_hrefs(captured, before):
                 self._hidden_hrefs[number] = hidden
             if source is not None:
                 self._taken.add(source.path)
                 self.items[number] = source.item
-                one.before = audience_of_source(db, source)
+                one.before = before
                 one.is_shown = one.is_shown and not is_standalone(db, source.item)
                 if is_kept_private(captured) and source.digest == file.digest and one.before:
                     # The user may have shared this very archive. It keeps its readers, and gets no others.

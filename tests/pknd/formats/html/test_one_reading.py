@@ -97,6 +97,13 @@ def test_rarer_syntax_is_read_alike(text: str) -> None:
         ("it`s #private and it`s mine", "private"),
         ("a ` b\n#private `", "private"),
         ("a\n\n\t#private", "private"),
+        ("- a\n\n\t\t- b #private", "private"),
+        ("1. a\n   b\n\n        c #private", "private"),
+        ("a\n\n>     b #private", "private"),
+        ("```\nls\n    ```\n#private\n```sh\nls\n```", "private"),
+        ("- a\n  ```\nls\n  ```\n#private\n```\nls\n```", "private"),
+        ("```\nls\n\n#private\n\n```sh\nls\n```", "private"),
+        ("````\n```\n#private\n```\n````", None),
         ("**#private**", "private"),
         ("%% #private %%", "private"),
         ("Write ` #private` or\n```\n#private\n```\n\n    class A { #private }", None),
@@ -104,3 +111,8 @@ def test_rarer_syntax_is_read_alike(text: str) -> None:
 )
 def test_a_doubtful_tag_keeps_a_note_private(text: str, audience: str | None, end: str) -> None:
     assert capture_markdown(text.replace("\n", end), fallback_title="").audience == audience
+
+
+@pytest.mark.parametrize(("opening", "filler"), [(":::a[", "]{"), ("{% link", " ")])
+def test_a_long_unfinished_line_is_read_to_its_end(opening: str, filler: str) -> None:
+    assert captured(f"{opening}{filler * 100_000}x\n\n[[b]]")[0] == {"[[b]]"}

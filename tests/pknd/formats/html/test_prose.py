@@ -22,6 +22,7 @@ def page(text: str) -> html.HtmlElement:
         "Promise<Object> and Vec<T>",
         '<?xml version="1.0"?>\n<server port="1">\n<name><![CDATA[a]]></name>\n</server>',
         "<title>",
+        "Option<U>, State<S> and diff <a> <b>",
     ],
 )
 def test_words_in_angle_brackets_are_text(text: str) -> None:
@@ -49,6 +50,7 @@ def test_html_stays_markup() -> None:
             "https://a.org/b_(c) https://a.org/?$top=a&$skip=b",
         ),
         ('[www.a.org](https://b.org) <a href="https://c.org">d@e.org</a>', "https://b.org https://c.org"),
+        ("logo@2x.png, git@example.org:team/wiki.git, ida@example.org: hello", "mailto:ida@example.org"),
         ("setup.py, README.md, react@18.2.0, root@host, `https://a.org` and https://", ""),
     ],
 )

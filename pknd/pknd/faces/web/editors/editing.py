@@ -191,7 +191,8 @@ async def _rewrite(
         raise DomainError(ErrorCode.CONFLICT, f"This {part} was changed meanwhile. Load the page again.")
     if text == item.text:
         return []
-    change = EditRequest(text=text, title=_title_after(item, text), tags=item.tags, shown=item.shown)
+    title = await asyncio.to_thread(_title_after, item, text)
+    change = EditRequest(text=text, title=title, tags=item.tags, shown=item.shown)
     published = await face.services.items.edit(ref, change)
     # Other warnings are about the words of the text, which a click leaves alone.
     return list(published.warnings) if item.source_file or published.kind == "comment" else []

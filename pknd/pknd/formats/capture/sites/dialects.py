@@ -13,12 +13,12 @@ from textwrap import dedent, indent
 from pknd.formats.capture.sites.generators import Generator
 from pknd.formats.capture.sites.source_page import SourcePage, bold, destination, fenced, literal
 from pknd.formats.capture.syntax.comments import MARKDOWN, comment_spans
+from pknd.formats.capture.syntax.extensions import COLONS
 
 _INDENTED = re.compile(
     r'(?P<mark>!!!|\?\?\?\+?) *(?P<kind>[\w-]+)(?:[\w -]*"(?P<title>.*)"|(?: inline(?: end)?)?(?P<bare>.*))'
     r'|===[!+]{0,2} +"(?P<tab>.*)"'
 )
-_COLONS = re.compile(r":{3,} *\{?(?:\.callout-)?(\w+)\}?(?:\[(.*)\](?:\{[^{}]*\})?| +(.*))?")
 _HINT = re.compile(r"""\{% *hint(?: +style=["'](\w+)["'])?[^%]*%\}(.*)""")
 _HINT_END = re.compile(r"\{% *endhint *%\}$")
 _TONE = re.compile(r"\{:? ?\.(?:is-(info|success|warning|danger)|(note|tip|warning|important)) ?\}$")
@@ -105,7 +105,7 @@ def _closing_lines(lines: Sequence[str]) -> dict[int, int]:
         if words.startswith(":::"):
             if words.strip(":"):
                 colons.append(at)
-            elif colons and _COLONS.fullmatch(lines[first := colons.pop()].strip()):
+            elif colons and COLONS.fullmatch(lines[first := colons.pop()].strip()):
                 found[first] = at
         if _HINT.match(words):
             hints.append(at)
@@ -116,7 +116,7 @@ def _closing_lines(lines: Sequence[str]) -> dict[int, int]:
 
 def _enclosed(opening: str, rest: Sequence[str], level: int) -> str:
     """Translate a block whose last line closes it."""
-    if colons := _COLONS.fullmatch(opening):
+    if colons := COLONS.fullmatch(opening):
         if colons[1] == "mermaid":
             return fenced(dedent("\n".join(rest[:-1])), "mermaid")
         fold = "-" * (colons[1] in ("details", "spoiler"))

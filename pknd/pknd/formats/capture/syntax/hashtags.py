@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 
-from pknd.formats.capture.syntax.blocks import Kind, Stretch
+from pknd.formats.capture.syntax.blocks import Kind, Stretch, with_line_feeds
 from pknd.formats.capture.syntax.code import CODE, code_of, stretches_of, without_code
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.elements import TAG
@@ -22,7 +23,11 @@ _LINK_OR_ANCHOR = re.compile(
     r'(?<!#)\[\[[^\[\]\n]++\]\]|\]\([^()\n]*+\)|\{:? (?:[\w-]+="[^"\n]*" )?#[^{}\n]*+\}'
 )
 _MARK_BEFORE = re.compile(r"#(?<=[*>|]#)")
-_BLANK_LINE_ABOVE = re.compile(r"(?:\n[ \t]*\r?\n|\r[ \t]*\r)\Z")
+# A line outside lists and quotations, and the blank lines between it and an indented one.
+_ABOVE_CODE = re.compile(
+    r"^(?!\d+[.)]\s|[-*+]\s|\[\^)[^\s:!?=<>].*+\n(?:[ \t]*+\n)++(?= {4}|\t)", re.MULTILINE
+)
+_FENCE = re.compile("`{3,}|~{3,}")
 # #a1b2c3, #fff, #efefef, #abcdef; not #add or #facade.
 _COLOUR = re.compile(
     r"(?=[a-f]*\d)(?:[\da-f]{3,4}|[\da-f]{6}|[\da-f]{8})|([a-f])\1{2,7}|([a-f]{2})\2{2}|[b-df]{3,8}|abcdef",
@@ -48,19 +53,28 @@ def possible_hashtags(body: str) -> list[str]:
     """
     if _ANY.search(body) is None and _MARK_BEFORE.search(body) is None:
         return []
-    prose = without_code(body, [code for code in code_of(body) if _is_deliberate(body, code)])
+    prose = without_code(body, _deliberate_code(body))
     return _tags_in(_MARK_BEFORE.sub(" #", prose))
 
 
-def _is_deliberate(body: str, code: Stretch) -> bool:
-    begin, end, kind = code
-    if kind is Kind.INLINE_CODE:
-        # A backtick within a word is an apostrophe.
-        return len(body[begin:end].splitlines()) == 1 and not body[begin - 1 : begin].isalnum()
-    if kind is Kind.INDENTED:
-        is_apart = _BLANK_LINE_ABOVE.search(body, max(begin - 80, 0), begin) is not None
-        return is_apart and bool(_TAG.sub("", body[begin:end]).strip())
-    return kind is Kind.FENCED
+def _deliberate_code(body: str) -> Iterator[Stretch]:
+    text, found = with_line_feeds(body), code_of(body)
+    kinds = {code.kind for code in found}
+    # In a list, one level too many makes code.
+    apart = {line.end() for line in _ABOVE_CODE.finditer(text)} if Kind.INDENTED in kinds else ()
+    for code in found:
+        words = text[code.begin : code.end]
+        if code.kind is Kind.INLINE_CODE:
+            # A backtick within a word is an apostrophe.
+            is_meant = "\n" not in words and not text[code.begin - 1 : code.begin].isalnum()
+        elif code.kind is Kind.FENCED:
+            # One missing or misplaced fence swaps code and prose behind it.
+            fences = _FENCE.findall(words)
+            is_meant = Kind.UNCLOSED not in kinds and not (fences and fences[0] in fences[1:-1])
+        else:
+            is_meant = code.begin in apart and bool(_TAG.sub("", words).strip())
+        if is_meant:
+            yield code
 
 
 def _tags_in(prose: str) -> list[str]:

@@ -44,7 +44,7 @@ _ATTRIBUTE = re.compile(
 )
 # Jekyll's and Hugo's ways to name a web page or a picture of the site.
 _TEMPLATE = re.compile(
-    r"""\{%-?\s*(?:link|post_url)\s+["']?([^%"'\n]{1,400}?)["']?\s*-?%\}"""
+    r"""\{%-?\s*(?:link|post_url)\s++["']?([^%"'\n]{1,400}?)["']?\s{0,40}+-?%\}"""
     r"""|\{\{[<%]\s*(?:rel)?ref\s+(?:path=)?["'`]?([^"'`\s>%]{1,400})"""
     r"""|\{\{[<%]\s*(?:figure|img|image|video)\s[^<>%\n]{0,200}?\b(?:src|link)=["']?([^"'\s>%]{1,400})"""
     r"""|\{\{\s*["']([^"'\n]{1,400})["']\s*\|\s*(?:relative_url|absolute_url|prepend)"""
