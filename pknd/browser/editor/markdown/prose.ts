@@ -7,13 +7,13 @@ import type { Env, MarkdownIt } from "markdown-it";
 const WORDS =
   "address|area|article|base|body|button|code|col|data|dialog|dir|embed|filter|form|frame|head|header" +
   "|image|input|label|line|link|main|map|mask|menu|meta|object|option|output|param|path|pattern|script" +
-  "|section|select|slot|source|style|summary|symbol|table|template|text|time|title|track|var";
+  "|section|select|slot|source|style|summary|symbol|table|template|text|time|title|track|var|[abgiqsu]";
 const OTHERS =
-  "a|abbr|acronym|aside|audio|b|bdi|bdo|big|blockquote|br|canvas|caption|center|cite|colgroup|datalist|dd" +
-  "|del|details|dfn|div|dl|dt|em|fieldset|figcaption|figure|font|footer|h[1-6]|hgroup|hr|html|i|iframe|img" +
-  "|ins|kbd|legend|li|mark|meter|nav|nobr|noscript|ol|optgroup|p|picture|pre|progress|q|rb|rp|rt|rtc|ruby|s" +
-  "|samp|small|span|strike|strong|sub|sup|tbody|td|textarea|tfoot|th|thead|tr|tt|u|ul|video|wbr" +
-  "|svg|circle|clippath|defs|desc|ellipse|g|lineargradient|marker|polygon|polyline|radialgradient|rect|stop" +
+  "abbr|acronym|aside|audio|bdi|bdo|big|blockquote|br|canvas|caption|center|cite|colgroup|datalist|dd" +
+  "|del|details|dfn|div|dl|dt|em|fieldset|figcaption|figure|font|footer|h[1-6]|hgroup|hr|html|iframe|img" +
+  "|ins|kbd|legend|li|mark|meter|nav|nobr|noscript|ol|optgroup|p|picture|pre|progress|rb|rp|rt|rtc|ruby" +
+  "|samp|small|span|strike|strong|sub|sup|tbody|td|textarea|tfoot|th|thead|tr|tt|ul|video|wbr" +
+  "|svg|circle|clippath|defs|desc|ellipse|lineargradient|marker|polygon|polyline|radialgradient|rect|stop" +
   "|tspan|use|math|annotation|semantics|mfrac|mi|mn|mo|mover|mpadded|mphantom|mroot|mrow|mspace|msqrt" +
   "|mstyle|msub|msubsup|msup|mtable|mtd|mtext|mtr|munder|munderover";
 const MARKUP = new RegExp(
