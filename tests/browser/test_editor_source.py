@@ -27,10 +27,12 @@ def _run(name: str, folder: Path, *arguments: str) -> str:
     return run_node(str(script), *arguments)
 
 
+@pytest.mark.slow
 def test_an_edit_changes_only_what_it_touched(tmp_path: Path) -> None:
     assert "fail 0" in _run("markdown.test.ts", tmp_path)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rounds", [3, pytest.param(100, marks=pytest.mark.long)])
 def test_editors_that_share_a_draft_agree(tmp_path: Path, rounds: int) -> None:
     assert "fail 0" in _run("live.test.ts", tmp_path, str(rounds))
@@ -141,6 +143,7 @@ def tab(chromium: Browser) -> Iterator[Page]:
     assert (tab.evaluate("window.ran"), requests) == (None, [])
 
 
+@pytest.mark.slow
 def test_pasting_keeps_the_structure_and_copying_keeps_comments_private(tab: Page) -> None:
     for formats, expected in PASTES:
         assert tab.evaluate("formats => pasted(formats)", formats) == expected

@@ -19,7 +19,7 @@ from tests.support.inside_node import InsideNode, settle
 from tests.support.photos import photo
 from tests.support.writing import caret_behind, choose, markdown, paste, select, visual
 
-pytestmark = [pytest.mark.needs("chromium"), pytest.mark.needs("editor")]
+pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium"), pytest.mark.needs("editor")]
 
 NEW = """\
 Ask @Bruno **first**, and read [[Safety rules]]. It costs 2 * 3_000 at [the shop](https://example.org/shop).
@@ -338,7 +338,6 @@ def test_a_click_at_the_edge_of_the_window_stays_in_its_cell(chromium: Browser, 
             expect(cells).to_have_text(["B", "F"])
 
 
-@pytest.mark.slow
 def test_done_asks_when_the_readers_page_would_lack_words(chromium: Browser, tmp_path: Path) -> None:
     anna = InsideNode("Anna", tmp_path)
     with running(anna):
@@ -359,7 +358,6 @@ def test_done_asks_when_the_readers_page_would_lack_words(chromium: Browser, tmp
             assert "See also" in published(page, anna, "Done")["text"]
 
 
-@pytest.mark.slow
 def test_the_editor_copes_with_the_ways_of_safari(chromium: Browser, tmp_path: Path) -> None:
     anna = InsideNode("Anna", tmp_path)
     with running(anna), writer(chromium, anna, "write?to=private") as page:
@@ -387,7 +385,6 @@ def test_the_editor_copes_with_the_ways_of_safari(chromium: Browser, tmp_path: P
         assert [one["name"] for one in made["linked"]] == ["picture.png"]
 
 
-@pytest.mark.slow
 def test_the_writer_hears_of_hidden_words_and_of_a_missing_check(chromium: Browser, tmp_path: Path) -> None:
     anna = InsideNode("Anna", tmp_path)
     with running(anna):
