@@ -34,8 +34,6 @@ from tests.support.settling import settle
 from tests.support.sharing import keys_at
 from tests.support.titles import titles
 
-pytestmark = pytest.mark.slow
-
 DAY = 24 * 3_600_000
 
 
@@ -104,6 +102,7 @@ async def test_a_new_machine_gets_all_and_a_friend_nothing_private(tmp_path: Pat
     assert not (laptop.folder / "keys/author.key").exists()
 
 
+@pytest.mark.slow
 async def test_weeks_apart_lose_nothing_and_give_no_trust_back(tmp_path: Path) -> None:
     desk, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     laptop = another_machine(desk)
@@ -155,6 +154,7 @@ async def test_weeks_apart_lose_nothing_and_give_no_trust_back(tmp_path: Path) -
             assert titles(bruno) <= {"For all", "On the way"} and keys_at(bruno) == before
 
 
+@pytest.mark.slow
 async def test_a_friend_carries_items_and_a_loss_of_trust_between_machines_that_never_meet(
     tmp_path: Path,
 ) -> None:
@@ -179,6 +179,7 @@ async def test_a_friend_carries_items_and_a_loss_of_trust_between_machines_that_
             assert opinions(laptop) == {"Bruno": "trusted", "Max": "none"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("age", ["before the join", "after the join"])
 async def test_an_old_backup_catches_up_and_undoes_nothing(tmp_path: Path, age: str) -> None:
     desk, restored = Inside("Anna", tmp_path), Inside("Anna", tmp_path / "restored")
@@ -215,6 +216,7 @@ async def test_an_old_backup_catches_up_and_undoes_nothing(tmp_path: Path, age: 
             assert (watches(one), one.config.config.default_audience) == ({}, "private")
 
 
+@pytest.mark.slow
 async def test_a_copied_home_works_and_can_get_a_key_of_its_own(tmp_path: Path) -> None:
     desk, bruno = Inside("Anna", tmp_path), Inside("Bruno", tmp_path)
     copy = another_machine(desk)
@@ -243,6 +245,7 @@ async def test_a_copied_home_works_and_can_get_a_key_of_its_own(tmp_path: Path) 
                     assert opinions(one) == {"Bruno": "trusted", "Max": "trusted"}
 
 
+@pytest.mark.slow
 async def test_a_removed_machine_gets_nothing_new_and_its_thief_leaves_no_trust_behind(
     tmp_path: Path,
 ) -> None:

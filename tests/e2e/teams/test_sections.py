@@ -190,6 +190,20 @@ async def test_a_refused_removal_is_forgotten_in_the_section_too(team: list[Memb
     assert not section.log.removals(brunos_key)
 
 
+def test_an_admin_who_becomes_a_reader_writes_in_his_section_no_more(tmp_path: Path) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    with running(anna, bruno):
+        anna.pkn("team", "new", "aero")
+        bruno.pkn("join", anna.pkn("invite", "--team", "aero")["invitation"])
+        settle_nodes()
+        anna.pkn("team", "new", "board", "--in", "aero", "Bruno")
+        for name, role in (("aero", "admin"), ("board", "admin"), ("aero", "reader")):
+            anna.pkn("team", "role", name, "Bruno", role, "--yes")
+            settle_nodes()
+        assert bruno.pkn("team", "show", "board")["reader"]
+        assert bruno.run("publish", "-", "--to", "board", text="# Minutes").returncode == 1
+
+
 async def test_a_section_is_made_and_changed_in_the_browser(team: list[Member]) -> None:
     anna, _, chiara, dario, _ = team
     async with browser_of(anna.daemon) as browser:

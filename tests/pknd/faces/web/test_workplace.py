@@ -153,6 +153,9 @@ async def test_the_sidebar_has_the_open_folders_and_results_are_filtered(anna, b
 
     assert set((await found("q=logo"))[:4]) == {"Tax", "VPN", "Budget", "Diary"}
     assert set(await found("q=logo&team=aero&kind=text")) == {"Tax", "VPN", "Budget"}
+    results = part_of((await browser.get("/search?q=logo&team=aero&kind=text"))[1], "main")
+    [explained] = results.xpath(".//a[. = 'Why these results?']/@href")
+    assert set(await found(explained.partition("?")[2])) == {"Tax", "VPN", "Budget"}
     assert await found("q=logo&team=aero&folder=/hr") == ["Tax"]
     assert await found("q=logo&by=me&team=private") == ["Diary"]
     assert set(await found("team=aero&folder=/hr")) == {"People", "Tax"}

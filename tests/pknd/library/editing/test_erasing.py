@@ -22,8 +22,6 @@ from tests.support.machines import meet
 from tests.support.settling import settle
 from tests.support.wiki import CIRCLE, change, page, wiki
 
-pytestmark = pytest.mark.slow
-
 TEXT = "# Router\n\nIt stands in the hall.\n\nAsk at the desk.\n"
 PICTURE = '<svg xmlns="http://www.w3.org/2000/svg"><!-- qqpassport --></svg>'
 
@@ -52,6 +50,7 @@ async def attach(person, item, folder):
     return (await seen(person.daemon, item)).linked[0].id
 
 
+@pytest.mark.slow
 async def test_any_member_undoes_the_trash_and_an_unseen_edit_does_too(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben", "Cy") as (ann, ben, cy):
         item, note = await page(ben, TEXT), await page(ben, "# Memo\n", Kind.NOTE)
@@ -82,6 +81,7 @@ async def test_any_member_undoes_the_trash_and_an_unseen_edit_does_too(tmp_path:
         assert await listed(ben, trash=True) == await listed(cy, trash=True) == []
 
 
+@pytest.mark.slow
 async def test_a_writer_erases_only_their_own_and_an_admin_everything(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben", "Cy") as (ann, ben, cy):
         item = await page(ben, TEXT + "\nqqfirst\n")
@@ -112,6 +112,7 @@ async def test_a_writer_erases_only_their_own_and_an_admin_everything(tmp_path: 
         assert not any([await has_on_disk(ann, word) for word in (b"qqsecond", b"qqremark", b"Router")])
 
 
+@pytest.mark.slow
 async def test_erased_words_leave_every_version_title_comment_and_suggestion(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben", "Cy") as (ann, ben, cy):
         item, note = (
@@ -145,6 +146,7 @@ async def test_erased_words_leave_every_version_title_comment_and_suggestion(tmp
         assert "cellar" in str(await text_of(ben.daemon, item))
 
 
+@pytest.mark.slow
 async def test_one_version_or_comment_goes_with_what_only_it_shows(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
         item = await page(ben, TEXT)
@@ -178,6 +180,7 @@ async def test_dropping_old_versions_takes_their_pictures_along(tmp_path: Path) 
         assert await listed(ann, trash=True) == ["Router"]
 
 
+@pytest.mark.slow
 async def test_words_in_a_file_name_go_and_those_in_a_folder_title_are_named(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
         files = {"qqsesame.svg": PICTURE, "door.md": "# Door\n\n![](qqsesame.svg)\n", "it/vpn.md": "# VPN\n"}
@@ -199,6 +202,7 @@ async def test_words_in_a_file_name_go_and_those_in_a_folder_title_are_named(tmp
         assert "erase words" in await refused(run(ben, words="Door", circle=CIRCLE), ErrorCode.NOT_YOURS)
 
 
+@pytest.mark.slow
 async def test_erasing_words_spares_the_edit_whose_text_is_on_its_way(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
         item = await page(ann, TEXT)
@@ -219,6 +223,7 @@ async def test_erasing_words_spares_the_edit_whose_text_is_on_its_way(tmp_path: 
         assert not await has_on_disk(ann, b"qqsesame")
 
 
+@pytest.mark.slow
 async def test_erasing_a_late_edit_adds_only_its_writers_lines(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann", "Ben") as (ann, ben):
         item = await page(ann, "# Router\n\nBring a cable\n")

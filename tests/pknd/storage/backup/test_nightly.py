@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from pkn_protocol.control.items import PublishRequest
 from pknd.base.errors import DomainError
 from pknd.storage.backup.envelope import read_header
 from pknd.storage.backup.nightly import last_night
@@ -28,7 +29,6 @@ def test_a_backup_is_due_at_three_in_the_night() -> None:
     assert last_night(ms(18, 3, 0)) == last_night(ms(18, 23, 59)) == ms(18, 3, 0)
 
 
-@pytest.mark.slow
 async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path: Path) -> None:
     anna, folder = Inside("Anna", tmp_path), tmp_path / "drive"
     async with anna.running() as daemon:
@@ -78,6 +78,17 @@ async def test_backups_are_made_by_night_and_kept_when_a_new_one_fails(tmp_path:
         resource.setrlimit(resource.RLIMIT_FSIZE, (soft, hard))
         signal.signal(signal.SIGXFSZ, heard)
     assert set(folder.iterdir()) == set(before)
+
+
+async def test_a_nightly_backup_holds_a_large_file_that_lies_outside_the_home(tmp_path: Path) -> None:
+    anna, film = Inside("Anna", tmp_path), tmp_path / "film.bin"
+    size = film.write_bytes(os.urandom(3 << 20))
+    async with anna.running() as daemon:
+        await daemon.library.items.publish(PublishRequest(path=str(film)))
+    made = add_backup(
+        Home(anna.folder), tmp_path, now=anna.now(), random_bytes=os.urandom, progress=lambda *_: None
+    )
+    assert Path(made.file).stat().st_size > size
 
 
 @pytest.mark.slow
