@@ -30,7 +30,7 @@ install = $(1) --require-hashes -r requirements/dev.txt && $(1) --no-deps --no-b
 $(STAMP): requirements/dev.txt pyproject.toml
 	$(PYTHON) -m venv $(VENV) || uv venv --quiet --clear --seed --python $(PYTHON) $(VENV)
 	sed -n '/^uv==/,/# via/p' requirements/dev.txt > $(VENV)/uv.txt
-	{ $(PIP) -r $(VENV)/uv.txt && $(call install,$(BIN)/uv pip install --quiet --python $(VENV)); } || \
+	{ $(PIP) -r $(VENV)/uv.txt && $(call install,$(BIN)/uv pip install --quiet --system-certs --python $(VENV)); } || \
 	{ echo "uv failed, so pip installs the packages"; $(call install,$(PIP)); }
 	touch $@
 
