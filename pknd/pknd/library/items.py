@@ -183,7 +183,7 @@ class Items:
             said = await merge_with_edits(self._env, publisher, made.record.id)
             place += () if said is None or isinstance(said, Notice) else (said,)
         return await self.told(
-            made.record, (*notes_on(made.draft.captured), *page.notes, *planned.notes, *place)
+            made.record, lambda _: (*notes_on(made.draft.captured), *page.notes, *planned.notes, *place)
         )
 
     async def _note_standalone(self, request: PublishRequest, record: Record) -> None:

@@ -142,7 +142,7 @@ class ItemReaders:
 
     async def _published(self, plan: AudienceChangePlan, captured: Captured) -> Published:
         record, notes = await self._apply(plan)
-        return await self._items.told(record, (*notes_on(captured), *notes))
+        return await self._items.told(record, lambda _: (*notes_on(captured), *notes))
 
     async def _check_harmless(self, plan: AudienceChangePlan) -> None:
         for one in (plan.item, *plan.attachments):

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Sequence
+import sqlite3
+from collections.abc import AsyncGenerator, Callable, Sequence
 from typing import Protocol
 
 from pkn_protocol.control.items import Comment, EditRequest, Published
@@ -23,7 +24,13 @@ class ItemService(Protocol):
 
     async def edit(self, ref: str, request: EditRequest, *, is_suggested: bool = False) -> Published: ...
     async def comment(self, ref: str) -> Comment: ...
-    async def told(self, record: Record, notes: tuple[str, ...], *, unchanged: bool = False) -> Published: ...
+    async def told(
+        self,
+        record: Record,
+        said: tuple[str, ...] | Callable[[sqlite3.Connection], tuple[str, ...]],
+        *,
+        unchanged: bool = False,
+    ) -> Published: ...
     def note_on_place(self, draft: Draft) -> tuple[str, ...]: ...
     def retract_all(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]: ...
     async def drop_attachments(self, dropped: Sequence[Record]) -> list[str]: ...

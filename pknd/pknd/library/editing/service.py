@@ -115,7 +115,9 @@ class Editing:
         )
         [made] = await self._publisher.publish([draft])
         return Merged(
-            item, merged, published=await self._items.told(made.record, (*notes_on(draft.captured), *notes))
+            item,
+            merged,
+            published=await self._items.told(made.record, lambda _: (*notes_on(draft.captured), *notes)),
         )
 
     async def discard(self, ref: str, others: Sequence[str]) -> Published:
@@ -160,7 +162,7 @@ class Editing:
         )
         await asyncio.to_thread(check_secret, request.path, request.text, draft.audience)
         [made] = await self._publisher.publish([draft])
-        return await self._items.told(made.record, (*notes_on(captured), *notes))
+        return await self._items.told(made.record, lambda _: (*notes_on(captured), *notes))
 
     async def changes(self, ref: str, before: str | None, after: str | None, *, timeout_s: float) -> Changes:
         """Compare two versions of an item. By default, compare the current one with the one before."""

@@ -23,7 +23,7 @@ def wording_of(captured: Captured, default_lang: str) -> Wording:
 
 
 def notes_on(captured: Captured) -> tuple[str, ...]:
-    """List the warnings to show the user about parsed content, such as too many tags."""
+    """List the warnings to show the user about parsed content, such as too many tags. Blocking."""
     notes = list(captured.warnings)
     if captured.missing_text is not None:
         notes.append(captured.missing_text)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from cProfile import Profile
 from itertools import count
 from random import Random
 
@@ -116,3 +117,13 @@ def test_a_doubtful_tag_keeps_a_note_private(text: str, audience: str | None, en
 @pytest.mark.parametrize(("opening", "filler"), [(":::a[", "]{"), ("{% link", " ")])
 def test_a_long_unfinished_line_is_read_to_its_end(opening: str, filler: str) -> None:
     assert captured(f"{opening}{filler * 100_000}x\n\n[[b]]")[0] == {"[[b]]"}
+
+
+@pytest.mark.parametrize("line", ["\n", "b\n"])
+def test_deep_lists_do_not_multiply_the_work_on_a_line(line: str) -> None:
+    def calls(depth: int) -> int:
+        with Profile() as profile:
+            at_signs(f"{'- ' * depth}`a`\n{line * 2000}@anna")
+        return sum(entry.callcount for entry in profile.getstats())
+
+    assert calls(59) < 2 * calls(1)

@@ -7,6 +7,7 @@ texts. `tests/pknd/formats/html/test_one_reading.py` holds the two together.
 from __future__ import annotations
 
 import re
+from bisect import bisect_right
 from collections.abc import Iterator
 from enum import Enum, auto
 from itertools import accumulate, pairwise
@@ -34,13 +35,6 @@ class Stretch(NamedTuple):
     begin: int
     end: int
     kind: Kind
-
-
-class _Container(NamedTuple):
-    """Open quotation, list item or the like. Its lines are indented by `width`."""
-
-    mark: str
-    width: int = 0
 
 
 _QUOTE, _ITEM, _ADMONITION, _DESCRIPTION, _OTHER = ">-!: "
@@ -95,7 +89,10 @@ class _Reader:
         lines = with_line_feeds(text).removeprefix("\ufeff").split("\n")
         self._starts = [*accumulate((len(line) + 1 for line in lines), initial=int(text[:1] == "\ufeff"))]
         self._lines = [line.expandtabs(4).rstrip(" ") for line in lines]
-        self._open: list[_Container] = []
+        self._open = ""
+        """A mark for each open container: a quotation, a list item or the like."""
+        self._margins = [0]
+        """The column where the text begins, at each depth."""
         self._callouts = self._vain_searches = 0
         self._description = -1
         """The line where a `: description` may begin."""
@@ -107,9 +104,9 @@ class _Reader:
         while number < len(self._lines):
             depth, rest = self._inside(number)
             if depth < len(self._open):
-                if self._open[depth].mark == _DESCRIPTION:
+                if self._open[depth] == _DESCRIPTION:
                     self._description = number
-                del self._open[depth:]
+                self._open, self._margins = self._open[:depth], self._margins[: depth + 1]
             if not rest or not (rest := self._open_containers(number, rest)):
                 number += 1
             elif self._is_table(number, rest):
@@ -124,29 +121,36 @@ class _Reader:
     def _stretch(self, first: int, end: int, kind: Kind) -> Stretch:
         return Stretch(self._starts[first], self._starts[end] - 1, kind)
 
+    def _enter(self, mark: str, width: int = 2) -> None:
+        self._open += mark
+        self._margins.append(self._margins[-1] + width)
+
     def _inside(self, number: int) -> tuple[int, str]:
         """Count the open containers that a line continues, and return the line without their margins."""
         rest = self._lines[number]
-        for depth, (mark, width) in enumerate(self._open):
+        # Each turn takes characters off the line, so the work is bounded by its length.
+        for depth, mark in enumerate(self._open):
+            if not rest:
+                return self._depth_of_blank(number, depth), rest
             if mark == _QUOTE:
                 if not (words := rest.lstrip(" ")).startswith(">"):
                     return depth, rest
                 rest = words[1:].removeprefix(" ")
-            elif rest[:width].strip(" ") or (
-                mark == _ADMONITION and not rest and self._is_gap(number, depth)
-            ):
+            elif rest[: (width := self._margins[depth + 1] - self._margins[depth])].strip(" "):
                 return depth, rest
             else:
                 rest = rest[width:]
         return len(self._open), rest
 
-    def _is_gap(self, number: int, depth: int) -> bool:
-        """Tell whether a line and the one above it are blank and not indented. That ends an admonition."""
-        if self._lines[number - 1].strip("> "):
-            return False
-        margin = sum(container.width or 2 for container in self._open[: depth + 1])
-        lines = self._text[self._starts[number - 1] : self._starts[number + 1]].splitlines()
-        return all(len(line.expandtabs(4)) < margin for line in lines)
+    def _depth_of_blank(self, number: int, depth: int) -> int:
+        """Count the containers that a line continues which is blank from `depth` on. It ends a quotation."""
+        kept = (self._open + _QUOTE).index(_QUOTE, depth)
+        if _ADMONITION not in self._open or self._lines[number - 1].strip("> "):
+            return kept
+        # Two blank lines end an admonition, unless one is indented as far as its text.
+        lines = self._text[self._starts[number - 1] : self._starts[number + 1]].expandtabs(4).splitlines()
+        reached = bisect_right(self._margins, max(map(len, lines), default=0)) - 1
+        return min(kept, (self._open + _ADMONITION).index(_ADMONITION, max(depth, reached)))
 
     def _within(self, number: int) -> str | None:
         """Return a line without its margins, or None if it lies outside the innermost container."""
@@ -169,19 +173,19 @@ class _Reader:
             if self._is_table(number, rest):
                 break
             if name == "quote":
-                self._open.append(_Container(_QUOTE))
+                self._enter(_QUOTE)
             elif name == "item":
                 # An item cannot begin with two blank lines.
                 if found.end() < len(words) or self._within(number + 1):
-                    self._open.append(_Container(_ITEM, indent + max(found.end(), found.end(name) + 1)))
+                    self._enter(_ITEM, indent + max(found.end(), found.end(name) + 1))
             elif name == "footnote":
-                self._open.append(_Container(_OTHER, 4))
+                self._enter(_OTHER, 4)
             elif name == "description" and number == self._description:
-                if self._open[-1:] == [_Container(_QUOTE)]:
+                if self._open.endswith(_QUOTE):
                     # The renderer counts these tabs from the margin of the quotation.
                     written = self._text[self._starts[number] : self._starts[number + 1]]
                     words = written.lstrip("> \t").rstrip().expandtabs(4)
-                self._open.append(_Container(_DESCRIPTION, indent + 2))
+                self._enter(_DESCRIPTION, indent + 2)
             else:
                 break
             rest = words[found.end() :]
@@ -220,11 +224,11 @@ class _Reader:
         if name == "callout" and self._is_callout_mark(words):
             self._callouts += 0 if words[0] == "{" else 1 if words.strip(":") else -1
         elif name == "admonition" and len(self._open) < _MOST_DEPTH:
-            self._open.append(_Container(_ADMONITION, 3 + len(found[name])))
+            self._enter(_ADMONITION, 3 + len(found[name]))
         elif name == "tab" and len(self._open) < _MOST_DEPTH:
             first = self._within(self._next_filled(end)) or ""
             if (width := len(first) - len(first.lstrip(" "))) > (indent := len(rest) - len(words)):
-                self._open.append(_Container(_OTHER, min(width, indent + 4)))
+                self._enter(_OTHER, min(width, indent + 4))
             return end, Kind.HTML
         elif name != "line":
             return None
@@ -272,7 +276,7 @@ class _Reader:
         if (number := number + 1) >= len(self._lines) or not self._lines[number]:
             return True
         depth, rest = self._inside(number)
-        left = [container.mark for container in self._open[depth:]]
+        left = self._open[depth:]
         if not rest or _ADMONITION in left:
             return True
         words = rest.lstrip(" ") if left and left[0] != _QUOTE else self._words(rest)
@@ -291,7 +295,7 @@ class _Reader:
         if found.lastgroup == "callout":
             return self._is_callout_mark(found.string)
         if found.lastgroup == "description":
-            return any(container.mark == _DESCRIPTION for container in self._open)
+            return _DESCRIPTION in self._open
         return found.lastgroup in ("fence", "quote", "line", "item", "admonition")
 
     def _is_table(self, number: int, rest: str) -> bool:
