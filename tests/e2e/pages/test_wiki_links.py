@@ -91,7 +91,8 @@ async def test_links_reach_a_colleagues_pages_and_survive_changes(
     assert {one["insert"] for one in offered} == {"[[tails/Rules|Rules]]", "[[wings/Rules|Rules]]"}
 
     await anna.daemon.library.remarks.comment(
-        note.item, CommentRequest(f"[[wings/Rules|<b>these]] `[[Plan|code]]` {copied}")
+        note.item,
+        CommentRequest(f"[[wings/Rules|<b>these]] `[[Plan|code]]` ``[[wings/Rules|code]]`` {copied}"),
     )
     await anna.daemon.library.items.edit(wings, EditRequest(title="Laws", folder="old"))
     await bruno.daemon.library.items.edit(note.item, EditRequest(title="Moved", folder="a/b"))

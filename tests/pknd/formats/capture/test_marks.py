@@ -43,3 +43,16 @@ def test_any_code_stays(code: str) -> None:
 
 def test_brackets_stay_unless_they_are_a_link() -> None:
     assert markdown_excerpt("[Tides] [sic]\n\n[tides]: t.md", "") == "Tides [sic]"
+
+
+@pytest.mark.parametrize(
+    ("written", "read"),
+    [
+        ("- ~~~\n  __a__\n  ~~~~\n\n__b__", "__a__ b"),
+        ("```\r\n*a*\r\n```\r\n*b*", "*a* b"),
+        ("- it`s *a*\n- it`s b", "it`s a it`s b"),
+        ("end of code\n```\n\n*a* `*b*`", "end of code a *b*"),
+    ],
+)
+def test_code_ends_where_readers_see_it_end(written: str, read: str) -> None:
+    assert plain_markdown(written).split() == read.split()

@@ -275,6 +275,21 @@ See {doc}`rules`, {ref}`quorum`, {ref}`pay`, [](#vote), {kbd}`Esc` and `{doc}` w
     )
 
 
+@pytest.mark.parametrize(
+    ("name", "page", "expected"),
+    [
+        ("a.mdx", "````md\n```mdx-code-block\n<Tabs/>\n```\n````\n", None),
+        ("a.mdx", "````mdx-code-block\n```\n<Tabs/>\n```\n````\n", "```\n<Tabs/>\n```\n"),
+        ("a.md", "> ```\n> a\n\n```{note}\nb\n```\n", "> ```\n> a\n\n> [!NOTE]\n> b\n"),
+        ("a.md", "```{tip} `a`\n```\n:::{note}\nb\n:::\n", "> [!TIP]\n> `a`\n\n> [!NOTE]\n> b\n"),
+        ("a.md", "{kbd}`Page\nUp`\n- {kbd}`a\n- b`\n", "<kbd>Page Up</kbd>\n- {kbd}`a\n- b`\n"),
+    ],
+)
+def test_a_sites_code_ends_where_readers_see_it_end(tmp_path, name, page, expected):
+    write(tmp_path, {name: page})
+    assert translated(tmp_path, name)[0] == (expected or page)
+
+
 def test_mdx_becomes_plain_markdown(tmp_path):
     page = """import Tabs from '@theme/Tabs';
 import Part from './_part.mdx'

@@ -17,6 +17,7 @@ from pkn_protocol.control.references import ITEM_LINK
 from pkn_protocol.records.paths import path_problem, typed_path
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
+from pknd.formats.capture.syntax.code import without_code
 from pknd.formats.html.texts import Find, cleaned
 from pknd.library.links.embeds import Embeds, Text
 from pknd.library.links.resolved import Links
@@ -27,11 +28,14 @@ from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 _FETCH_SECONDS, _RENDER_SECONDS = 3.0, 10.0
 """For all embedded notes of a text. Later ones stay links."""
 _IN_COMMENT = re.compile(
-    r"`[^`\n]*`|!?\[\[(?P<wiki>[^\[\]\n]{1,1000})\]\]"
+    r"!?\[\[(?P<wiki>[^\[\]\n]{1,1000})\]\]"
     r"|\[(?P<words>(?:[^\[\]\\\n]|\\.){1,1000})\]\((?P<id>pkn:[a-z2-7]{59})\)"
     rf'|<a href="(?P<address>{ITEM_LINK.pattern})"[^<>]*>[^<>]*</a>|<[^<>]*>'
 )
-"""Code and other tags match too, so that nothing within them is taken for a link."""
+"""Other tags match too, so that nothing within them is taken for a link."""
+_WITHIN_LINK = re.compile(r"(?<=\[)(?=\[)|(?=bafyrei)")
+_GUARD = "\ufdd0"
+"""A noncharacter that breaks up the links in a comment's code while the others are made."""
 _WITHOUT_SOURCE = re.compile(r'<img((?: (?!src=)[a-z]+="[^"]*")*)>')
 """The cleaner takes the source from a picture that is no item. It escapes the quotes in attributes."""
 _DESCRIPTION = re.compile(r' alt="([^"]*)"')
@@ -136,21 +140,33 @@ async def with_embeds(
     return await Embeds(load).gather(text)
 
 
+def _guarded(text: str) -> str:
+    prose = without_code(text, keeps_elements=True)
+    return _WITHIN_LINK.sub(lambda place: _GUARD if prose[place.start()] == "`" else "", text)
+
+
 class CommentLinks:
     """Filter for the paragraphs of an item's comments, which are escaped already."""
 
-    def __init__(self, links: dict[str, Links]) -> None:
-        self._links = links
+    def __init__(self, links: dict[str, Links], texts: dict[str, str]) -> None:
+        self._links, self._texts = links, texts
 
     @classmethod
     async def of(cls, face: Face, item: ItemDetail) -> CommentLinks:
         found = await face.services.items.links.in_comments(item)
-        return cls(
-            {
-                comment: Links(one.linked, one.targets, _new_beside(item, one.missing))
-                for comment, one in found.items()
-            }
-        )
+        links = {
+            comment: Links(one.linked, one.targets, _new_beside(item, one.missing))
+            for comment, one in found.items()
+        }
+
+        def texts() -> dict[str, str]:
+            return {one.id: _guarded(one.text) for one in item.comments if one.id in links}
+
+        return cls(links, await asyncio.to_thread(texts) if links else {})
+
+    def paragraphs(self, text: str, comment: str) -> list[str]:
+        """Divide a comment's text. Each part must then pass this filter."""
+        return self._texts.get(comment, text).split("\n\n")
 
     def __call__(self, paragraph: Markup, comment: str) -> Markup:
         if (links := self._links.get(comment)) is None:
@@ -170,4 +186,5 @@ class CommentLinks:
                 return found[0]
             return clean(f'<a href="{html.escape(href)}">{html.escape(words)}</a>', links)
 
-        return Markup(_IN_COMMENT.sub(linked, str(paragraph)))  # noqa: S704 - the new parts are clean
+        markup = _IN_COMMENT.sub(linked, str(paragraph)).replace(_GUARD, "")
+        return Markup(markup)  # noqa: S704 - the new parts are clean

@@ -18,6 +18,7 @@ from pknd.formats.capture.sites.source_page import (
     callout,
     destination,
     fenced,
+    fenced_blocks,
     literal,
     replace_between,
 )
@@ -27,7 +28,7 @@ _IMPORT = re.compile(
 )
 _EXPORT = re.compile(r"^export (?:const|let|var|function|default|\{)", re.MULTILINE)
 _AFTER_EXPORT = re.compile(r"\n\n(?=[^\s})\]])|\Z")
-_WRAPPER = re.compile(r"^(`{3,})mdx-code-block\n", re.MULTILINE), re.compile(r"^`{3,}[ \t]*$", re.MULTILINE)
+_WRAPPER = "mdx-code-block"
 _BRACES = r"\{(?>[^{}]++|\{(?>[^{}]++|\{[^{}]*+\})*+\})*+\}"
 _ATTRIBUTE = re.compile(rf"""([\w:-]+)(?:\s*=\s*("[^"]*"|'[^']*'|{_BRACES}))?""")
 _TAG = re.compile(
@@ -53,7 +54,14 @@ def has_mdx(text: str) -> bool:
 
 def unwrapped(text: str) -> str:
     """Replace each `mdx-code-block` code fence with its content, which is MDX hidden from code formatters."""
-    return replace_between(text, *_WRAPPER, lambda _, inner: inner)
+    if _WRAPPER not in text:
+        return text
+    lines, done, at = text.split("\n"), [], 0
+    for first, (end, behind) in fenced_blocks(text).items():
+        if lines[first].strip("` \t") == _WRAPPER:
+            done += [*lines[at:first], *lines[first + 1 : end], ""]
+            at = behind
+    return "\n".join([*done, *lines[at:]])
 
 
 def without_mdx(text: str, page: SourcePage) -> str:

@@ -11,15 +11,16 @@ from textwrap import dedent, indent
 from pknd.formats.capture.sites.navigation import TITLED, toctree_pages
 from pknd.formats.capture.sites.source_page import (
     COMPONENT,
+    ROLE,
     TEMPLATE,
     SourcePage,
     bold,
     callout,
     destination,
     fenced,
+    fenced_blocks,
     literal,
 )
-from pknd.formats.capture.syntax.blocks import FENCE
 
 _CALLOUTS = (
     "note",
@@ -58,9 +59,8 @@ _SIGN = re.compile(
 )
 _DIRECTIVE = re.compile(r"([ \t]*)(`{3,}|~{3,}|:{3,}) *\{([a-z][\w:-]*)\}(.*)")
 _OPTION = re.compile(r":([\w-]+):(?: +(.*))?")
-_FENCE = re.compile(rf"((?>[ \t>]|[-*+][ \t]|\d{{1,9}}[.)][ \t])*+)({FENCE})")
-_SPAN = r"(?P<ticks>`{1,9}+)(?!`)(?P<code>(?>[^`\n]++|\n(?![ \t]*\n)|`++){1,40}?)(?P=ticks)(?!`)"
-_ROLE = re.compile(rf"\{{(?P<role>[a-z][\w:+-]{{0,40}})\}}{_SPAN}")
+_ROLE = re.compile(rf"{ROLE}(\0[0-9]+\0)")
+"""A role's name, and the placeholder of its content."""
 _LABELS = re.compile(r"((?:^[ \t]*\([^()\n]{1,200}\)=[ \t]*(?:\n+|\Z))+)(# [^\n]*\n?)?", re.MULTILINE)
 _COMMENT = re.compile(r"^ {0,3}%(?!%)[^\n]*\n?", re.MULTILINE)
 _BREAK = re.compile(r"^(?:\+\+\+|\^\^\^)(?: [^\n]*)?$", re.MULTILINE)
@@ -80,19 +80,26 @@ def without_directives(text: str, page: SourcePage, level: int = 0) -> str:
     A directive may look like a fenced code block, so call this before `page.without_code` hides those.
     """
     lines, done, at = text.split("\n"), [], 0
+    directives = [_DIRECTIVE.fullmatch(line) for line in lines]
+    if level >= _MOST_LEVELS or not any(directives):
+        return text
+    # With a backtick in its title, a directive would be no fence.
+    bare = (line[: one.start(4)] if one else line for line, one in zip(lines, directives, strict=True))
+    blocks = fenced_blocks("\n".join(bare))
     while at < len(lines):
-        directive = _DIRECTIVE.fullmatch(lines[at]) if level < _MOST_LEVELS else None
-        opening, end = directive or _FENCE.match(lines[at]), at
-        if opening:
-            end = next((to for to in range(at + 1, len(lines)) if _closes(lines[to], opening[2])), len(lines))
-        if directive:
+        end, behind = blocks.get(at, (at, at + 1))
+        if directive := directives[at]:
+            if at not in blocks:
+                below = range(at + 1, len(lines))
+                end = next((to for to in below if _closes(lines[to], directive[2])), len(lines))
+                behind = end + 1
             options, body = _options(dedent("\n".join(lines[at + 1 : end])).split("\n"))
             said = _directive(directive[3], directive[4].strip(), options, body, page, level + 1)
             name = options.get("name") or options.get("label")
             done.append(indent(f"\n{_anchor(name)}\n\n{said}" if name else f"\n{said}", directive[1]))
         else:
-            done += lines[at : end + 1]
-        at = end + 1
+            done += lines[at:behind]
+        at = behind
     return "\n".join(done)
 
 
@@ -112,8 +119,12 @@ def without_roles(text: str, page: SourcePage) -> str:
         # The title stays first.
         return f"{found[2].rstrip()}\n\n{places}\n\n" if found[2] else f"\n{places}\n\n"
 
+    def role(found: re.Match[str]) -> str:
+        code = page.unmasked(found[2])
+        return _role(found[1], " ".join(code.strip("`").split()), page) if code[0] == "`" else found[0]
+
     text = _COMMENT.sub(lambda found: page.drop_comment(found[0]), text)
-    text = _ROLE.sub(lambda found: _role(found["role"], " ".join(found["code"].split()), page), text)
+    text = _ROLE.sub(role, text)
     return _LABELS.sub(anchors, _BREAK.sub("", text))
 
 

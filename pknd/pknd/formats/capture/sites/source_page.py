@@ -24,7 +24,8 @@ COMPONENT = OmissionKind(
 )
 COMMENT = OmissionKind("template comment", "template comments", "left out, as on the site")
 
-_ROLE = re.compile(r"\{[a-z][\w:+-]{0,40}\}\Z")
+ROLE = r"\{([a-z][\w:+-]{0,40})\}"
+_ROLE = re.compile(rf"{ROLE}\Z")
 _ELEMENT = re.compile(r"<(?:pre|code)[\s>]"), re.compile(r"</(?:pre|code)>")
 _RAW = re.compile(r"\{%-?\s*raw\s*-?%\}"), re.compile(r"\{%-?\s*endraw\s*-?%\}")
 _TAG_START = re.compile(r"(?m)^([ \t>]*+)<")
@@ -66,10 +67,13 @@ class SourcePage:
         """
         lines = []
         for line in text.split("\n"):
-            if words := line.lstrip():
-                self._masks.append(self.unmasked(words))
-            lines.append(f"{line[: -len(words)]}\0{len(self._masks) - 1}\0" if words else line)
+            words = line.lstrip()
+            lines.append(line[: -len(words)] + self._mask_whole(words) if words else line)
         return "\n".join(lines)
+
+    def _mask_whole(self, text: str) -> str:
+        self._masks.append(self.unmasked(text))
+        return f"\0{len(self._masks) - 1}\0"
 
     def unmasked(self, text: str) -> str:
         return _MASK.sub(lambda found: self._masks[int(found[1] or found[2])], text)
@@ -77,7 +81,7 @@ class SourcePage:
     def without_code(self, text: str, *, has_indented: bool) -> str:
         """Protect code, formulas and hidden comments from conversion by swapping them for placeholders.
 
-        `has_indented` says whether indented blocks are code. A MyST role such as {ref}`intro` is not code.
+        `has_indented` says whether indented blocks are code.
         """
         parts, at = [], 0
         for begin, end in comment_spans(text, MARKDOWN):
@@ -89,9 +93,10 @@ class SourcePage:
             if kind is Kind.FENCED and text.endswith(":::", begin, end):
                 # The marks of Azure DevOps around a diagram are translated.
                 begin, end = text.find("\n", begin) + 1, text.rfind("\n", begin, end)
-            is_role = kind is Kind.INLINE_CODE and _ROLE.search(text, max(begin - 50, 0), begin)
-            if at <= begin < end and not is_role:
-                parts += [text[at:begin], self._mask_code(text[begin:end])]
+            if at <= begin < end:
+                # The content of a MyST role such as {ref}`intro` stays in one piece across lines.
+                is_role = kind is Kind.INLINE_CODE and _ROLE.search(text, max(begin - 50, 0), begin)
+                parts += [text[at:begin], (self._mask_whole if is_role else self._mask_code)(text[begin:end])]
                 at = end
         text = "".join([*parts, text[at:]])
         text = replace_between(text, *_RAW, lambda _, inner: self.mask(inner))
@@ -118,6 +123,17 @@ def _site_code(text: str, *, has_indented: bool) -> list[Stretch]:
     prose = _TAG_START.sub(r"\1x", blanked(text, indented, " "))
     others = code_of(prose, has_indented=False)
     return sorted([*indented, *others])
+
+
+def fenced_blocks(text: str) -> dict[int, tuple[int, int]]:
+    """Map each line that opens fenced code to the line behind the code, and the line behind the block."""
+    blocks, first, at = {}, 0, 0
+    for begin, end, kind in _site_code(text, has_indented=False):
+        if kind in (Kind.FENCED, Kind.UNCLOSED):
+            first, at = first + text.count("\n", at, begin), begin
+            behind = first + text.count("\n", begin, end) + 1
+            blocks[first] = (behind - (kind is Kind.FENCED), behind)
+    return blocks
 
 
 def replace_between(

@@ -67,6 +67,12 @@ def code_of(text: str, *, has_indented: bool = True) -> list[Stretch]:
     return [stretch for stretch in stretches_of(text, has_indented=has_indented) if stretch.kind in CODE]
 
 
+def inline_code_of(text: str, begin: int, end: int) -> list[Stretch]:
+    """List the code between backticks in a part of a text that has no blocks, such as a title."""
+    found = _within_prose(text, Stretch(begin, end, Kind.PROSE), frozenset())
+    return [stretch for stretch in found if stretch.kind is Kind.INLINE_CODE]
+
+
 def without_code(text: str, code: Iterable[Stretch] | None = None, *, keeps_elements: bool = False) -> str:
     """Overwrite a text's `code`, by default all of it. Lines end with line feeds, and offsets stay the same.
 

@@ -5,9 +5,12 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from html import unescape
 from typing import TypeAlias
+
+from pknd.formats.capture.syntax.blocks import Kind, Stretch
+from pknd.formats.capture.syntax.code import inline_code_of, stretches_of
 
 _Rule: TypeAlias = tuple[str, re.Pattern[str], str | Callable[[re.Match[str]], str]]
 """Rewrite rule: a substring that must be present, a pattern, and its replacement."""
@@ -56,13 +59,9 @@ _INLINE: Sequence[_Rule] = (
 _ANY_MARK = re.compile(r"[\]`~<*_\\&={^]|^[ \t]*[-|:+>#!]", re.MULTILINE)
 """Quick test for any Markdown syntax. Most titles and passages have none."""
 _LITERAL = re.compile(
-    r"^[ \t>]*+(?P<fence>`{3,}+|~{3,}+)[^\n`]*\n(?P<block>(?s:.*?))^[ \t>]*+(?P=fence)[ \t\r]*$"
-    r"|\\(?P<escaped>[!-/:-@\[-`{}~])"
-    r"|(?<!`)(?P<ticks>`++)(?P<span>(?:.|(?<!`)\n(?![\r\n`])){1,1000}?)(?<!`)(?P=ticks)(?!`)"
-    r"|<code>(?P<element>[^<]*)</code>|(?P<entity>&#?\w{1,30};)",
-    re.MULTILINE,
+    r"\\(?P<escaped>[!-/:-@\[-`{}~])|<code>(?P<element>[^<]*)</code>|(?P<entity>&#?\w{1,30};)"
 )
-_LITERAL_MARKS = ("`", "~~~", "\\", "<code>", "&")
+_LITERAL_MARKS = ("\\", "<code>", "&")
 _HOLE = "\0"
 """Delimiter of the numbered placeholder that protects code while syntax is stripped."""
 _HOLES = re.compile(f"{_HOLE}([0-9]+){_HOLE}")
@@ -81,7 +80,7 @@ def without_conflict_marks(text: str) -> str:
 
 def plain_inline(text: str) -> str:
     """Strip inline Markdown syntax and pictures from one line."""
-    return _plain(text, (*_PICTURES, *_INLINE))
+    return _plain(text, (*_PICTURES, *_INLINE), has_blocks=False)
 
 
 def plain_markdown(text: str) -> str:
@@ -95,24 +94,48 @@ def plain_prose(text: str) -> str:
     return _plain(text, (*_BLOCKS, *_PICTURES, *_INLINE, ("|", _TABLE_ROW, _cells)))
 
 
-def _plain(text: str, rules: Sequence[_Rule]) -> str:
+def _plain(text: str, rules: Sequence[_Rule], *, has_blocks: bool = True) -> str:
     if _ANY_MARK.search(text) is None:
         return text
     literals: dict[str, str] = {}
 
-    def set_aside(found: re.Match[str]) -> str:
-        number = str(len(literals))
-        written = found["block"] or found["escaped"] or found["span"]
-        literals[number] = written or unescape(found["element"] or found["entity"] or "")
+    def filled(part: str) -> str:
+        return _HOLES.sub(lambda hole: literals.get(hole[1], ""), part)
+
+    def set_aside(words: str) -> str:
+        literals[number := str(len(literals))] = words
         return f"{_HOLE}{number}{_HOLE}"
 
+    def literal(found: re.Match[str]) -> str:
+        return set_aside(found["escaped"] or filled(unescape(found["element"] or found["entity"] or "")))
+
     text = without_conflict_marks(text.replace(_HOLE, ""))
+    if "`" in text or "~~~" in text:
+        parts, at = [], 0
+        for begin, end, kind in _code_in(text) if has_blocks else inline_code_of(text, 0, len(text)):
+            code = text[begin:end]
+            words = "".join(code.splitlines(keepends=True)[1:-1]) if kind is Kind.FENCED else code.strip("`")
+            parts += [text[at:begin], set_aside(words)]
+            at = end
+        text = "".join([*parts, text[at:]])
     if any(mark in text for mark in _LITERAL_MARKS):
-        text = _LITERAL.sub(set_aside, text)
+        text = _LITERAL.sub(literal, text)
     for mark, pattern, kept in rules:
         if mark in text:
             text = pattern.sub(kept, text)
-    return _HOLES.sub(lambda hole: literals.get(hole[1], ""), text.replace("\\|", "|"))
+    return filled(text.replace("\\|", "|"))
+
+
+def _code_in(fragment: str) -> Iterator[Stretch]:
+    """Find the code of a fragment. Its indentation may be a list's, and a lone fence may be a closing one."""
+    for stretch in stretches_of(fragment, has_indented=False):
+        if stretch.kind in (Kind.FENCED, Kind.INLINE_CODE):
+            yield stretch
+        elif stretch.kind is Kind.UNCLOSED:
+            below = fragment.find("\n", stretch.begin, stretch.end) + 1 or stretch.end
+            yield from inline_code_of(fragment, below, stretch.end)
+        elif stretch.kind is Kind.HTML:
+            yield from inline_code_of(fragment, stretch.begin, stretch.end)
 
 
 def _cells(row: re.Match[str]) -> str:
