@@ -364,3 +364,26 @@ def test_a_comment_that_only_the_daemon_finds_enters_no_shared_draft(
         with tab(chromium, bruno, path) as his, tab(chromium, anna, path) as hers:
             expect(hers.get_by_text("so you write alone")).to_be_visible()
             expect(visual(his)).not_to_contain_text("secret")
+
+
+@pytest.mark.slow
+def test_such_a_comment_typed_as_markdown_enters_no_shared_draft(chromium: Browser, tmp_path: Path) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    text = "<p>A</p>\n\n    b\n\nThe end.\n\n<p>C</p>\n"
+    with running(anna, bruno):
+        item = team_page(text, anna, bruno)
+        path = f"items/{item}/edit"
+        with tab(chromium, bruno, path) as his, tab(chromium, anna, path) as hers:
+            markdown(hers).fill(text.replace("end", "`<!-- sample -->`"))
+            hers.get_by_role("radiogroup", name="Editor").get_by_text("Visual").click()
+            expect(visual(hers)).to_contain_text("sample")
+            expect(visual(his)).to_contain_text("sample")
+            markdown(hers).fill(text.replace("b", "b <!-- secret -->"))
+            hers.get_by_role("radiogroup", name="Editor").get_by_text("Visual").click()
+            expect(visual(hers)).to_contain_text("secret")
+            expect(hers.get_by_text("so you write alone")).to_be_visible()
+            expect(visual(his)).not_to_contain_text("secret")
+            hers.get_by_role("button", name="Done").click()
+            hers.get_by_role("button", name="Publish anyway").click()
+            hers.wait_for_url(lambda url: "/edit" not in url)
+        assert "secret" in own_text(anna, item)

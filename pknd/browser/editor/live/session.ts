@@ -57,9 +57,11 @@ export interface Desk {
   /** The draft, its fields or the pending batches have changed. */
   changed(): void;
   failed(error: unknown): void;
+  /** Ask the daemon for a text without its hidden comments. */
+  shared(text: string): Promise<string>;
 }
 
-const marksIn = (text: string) => text.split(/%%|<!--/).length;
+const marksIn = (text: string) => text.split(/%%|<!--/).length - 1;
 
 export class Session {
   readonly tab = newName();
@@ -144,6 +146,12 @@ export class Session {
   wouldExpose(versions: string, stored: string): boolean {
     if (!this.draft || versions !== this.versions) return false;
     return marksIn(new Masks().mask(stored)) > marksIn(this.draft.text);
+  }
+
+  /** Tell the same of a text that was written apart. */
+  async wouldExposeOwn(text: string): Promise<boolean> {
+    const shown = marksIn(new Masks().mask(text));
+    return shown > 0 && shown > marksIn(await this.desk.shared(text));
   }
 
   /** Join with a text that has nothing new but what was typed since the editor opened it. */

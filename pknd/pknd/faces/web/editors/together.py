@@ -37,6 +37,7 @@ def routes() -> list[web.RouteDef]:
         web.get("/items/{item}/writers", _writers),
         web.get("/items/{item}/live", _attend),
         web.post("/items/{item}/live/merge", _merge),
+        web.post("/items/{item}/live/shared", _shared),
         web.post("/items/{item}/live/files", _share_file),
         web.post("/items/{item}/live/forget", _discard),
     ]
@@ -135,6 +136,12 @@ async def _listen(socket: web.WebSocketResponse, tab: Tab) -> None:
                     await asyncio.shield(tab.forget(key))
             case _:
                 raise DomainError(ErrorCode.BAD_REQUEST, "this editor is too old", "open the page again")
+
+
+async def _shared(request: web.Request) -> web.StreamResponse:
+    """Answer with the part of a text that others may see."""
+    text = field(await request.app[FACE].form(request), "text")
+    return web.json_response({"text": await asyncio.to_thread(without_comments, text)})
 
 
 async def _merge(request: web.Request) -> web.StreamResponse:

@@ -98,6 +98,7 @@ export class Together {
       send: (message) =>
         this.socket?.readyState === WebSocket.OPEN && this.socket.send(JSON.stringify(message)),
       merge: async (texts) => (await this.post("merge", { ...texts, base: this.inputs.base.value })).text,
+      shared: async (text) => (await this.post("shared", { text })).text,
       ready: () =>
         this.join()
           .catch((error) => this.fail(error))
@@ -174,7 +175,12 @@ export class Together {
     const { session, visual } = this;
     if (!session?.draft || !visual) return;
     const { text, base } = this.inputs;
-    if (!this.note && session.wouldExpose(base.value, text.defaultValue)) return this.stop(EXPOSING);
+    if (this.isOwn) visual.flush();
+    const isExposing =
+      (!this.note && session.wouldExpose(base.value, text.defaultValue)) ||
+      (this.isOwn && (await session.wouldExposeOwn(text.value)));
+    if (session !== this.session) return;
+    if (isExposing) return this.stop(EXPOSING);
     const own = FIELDS.filter(
       (name) => this.inputs[name].value !== (this.fields?.[name] ?? this.inputs[name].defaultValue),
     );
