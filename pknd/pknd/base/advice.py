@@ -72,6 +72,7 @@ WORDS: Mapping[Step, str] = {
     Step.STOP: "`{pkn} down` stops it",
     Step.RECOVER: "`{pkn} up --recover` asks for your 24 recovery words",
     Step.CHANGE_SETTING: "`{pkn} config set {setting} {value}` changes that",
+    Step.LIST_ALERTS: "`pkn doctor` lists them all",
     Step.SHOW_LOG: "`{pkn} log` shows more; with the setting log_level = debug it shows where",
     Step.REVIEW: "`{pkn} status --review` shows what waits, and resumes sharing",
     Step.REPAIR: "run `{installed} --home {home} repair --yes`; it keeps the damaged files, too",

@@ -72,6 +72,7 @@ class Step(StrEnum):
     STOP = "stop"  # stop the daemon
     RECOVER = "recover"  # enter the 24 recovery words
     CHANGE_SETTING = "change-setting"  # give `setting` another value, of the form `value`
+    LIST_ALERTS = "list-alerts"  # see all alerts, of which the status names only the first
     SHOW_LOG = "show-log"  # read what the daemon has logged
     REVIEW = "review"  # check what waits after an earlier state came back, and resume sharing
     REPAIR = "repair"  # repair the database in `home`

@@ -106,3 +106,13 @@ def test_an_ended_alert_stays_away_when_a_colleague_edits(tmp_path: Path) -> Non
         ben.pkn("edit", page, "-", text="# Plan\n\nAgreed.\n")
         wait_for("the edit", lambda: "Agreed" in ann.run("show", page).stdout)
         assert "'Plan'" not in ann.run("doctor").stdout
+
+
+def test_status_says_where_the_rest_of_many_notes_is_named(tmp_path: Path) -> None:
+    old, new, notes = ReleasedNode("Ann", tmp_path, "0.4.0"), Node("Ann", tmp_path), tmp_path / "notes"
+    save(notes, {f"Pay{number}": f"{CODE}{number} #private\n" for number in range(7)})
+    with running(old):
+        old.pkn("import", str(notes), "--yes")
+    with running(new):
+        assert len(set(re.findall(r"Pay\d", new.run("doctor").stdout))) == 7
+        assert "`pkn doctor`" in new.pkn("status")["alerts"][-1]["next"]

@@ -29,6 +29,8 @@ _REST = re.compile(rf"(?>(?!(?<=[a-z])[{SPACELESS}])[^/{_STOP}]){{0,300}}+(?:/[^
 _DOMAIN = re.compile(r"\.[^\W\d][\w-]+$")
 _NO_MAIL = re.compile(r"[\d.]+x\.(?:png|jpe?g|gif|webp|avif|svg)\b|[\w.-]+:[\w.~-]*/", re.ASCII)
 """What follows the sign in `logo@2x.png` and `git@example.org:team/wiki`."""
+_INNER_UNDERSCORE = re.compile(r"(?<=\w)_(?=\w)")
+"""The library refuses it in a host's name. Browsers do not, and intranets have such names."""
 _LINKIFY = LinkifyIt()
 
 
@@ -68,7 +70,8 @@ def _with_links(words: str, markdown: MarkdownIt) -> Iterator[Token]:
         if found.start() < done or (rest := _REST.match(words, found.end())) is None:
             continue
         scheme, lead = ("mailto:", "a@") if found["name"] else ("http:", f"//{found['www'] or ''}")
-        tail = rest[0][: max(_LINKIFY.test_schema_at(lead + rest[0], scheme, 0) - len(lead), 0)]
+        tested = lead + (rest[0] if found["name"] else _INNER_UNDERSCORE.sub("x", rest[0]))
+        tail = rest[0][: max(_LINKIFY.test_schema_at(tested, scheme, 0) - len(lead), 0)]
         if not (tail := tail.rstrip(":")) or (found["name"] and not _DOMAIN.search(tail)):
             continue
         if found["name"] and _NO_MAIL.match(rest[0]):

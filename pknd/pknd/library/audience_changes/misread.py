@@ -101,7 +101,8 @@ class MisreadItems:
             return []
         found = await self._env.store.read(lambda db: list(islice(self._alerts(db), _MOST_IN_STATUS + 1)))
         if len(found) > _MOST_IN_STATUS:
-            found[-1] = Alert(_CODE, "an earlier pkn shared more pages or files by mistake")
+            advice = Notice("", NextStep(Step.LIST_ALERTS))
+            found[-1] = Alert(_CODE, "an earlier pkn shared more pages or files by mistake", advice)
         return found
 
     async def all_alerts(self) -> list[Alert]:

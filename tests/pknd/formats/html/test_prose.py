@@ -50,6 +50,7 @@ def test_html_stays_markup() -> None:
             "https://a.org/b_(c) https://a.org/?$top=a&$skip=b",
         ),
         ('[www.a.org](https://b.org) <a href="https://c.org">d@e.org</a>', "https://b.org https://c.org"),
+        ("http://my_host/ _http://a_b.c_d:80/e_f_", "http://my_host/ http://a_b.c_d:80/e_f"),
         ("logo@2x.png, git@example.org:team/wiki.git, ida@example.org: hello", "mailto:ida@example.org"),
         ("setup.py, README.md, react@18.2.0, root@host, `https://a.org` and https://", ""),
     ],
