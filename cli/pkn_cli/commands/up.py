@@ -19,7 +19,7 @@ from pkn_cli.reviewing import tell_of_pause
 from pkn_cli.starting import start_daemon
 from pkn_cli.words import asked_words
 from pkn_protocol.control.invitations import INVITATIONS
-from pkn_protocol.control.status import IDENTITY, OPEN_BROWSER, STATUS, Status
+from pkn_protocol.control.status import IDENTITY, OPEN_BROWSER, SET_SETTING, STATUS, SettingRequest, Status
 
 
 @command(
@@ -57,7 +57,7 @@ def up(
 ) -> None:
     """Start your daemon in the background.
 
-    The command returns when the daemon answers. If it is already running, nothing changes. --listen and
+    The command returns when the daemon answers. A running one takes only a missing name. --listen and
     --no-mdns apply until it stops; pkn config set listen and pkn config set mdns keep them.
 
     --join is for a second machine. pkn device invite on the first one prints the invitation. Your name,
@@ -98,6 +98,10 @@ def _start(app: App, options: list[str], *, recover: bool, new_key: bool, invita
                 f"pknd is already running in {app.home}, which needs no recovery",
                 "name another home with --home",
             )
+        # The installation leaves a daemon running that waits for a name.
+        if options[:1] == ["--name"] and not status["name"] and not status.get("recovered"):
+            app.client.call(SET_SETTING.of("name"), SettingRequest(options[1]))
+            status, options = app.client.json(STATUS), options[2:]
         if options:
             app.note(
                 f"pknd is already running, so {' '.join(options[::2])} had no effect; "
@@ -216,7 +220,7 @@ def _show(app: App, status: JsonObject, *, started: bool, joined: bool = False) 
     if joined:
         app.say(f"Next: {typed('status')} shows what has come, {typed('device list')} your machines")
     elif not about.name and about.recovered is None:
-        app.say(f"Next: type your name into the web interface, which {typed('web')} opens")
+        app.say(f"Next: type your name into the web interface, or {typed('up --name NAME')}")
     elif about.items == 0:
         app.say(f"Next: {typed('publish FILE')} adds an item, {typed('peers')} shows who is near")
     else:

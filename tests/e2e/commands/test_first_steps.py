@@ -6,7 +6,7 @@ import shlex
 
 import pytest
 
-from tests.support.harness import running
+from tests.support.harness import Node, running
 from tests.support.inside_node import InsideNode, settle
 
 
@@ -34,6 +34,15 @@ def test_advice_leads_from_connecting_to_trusting(strangers, name):
     follow_advice(bruno, "connect", anna.address)
     follow_advice(anna, "trust", name)
     assert anna.pkn("people", bruno.id)["trust"] == bruno.pkn("people", anna.id)["trust"] == "trusted"
+
+
+def test_the_daemon_that_the_installation_started_takes_its_name_from_the_terminal(tmp_path):
+    installed = InsideNode("Anna", tmp_path)
+    installed.inside.settings = {"web": "true"}
+    with running(installed):
+        assert installed.pkn("status")["name"] == ""
+        done = Node("Anna", tmp_path).run("up", "--name", "Anna")
+    assert done.stdout.startswith("You are Anna") and not done.stderr
 
 
 def test_only_what_others_wrote_counts_for_others(strangers):

@@ -272,8 +272,8 @@ class PeerDirectory:
         port = listen[0].rpartition(":")[2] if listen else str(DEFAULT_PORT)
         if announcement is Announcement.OFF:
             if listen and all(is_loopback(parse_address(one)[0]) for one in listen):
-                change = NextStep(Step.CHANGE_SETTING, {"setting": "listen", "value": "ADDRESS:PORT"})
-                return Notice("mDNS is off, and only programs on this machine can connect", change)
+                dial = NextStep(Step.CONNECT, {"port": "PORT"})
+                return Notice("mDNS is off, and by the setting listen only this machine can reach you", dial)
             return Notice("mDNS is off", NextStep(Step.CONNECT_FROM_THERE, {"port": port}))
         connect = NextStep(Step.CONNECT, {"port": str(DEFAULT_PORT)})
         if announcement is Announcement.SEEN:

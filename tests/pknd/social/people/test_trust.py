@@ -42,7 +42,6 @@ async def test_the_name_of_whom_one_trusts_no_longer_is_free(tmp_path: Path) -> 
             await ann.social.people.trust(wrong, petname="anna")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("act", ["untrust", "block"])
 async def test_whom_one_trusts_no_longer_one_vouches_for_no_longer(tmp_path: Path, act: str) -> None:
     bea, cat = Person("Bea").author, did_key(Person("Cat").author)
