@@ -11,7 +11,7 @@ import { action, element, inCodeBlock, part, replace, showState } from "./tools.
 const CHOICE = "editor";
 const PAUSE_MS = 500;
 const LONGEST_MS = 5000; // of typing without a pause
-const COMPARE_MS = 5000; // longer than the renderer may take for a usual page
+const COMPARE_MS = 15000; // enough for a busy machine to start the renderer first
 const EXCERPT_CHARS = 60;
 const NAMED_MARK = /^(<{7}|>{7}) (.*)$/gm;
 const HIDDEN =
