@@ -83,7 +83,9 @@ def writer(chromium: Browser, node: InsideNode, path: str, **options: Any) -> It
 
 def published(page: Page, node: InsideNode, button: str) -> dict[str, Any]:
     page.get_by_role("button", name=button, exact=True).click()
-    page.wait_for_url(lambda url: "/items/" in url and not url.endswith(("/edit", "/suggest", "/merge")))
+    page.wait_for_url(
+        lambda url: "/items/" in url and not url.endswith(("/edit", "/suggest", "/merge", "/cut"))
+    )
     return dict(node.pkn("show", page.url.rpartition("/")[2].partition("#")[0]))
 
 

@@ -54,7 +54,7 @@ BOOK = {
     **{f"hr/{name}.md": f"# {name.title()}" for name in ("leave", "travel")},
 }
 ORDERED = (
-    "Welcome, Values, hr=People & pay[Travel, us=In the US[States, Tax], Leave], It, it=Access[VPN], About,"
+    "Welcome, Values, hr=People & pay[Travel, us=In the US[States, Tax], Leave], it=Access[It, VPN], About,"
     " Old, Table of contents"
 )
 
@@ -190,8 +190,8 @@ async def test_an_import_takes_the_books_order_and_later_only_its_changes(anna, 
     write(book, {"SUMMARY.md": changed, "it/wifi.md": "# Wifi", "values.md": "# Values\n\nCare."})
     await imported(anna, book, audience="team", folder="b")
     assert await outline(ann, "team") == (
-        "b=Start[Welcome, About, staff=Staff[Leave, Travel, us=America[States, Tax]], It,"
-        " it=Access[Wifi, VPN, Values], Old, Table of contents]"
+        "b=Start[Welcome, About, staff=Staff[Leave, Travel, us=America[States, Tax]],"
+        " it=Access[It, Wifi, VPN, Values], Old, Table of contents]"
     )
 
 
@@ -211,7 +211,7 @@ async def test_a_successors_import_keeps_the_teams_order_and_adds_its_own_change
         files = {"SUMMARY.md": changed, "hr/pay.md": "# Pay"}
         await imported(member, write(tmp_path / "his", BOOK | files), audience="team", continues=True)
         expected = (
-            "Welcome, hr[Leave, Pay, Travel, us=America[States, Tax]], It, it=Access[VPN, Values], About, Old"
+            "Welcome, hr[Leave, Pay, Travel, us=America[States, Tax]], it=Access[It, VPN, Values], About, Old"
         )
         assert await outline(ben, "team") == expected
 
