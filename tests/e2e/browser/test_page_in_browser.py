@@ -12,10 +12,13 @@ from playwright.sync_api import Browser, expect
 import pkn_client
 from pkn_protocol.control.items import PAGE_LENGTH
 from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest
+from pknd.faces.web.common import paging
+from pknd.library.remarks import comment_pages
 from tests.support.chromium import Visit
 from tests.support.chromium import chromium as chromium
 from tests.support.harness import running
 from tests.support.inside_node import InsideNode, settle
+from tests.support.sizes import sizes
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium")]
 
@@ -23,14 +26,19 @@ TABLE = "| Resin | Use |\n|---|---|\n| E20 | " + "Wing skins and spar caps. " * 
 TEXT = f"# Laminating\n\n{TABLE}" + "## Mould\n\nWax the mould with care.\n\n" * 6 + TABLE
 
 
-def test_a_page_is_read_and_printed(chromium: Browser, tmp_path: Path) -> None:
+@sizes("page_length", 5, PAGE_LENGTH)
+def test_a_page_is_read_and_printed(
+    chromium: Browser, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, page_length: int
+) -> None:
+    for module in (comment_pages, paging):
+        monkeypatch.setattr(module, "PAGE_LENGTH", page_length)
     with running(anna := InsideNode("Anna", tmp_path)):
         item = anna.publish(TEXT, "--to", "private")
         anna.publish("# Mould care\n\nWax the mould before laminating with resin.", "--to", "private")
         client = pkn_client.connect(anna.home)
         first, *_ = (
             client.call(ADD_COMMENT.of(item), CommentRequest(f"Tell no landlord {number}.")).id
-            for number in range(PAGE_LENGTH + 1)
+            for number in range(page_length + 1)
         )
         settle()
         with closing(Visit(chromium, anna, viewport={"width": 1400, "height": 900})) as visit:
@@ -47,7 +55,7 @@ def test_a_page_is_read_and_printed(chromium: Browser, tmp_path: Path) -> None:
 
             page.get_by_text("Wax the mould with care.").nth(3).click(click_count=3)
             page.get_by_role("button", name="Comment on this").click()
-            page.keyboard.type("Which wax?")
+            page.keyboard.insert_text("Which wax?")
             page.get_by_role("button", name="Send").click()
             thread, passage = page.locator("aside.thread"), page.locator("mark.anchor")
             expect(thread).to_contain_text("Which wax?")

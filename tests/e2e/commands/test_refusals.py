@@ -6,6 +6,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import re
+import shlex
 import shutil
 import socket
 import sqlite3
@@ -121,7 +122,9 @@ def as_the_hint_says(ada: Node, line: str) -> None:
     """Run the command between the backticks, and stop the daemon that it starts."""
     found = re.search(r"`([^`]+)`", line)
     assert found is not None, line
-    subprocess.run(["bash", "-c", found[1]], check=True, capture_output=True, timeout=60)
+    # Without a shell it runs as a fork. The tests of `pkn repair` give the same advice to a shell.
+    program, *words = shlex.split(found[1])
+    subprocess.run([shutil.which(program) or program, *words], check=True, capture_output=True, timeout=60)
     ada.run("down")
 
 

@@ -16,6 +16,7 @@ from pkn_protocol.records.model import Device, DeviceRetraction, Grant, Profile,
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync import agreement
 from pkn_protocol.trust.quotas import SMALL_CAP_BYTES
+from pknd.storage.store.engine import erasure
 from pknd.storage.store.records.ingest import ingest
 from tests.support.inside import Inside
 from tests.support.machines import befriend, key, meet
@@ -49,7 +50,10 @@ def held(person: Inside, author: AuthorId) -> dict[str, int]:
     return person.env.store.read_now(lambda db: dict(db.execute(query, (author,))))
 
 
-async def test_each_kind_is_capped_removals_still_count_and_blocking_frees_the_room(tmp_path: Path) -> None:
+async def test_each_kind_is_capped_removals_still_count_and_blocking_frees_the_room(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(erasure, "_PAUSE_SECONDS", 0.001)
     anna, bruno = Inside("Anna", tmp_path), Person("Bruno")
     async with anna.running() as a:
 
@@ -60,8 +64,9 @@ async def test_each_kind_is_capped_removals_still_count_and_blocking_frees_the_r
         await a.social.people.trust(did_key(bruno.author), petname="Bruno")
         regretted = bruno.note("Regretted")
         await take([bruno.device_record(), regretted, bruno.note("Forged")])
+        # The first batch fits, the second crosses the caps, and the third finds them full.
         for _ in range(3):
-            await take([one for _ in range(25) for one in of_each_kind(bruno)])
+            await take([one for _ in range(12) for one in of_each_kind(bruno)])
         await take([bruno.retraction(record_cid(os.urandom(32))) for _ in range(100)])
         sizes = held(anna, bruno.author)
         assert sizes.pop("retraction") <= 2 * SMALL_CAP_BYTES

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 from PIL import Image
 
-from tests.support.harness import Node, running, wait_for
+from tests.support.harness import AnyNode, Node, running, wait_for
+from tests.support.inside_node import InsideNode
 from tests.support.released import ReleasedNode
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("release")]
@@ -25,13 +26,13 @@ def save(folder: Path, notes: dict[str, str]) -> None:
             Image.frombytes("L", (len(name), 1), name.encode()).save(folder / name)
 
 
-def shared(node: Node) -> dict[str, str]:
+def shared(node: AnyNode) -> dict[str, str]:
     return {one["title"]: one["item"] for one in node.pkn("list")["items"] if one["audience"] != "private"}
 
 
 @pytest.mark.parametrize("is_imported_again", [False, True])
 def test_status_names_what_was_shared_until_it_is_taken_back(tmp_path: Path, is_imported_again: bool) -> None:
-    old, new, notes = ReleasedNode("Ann", tmp_path, "0.4.0"), Node("Ann", tmp_path), tmp_path / "notes"
+    old, new, notes = ReleasedNode("Ann", tmp_path, "0.4.0"), InsideNode("Ann", tmp_path), tmp_path / "notes"
     texts = {
         "Pay": f"{CODE}![](slip.png) #private\n",
         "Diary": f"{PRIVATE}{CODE}![](scan.png) ![](logo.png)\n",
