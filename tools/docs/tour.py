@@ -26,8 +26,6 @@ END = "<!-- end of the tour -->\n"
 COLUMNS = 96
 WIDTH = 110
 _DEADLINE_SECONDS = 30.0
-_PAUSE_SECONDS = 0.3
-"""Between two tries, each of which takes processor time from the daemons."""
 _HOME = r"/home/\1/.local/share/pkn"
 _OTHER_PEER = re.compile(r"^[0-9a-f]{12}  (?!~Anna ).*\n", re.MULTILINE)
 """mDNS also finds the other daemons of this machine."""
@@ -158,7 +156,6 @@ class Tour:
                 return done.stdout if asked == command else self._shell(step.who, command).stdout
             if time.monotonic() > deadline:
                 raise TourFailed(f"{command} did not show {step.shows!r}: {done.stdout}")
-            time.sleep(_PAUSE_SECONDS)
 
     def _filled(self, command: str) -> str:
         for name in re.findall(r"\{(\w+)\}", command):
