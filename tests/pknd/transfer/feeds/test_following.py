@@ -109,6 +109,7 @@ async def test_an_entry_that_changes_stays_one_item(tmp_path: Path, site: Site) 
         edited = await daemon.library.items.edit(first["Entry 2"].item, EditRequest(title="Mine"))
         moved = entry(1, "<p>Corrected</p>").replace("/e/1", "/e/one")
         site.answers["/rss"] = served(moved, entry(2, "<p>Corrected</p>", guid=""), mark="2")
+        await settle()
         ann.offset = DAY_MS
         assert (await refreshed(daemon)).changed == 1
         now = await entries_of(daemon)
@@ -138,6 +139,7 @@ async def test_entries_expire_unless_somebody_wants_them(
         assert (await seen(daemon, before["Entry 1"].item)).expires is None
         await keep_up(ann, 31)
         assert (await entries_of(daemon)).keys() == before.keys()
+        await settle()  # or the loop that the new feeds woke would renew them first
         ann.offset = 80 * DAY_MS
         # The feed has dropped the second one, and still lists the third.
         site.answers["/rss"] = served(entry(3), entry(4), mark="2")
@@ -170,6 +172,7 @@ async def test_sites_are_asked_as_they_wish(tmp_path: Path, site: Site) -> None:
         [waiting] = (await refreshed(daemon)).waiting
         assert (waiting.title, len(site.requests)) == ("Wind", count)
 
+        await settle()
         ann.offset = 3 * 3600 * 1000
         site.answers["/rss"] = told(b"", status="410 Gone")
         assert (await refreshed(daemon)).failed[0].problem == "the site has ended this feed"
@@ -298,6 +301,7 @@ async def test_quiet_moved_and_busy_feeds(tmp_path: Path, site: Site) -> None:
             assert (await daemon.transfer.feeds.add(AddFeedRequest(site.url(path)))).added[0].url == site.url(
                 path
             )
+        await settle()  # or the loop that the new feeds woke would renew them first
         ann.offset = 80 * DAY_MS
         assert (await refreshed(daemon, "1")).changed == 1 and "If-None-Match" not in site.requests[-1]
 
