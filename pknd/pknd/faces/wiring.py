@@ -46,7 +46,7 @@ class FacesWing:
         )
         report.add_check(library.misread.alerts)
         report.add_check(library.misread.all_alerts, slow=True)
-        report.add_check(library.editing.old_versions.alerts, slow=True)
+        report.add_check(library.items.old_versions.alerts, slow=True)
         report.add_check(lambda: library.media.alerts(env.keys.author), slow=True)
         report.add_check(LogHistory().alerts, slow=True)
         report.add_check(library.meaning.alerts)

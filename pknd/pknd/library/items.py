@@ -41,16 +41,17 @@ from pknd.base.memo import Memo, Slot
 from pknd.base.services import PayloadContent
 from pknd.formats.capture.fields.tags import clean_tags
 from pknd.formats.capture.files.reading import shown as shown_path
-from pknd.library.audience_changes.deleting import Deleting
-from pknd.library.audience_changes.retract import Retracting
 from pknd.library.contents.payloads import keeps_place
 from pknd.library.contents.previews import Media
 from pknd.library.contents.reader import ContentReader
 from pknd.library.contents.secret_check import check_secret
+from pknd.library.deleting.erasing import Erasing
+from pknd.library.deleting.old_versions import OldVersions
+from pknd.library.deleting.retract import Retracting
+from pknd.library.deleting.service import Deleting
 from pknd.library.editing.attaching import Attaching, WithFiles
 from pknd.library.editing.document_pages import DocumentPages
 from pknd.library.editing.edit import edited, links_after
-from pknd.library.editing.erasing import Erasing
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.editing.placing import place_draft
 from pknd.library.editing.plan import EditPlan, SharedEdit, plan_edit
@@ -145,6 +146,7 @@ class Items:
         self._bookmarks = BookmarkList(env.store.files)
         self.erasing = Erasing(env, publisher)
         self.deleting = Deleting(env, publisher, self.erasing, Retracting(env, people, publisher))
+        self.old_versions = OldVersions(env, publisher, self.deleting)
         self._clock_warning = clock_warning
 
     async def publish(self, request: PublishRequest) -> Published:
@@ -304,9 +306,6 @@ class Items:
 
     def retract_all(self, request: RetractRequest) -> AsyncGenerator[Progress | RetractSummary, None]:
         return self.deleting.several(request)
-
-    async def drop_attachments(self, dropped: Sequence[Record]) -> list[str]:
-        return await self.deleting.after_drop(dropped)
 
     async def listed(self, wanted: ListFilter) -> ItemList:
         view, holders = self._people.view, self._holders()

@@ -9,11 +9,11 @@ from pknd.base.tasks import Loop
 from pknd.base.version import VERSION
 from pknd.formats.http_client.client import HttpClient
 from pknd.formats.media.reader import MediaReader
-from pknd.library.audience_changes.kept_words import KeptWords
 from pknd.library.audience_changes.misread import MisreadItems
 from pknd.library.audience_changes.repeats import RepeatedAudienceChanges
 from pknd.library.audience_changes.service import ItemReaders
 from pknd.library.contents.previews import Media
+from pknd.library.deleting.kept_words import KeptWords
 from pknd.library.editing.joins import Joins
 from pknd.library.editing.service import Editing
 from pknd.library.items import Items
@@ -113,7 +113,7 @@ class LibraryWing:
             env, people, network, responder.answer, responder.forwarder.passed_on, self.shared.met, self.live
         )
         self.sign_offs = SignOffs(env, publisher, items.contents, network.clocks.warning)
-        self.readers = ItemReaders(env, publisher, items)
+        self.readers = ItemReaders(env, publisher, items, items.deleting)
         self.repeated_audience_changes = repeated = RepeatedAudienceChanges(env, self.readers)
         self.misread = MisreadItems(env, people)
         sync.received.add(self._fetch_shared)

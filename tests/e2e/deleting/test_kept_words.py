@@ -22,7 +22,7 @@ from pkn_protocol.records.drops import drop_fields
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import Retraction
 from pkn_protocol.records.places import Placement
-from pknd.library.audience_changes.kept_words import KeptWords
+from pknd.library.deleting.kept_words import KeptWords
 from pknd.library.editing.placing import place_draft
 from pknd.library.publishing.publisher import RecordDraft
 from pknd.storage.backup.create import make_backup

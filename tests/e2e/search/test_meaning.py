@@ -184,7 +184,7 @@ async def test_an_edit_embeds_its_changed_passages_alone(
     await items.edit(office, EditRequest(text="# Office\n\nIt is closed."))
     count = "SELECT count(*) FROM former_embedding"
     assert await anna.env.store.read(lambda db: db.execute(count).fetchone()) == (1,)
-    await anna.daemon.library.editing.drop_old(office)
+    await anna.daemon.library.items.old_versions.drop(office)
     assert await anna.env.store.read(lambda db: db.execute(count).fetchone()) == (0,)
 
 

@@ -170,7 +170,7 @@ def _items(router: Router, to: Services) -> None:
     bind(readers.CHANGE_READERS, to.readers.change)
     bind(pages.CUT, to.editing.cut)
     bind(pages.CHANGES, changes)
-    bind(pages.DROP_HISTORY, to.editing.drop_old)
+    bind(pages.DROP_HISTORY, to.items.old_versions.drop)
     bind(comments.COMMENT, to.items.comment)
     bind(remarks.ADD_COMMENT, to.remarks.comment)
     bind(remarks.RATE, lambda ref, asked: to.remarks.rate(ref, asked.value, asked.shown))

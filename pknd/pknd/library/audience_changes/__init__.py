@@ -1,1 +1,1 @@
-"""Changing who can read an item, and retracting an item (deleting it for all readers)."""
+"""Changing who can read an item."""

@@ -15,7 +15,7 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.places import Placement
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.library.editing.erasing_plans import ERASED_TITLE
+from pknd.library.deleting.plans import ERASED_TITLE
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.social.circles.membership import find_own_circle
 from pknd.social.trust.audiences import find_audience

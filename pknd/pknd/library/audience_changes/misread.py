@@ -33,8 +33,8 @@ from pknd.formats.capture.syntax.comments import (
 from pknd.formats.capture.syntax.hashtags import possible_hashtags
 from pknd.formats.capture.syntax.links import links_of
 from pknd.library.contents.hidden_comments import as_written
-from pknd.library.editing.erasing_plans import is_joint
-from pknd.library.editing.old_versions import shared_comments_alert
+from pknd.library.deleting.old_versions import shared_comments_alert
+from pknd.library.deleting.plans import is_joint
 from pknd.library.links.file_names import Names
 from pknd.library.links.targets import local_hrefs, vault_of, widest
 from pknd.library.publishing.attachments import MARKUP

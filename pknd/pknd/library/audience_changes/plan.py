@@ -19,8 +19,8 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import CaptureError, ItemKind
 from pknd.formats.capture.files.reading import capture_file, shown
 from pknd.library.audience_changes.circle_folders import CircleFolder
-from pknd.library.audience_changes.drafts import body_of, loses_readers
-from pknd.library.editing.erasing_plans import is_erased, is_joint
+from pknd.library.deleting.plans import is_erased, is_joint
+from pknd.library.editing.copies import body_of, loses_readers
 from pknd.library.links.tables import targets_in
 from pknd.library.links.titles import name_in_link, names_file
 from pknd.library.publishing.attachments import MARKUP, attachments_of, is_only_attached, orphaned_attachments

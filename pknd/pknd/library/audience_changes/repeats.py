@@ -16,8 +16,8 @@ from pkn_protocol.control.status import Alert, LogLevel
 from pkn_protocol.records.ids import Cid, cid_text
 from pknd.base import log
 from pknd.base.errors import DomainError
-from pknd.library.audience_changes.drafts import body_of
 from pknd.library.audience_changes.service import ItemReaders
+from pknd.library.editing.copies import body_of
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic

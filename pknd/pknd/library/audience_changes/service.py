@@ -24,8 +24,6 @@ from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.secrets.files import secret_copy
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.audience_changes.circle_folders import CircleFolder, find_folder, folder_settings
-from pknd.library.audience_changes.drafts import body_of, new_item_draft, notice_draft, stored, with_ids
-from pknd.library.audience_changes.kept_history import history_drafts
 from pknd.library.audience_changes.plan import (
     AudienceChangePlan,
     Ending,
@@ -35,6 +33,9 @@ from pknd.library.audience_changes.plan import (
 )
 from pknd.library.audience_changes.wording import erased_records, folder_sentences, past_in_words, sentences
 from pknd.library.contents.secret_check import check_secret
+from pknd.library.deleting.kept_history import history_drafts
+from pknd.library.deleting.service import Deleting
+from pknd.library.editing.copies import body_of, new_item_draft, notice_draft, stored, with_ids
 from pknd.library.editing.edit import origin_of
 from pknd.library.editing.filing import set_folders
 from pknd.library.editing.item_service import ItemService
@@ -57,10 +58,13 @@ _SECRET_BYTES = 8 * 1024 * 1024
 
 
 class ItemReaders:
-    def __init__(self, env: Environment, publisher: Publisher, items: ItemService) -> None:
+    def __init__(
+        self, env: Environment, publisher: Publisher, items: ItemService, deleting: Deleting
+    ) -> None:
         self._env = env
         self._publisher = publisher
         self._items = items
+        self._deleting = deleting
         self._turn = asyncio.Lock()
         """Serializes changes, so that a double click does not change the audience twice."""
 
@@ -177,7 +181,7 @@ class ItemReaders:
             await self._erase(plan)
         if plan.retracted:
             request = RetractRequest(tuple(map(cid_text, plan.retracted)), moved=True)
-            async for step in self._items.retract_all(request):
+            async for step in self._deleting.several(request):
                 if isinstance(step, RetractSummary) and step.former_readers:
                     names = ", ".join(one.name for one in step.former_readers)
                     notes.append(f"former readers may still have the old copy: {names}")
@@ -202,7 +206,7 @@ class ItemReaders:
                     "it was edited during the move, and is in both teams now",
                     "move it again",
                 )
-            await self._items.erasing.item(cid)
+            await self._deleting.erasing.item(cid)
 
     def _draft(self, plan: AudienceChangePlan, one: ReplacedItem, new: Mapping[Cid, Cid]) -> Draft:
         store, people = self._env.store, self._publisher.people

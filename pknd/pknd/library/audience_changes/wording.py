@@ -12,10 +12,9 @@ from pkn_protocol.records.paths import TOP
 from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.files.reading import shown
 from pknd.library.audience_changes.circle_folders import CircleFolder, trashed_below
-from pknd.library.audience_changes.drafts import body_of
-from pknd.library.audience_changes.kept_history import past_of
 from pknd.library.audience_changes.plan import AudienceChangePlan, Ending
-from pknd.library.editing.erasing_plans import (
+from pknd.library.deleting.kept_history import past_of
+from pknd.library.deleting.plans import (
     ERASED_TITLE,
     NOT_ERASED,
     described,
@@ -23,6 +22,7 @@ from pknd.library.editing.erasing_plans import (
     is_joint,
     lacks_versions,
 )
+from pknd.library.editing.copies import body_of
 from pknd.library.publishing.attachments import attachments_of
 from pknd.library.sources.files import file_of
 from pknd.library.versions.suggestions import waiting_suggestions

@@ -11,7 +11,7 @@ from functools import partial
 from pkn_protocol.control.comments import Comment
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, Published
-from pkn_protocol.control.pages import Changes, CutRequest, Dropped, Merged, MergeRequest
+from pkn_protocol.control.pages import Changes, CutRequest, Merged, MergeRequest
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
@@ -27,7 +27,6 @@ from pknd.library.editing.accepting import Accepting
 from pknd.library.editing.cut import capture_cutting, cutting_draft
 from pknd.library.editing.item_service import ItemService
 from pknd.library.editing.merge import Merging, discarded_by, merged_draft, plan_merge
-from pknd.library.editing.old_versions import OldVersions
 from pknd.library.editing.restating import restated
 from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.publisher import Draft, Publisher
@@ -69,14 +68,10 @@ class Editing:
         self._items = items
         self._people = people
         self._config = config
-        self.old_versions = OldVersions(env, publisher, items)
         self.accepting = Accepting(env, publisher, items)
 
     async def decline(self, ref: str) -> Comment:
         return await self.accepting.decline(ref)
-
-    async def drop_old(self, ref: str) -> Dropped:
-        return await self.old_versions.drop(ref)
 
     async def merge(self, ref: str, request: MergeRequest, *, timeout_s: float) -> Merged:
         """Merge versions of an item, or accept a suggestion. If they conflict, write nothing."""

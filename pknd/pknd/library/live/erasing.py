@@ -13,8 +13,8 @@ from pkn_protocol.live.batches import Batch, joined
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pknd.base import log
-from pknd.library.audience_changes.kept_drafts import kept_typing
-from pknd.library.editing.erasing_plans import ERASED_TITLE
+from pknd.library.deleting.kept_drafts import kept_typing
+from pknd.library.deleting.plans import ERASED_TITLE
 from pknd.library.live.page import Page, remaining_text
 from pknd.library.live.stored import load_drafts
 from pknd.library.live.typed import typed_text

@@ -23,7 +23,7 @@ from pkn_protocol.records.drops import Drop, read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ITEM_KINDS, Record
 from pkn_protocol.records.places import KIND as PLACE
-from pknd.library.editing.erasing_plans import ERASED_TITLE
+from pknd.library.deleting.plans import ERASED_TITLE
 from pknd.library.versions.item_text import held_versions, whole_history
 from pknd.storage.store.news.arrivals import Came
 from pknd.storage.store.records.audience_changes import new_item_of

@@ -14,7 +14,7 @@ from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
-from pknd.library.editing.erasing_plans import ERASED_TITLE
+from pknd.library.deleting.plans import ERASED_TITLE
 from pknd.library.news.folder_moves import FolderMove, moves_since
 from pknd.library.versions.item_text import held_versions
 from pknd.storage.store.news.arrivals import Came

@@ -14,7 +14,7 @@ from pkn_protocol.records.ids import cid_text, did_key, parse_cid, parse_did_key
 from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
-from pknd.library.editing.erasing_plans import is_erased
+from pknd.library.deleting.plans import is_erased
 from pknd.library.editing.moves import no_folder
 from pknd.library.news.watched_changes import folder_targets, has_items, page_targets
 from pknd.library.publishing.typed_folders import checked_folder

@@ -10,7 +10,7 @@ from pkn_protocol.records import model
 from pkn_protocol.records.ids import cid_text
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.bookmarks import has_page
-from pknd.library.editing.erasing_plans import is_joint
+from pknd.library.deleting.plans import is_joint
 from pknd.library.links.connections import Connections, origin_of
 from pknd.library.publishing.bookmarks import is_feed_entry
 from pknd.library.reading.summaries import Holders, summary_of

@@ -15,7 +15,7 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
 from pknd.library.contents.document_excerpts import excerpt_here
-from pknd.library.editing.erasing_plans import is_erased
+from pknd.library.deleting.plans import is_erased
 from pknd.library.versions.history import named
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC

@@ -9,7 +9,7 @@ from dataclasses import replace
 from pkn_protocol.control.summaries import Contributor, ItemList
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.drops import KIND as DROP
-from pknd.library.editing.erasing_plans import ERASED_TITLE
+from pknd.library.deleting.plans import ERASED_TITLE
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.versions.history import named
 from pknd.social.trust.view import PeopleView

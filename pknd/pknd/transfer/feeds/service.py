@@ -34,7 +34,7 @@ from pknd.formats.capture.files.regular_files import open_regular
 from pknd.formats.http_client.urls import web_address
 from pknd.formats.media.feed_facts import ListedFeed
 from pknd.formats.media.feed_reader import FeedReader
-from pknd.library.audience_changes.deleting import Deleting
+from pknd.library.deleting.service import Deleting
 from pknd.storage.environment import Environment
 from pknd.storage.store.sources.feeds import (
     StoredFeed,

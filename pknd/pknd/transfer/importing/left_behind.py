@@ -16,7 +16,7 @@ from pkn_protocol.control.work import IgnoredFile, ImportSummary, LeftItem, Prog
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.rosters import name_in
 from pknd.formats.capture.files.reading import shown
-from pknd.library.audience_changes.drafts import body_of, loses_readers, notice_draft
+from pknd.library.editing.copies import body_of, loses_readers, notice_draft
 from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.sources.places import canonical
 from pknd.library.sources.planning import Plan

@@ -83,7 +83,7 @@ async def test_an_edit_outlasts_a_conflict_its_version_and_its_item(anna: Inside
     joined = await seen(anna.daemon, item)
     assert (len(joined.heads), len(joined.linked)) == (1, 1)
 
-    await library.editing.drop_old(item)
+    await library.items.old_versions.drop(item)
     page = await submit(browser, opened, text="Spelt.")
     assert "cannot be merged" in page
     await submit(browser, page)

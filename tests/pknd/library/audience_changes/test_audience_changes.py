@@ -82,7 +82,7 @@ async def test_a_draft_is_shared_without_its_past_and_taken_back(pair: Pair) -> 
     kept = [(await seen(ann, one.id)).text or "" for one in (await seen(ann, back.id)).backlinks]
     assert any("Too early" in text for text in kept)
     await refused(seen(ann, f"{shared.id}@1"), "retracted")
-    assert (await ann.library.editing.drop_old(back.id)).versions == 2
+    assert (await ann.library.items.old_versions.drop(back.id)).versions == 2
     assert (await seen(ann, draft.id)).item == back.item
     await ann.library.items.retract(back.id)
     assert b"qqdoubt" not in records_of(ann)
@@ -263,7 +263,7 @@ async def test_an_old_reference_deletes_nothing_of_the_new_item(anna: Inside) ->
     old = await write(ann, "# Plan", "private")
     new = await change_audience(ann, old.id, "trusted")
     await ann.library.items.edit(new.id, EditRequest(text="# Plan\n\nMore."))
-    assert (await ann.library.editing.drop_old(old.id)).versions == 1
+    assert (await ann.library.items.old_versions.drop(old.id)).versions == 1
     assert (await seen(ann, old.id)).versions == 2
     # The first request of an earlier `pkn retract`, which goes on only after "conflict".
     await refused(ann.library.items.comment(old.id), "moved")

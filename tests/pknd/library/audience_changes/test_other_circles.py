@@ -22,7 +22,7 @@ from pkn_protocol.control.work import ImportRequest, RetractRequest
 from pkn_protocol.records.ids import did_key, parse_cid
 from pkn_protocol.records.places import Placement
 from pknd.daemon import Daemon
-from pknd.library.audience_changes.drafts import body_of
+from pknd.library.editing.copies import body_of
 from pknd.library.editing.filing import place_items, set_folders
 from pknd.social.trust.audiences import find_audience
 from pknd.storage.store.records.folder_settings import setting_of
@@ -197,7 +197,7 @@ async def test_the_new_circle_learns_only_the_text_and_the_plan_names_what_stays
             patch("pknd.library.versions.editors.is_admin", return_value=True),
         ):
             early = await cem.library.readers.change(page, asked)
-        with patch("pknd.library.editing.erasing_plans.is_admin", return_value=True):
+        with patch("pknd.library.deleting.plans.is_admin", return_value=True):
             request = RetractRequest(items=(page,), others=True, dry_run=True)
             *_, erasure = [one async for one in cem.library.items.retract_all(request)]
         assert "lacks earlier versions" in str(erasure)

@@ -174,7 +174,7 @@ async def test_dropping_old_versions_takes_their_pictures_along(tmp_path: Path) 
         await ben.daemon.library.items.edit(item, EditRequest(text=TEXT))
         await ben.daemon.library.items.retract(item, trash=True)
 
-        assert "passport" in " ".join((await ben.daemon.library.editing.drop_old(item)).warnings)
+        assert "passport" in " ".join((await ben.daemon.library.items.old_versions.drop(item)).warnings)
         await settle()
         await refused(seen(ann.daemon, picture), ErrorCode.RETRACTED)
         assert await listed(ann, trash=True) == ["Router"]

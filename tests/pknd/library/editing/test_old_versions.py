@@ -53,10 +53,10 @@ async def test_links_and_comments_outlast_dropped_versions(tmp_path: Path) -> No
             last = await ann.library.items.edit(
                 first.id, EditRequest(text=f"# Router\n\nAsk room {number}.\n")
             )
-        await refused(ben.library.editing.drop_old(first.id), ErrorCode.NOT_YOURS)
+        await refused(ben.library.items.old_versions.drop(first.id), ErrorCode.NOT_YOURS)
         await reaches(ben, last)
 
-        assert (await ann.library.editing.drop_old(first.id)).versions == 19
+        assert (await ann.library.items.old_versions.drop(first.id)).versions == 19
         assert not any(files_with(tmp_path / "ann", word) for word in (b"qqhunter", b"qqaside"))
         await befriend(ann, cy)
         for one in (last, index):
@@ -74,7 +74,7 @@ async def test_a_file_goes_on_with_its_item_after_a_drop(tmp_path: Path) -> None
     async with Inside("Ann", tmp_path).running() as ann:
         first = await ann.library.items.publish(PublishRequest(path=str(path)))
         await ann.library.items.edit(first.id, EditRequest(text="# Router\n\nAsk me.\n"))
-        await ann.library.editing.drop_old(first.id)
+        await ann.library.items.old_versions.drop(first.id)
         assert (await ann.library.items.publish(PublishRequest(path=str(path)))).unchanged
         assert (await seen(ann, first.id)).source_file == str(path)
         path.write_text("# Router\n\nAsk Ben.\n")
@@ -85,7 +85,7 @@ async def test_nobody_drops_or_takes_over_the_note_of_another(tmp_path: Path) ->
     async with friends(tmp_path) as (ann, ben):
         first = await ann.library.items.publish(PublishRequest(text=TEXT, audience="public"))
         last = await ann.library.items.edit(first.id, EditRequest(title="Bread"))
-        await ann.library.editing.drop_old(first.id)
+        await ann.library.items.old_versions.drop(first.id)
         item, head = parse_cid(first.id), parse_cid(last.id)
         await ben.library.publisher.write_record("drop", Unknown(), item=item, replaces=(item, head))
         await ben.library.publisher.write_record("note", Item("Mine"), item=item, replaces=(head,))
@@ -99,7 +99,7 @@ async def test_a_false_claim_hides_no_note_from_a_newcomer_or_a_new_machine(tmp_
     async with desk.running() as ann, Inside("Ben", tmp_path).running() as ben:
         first = await ann.library.items.publish(PublishRequest(text=TEXT, audience="public"))
         last = await ann.library.items.edit(first.id, EditRequest(title="Bread"))
-        await ann.library.editing.drop_old(first.id)
+        await ann.library.items.old_versions.drop(first.id)
         item, head = parse_cid(first.id), parse_cid(last.id)
         await ben.library.publisher.write_record("drop", Unknown(), item=item, replaces=(item, head))
         await ben.library.publisher.write_record("page", Item("Mine"), item=item, replaces=(head,))

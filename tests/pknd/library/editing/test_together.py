@@ -141,7 +141,7 @@ async def test_an_accepted_suggestion_outlasts_changes_of_the_file(tmp_path: Pat
             await publish(TEXT.replace("daily", often))
             shown = await seen(ann, note.id)
             assert (shown.text, len(shown.heads), shown.links) == (HOT.replace("daily", often) + link, 1, ())
-        await ann.library.editing.drop_old(note.id)
+        await ann.library.items.old_versions.drop(note.id)
         assert "2 current versions" in (await publish(TEXT)).warnings[0]
 
 
@@ -292,7 +292,7 @@ async def test_dropping_old_versions_names_who_still_quotes_them(tmp_path: Path)
         sent = await ben.library.items.edit(note.id, EditRequest(text=HOT, suggest=True))
         await has_states(ann, note.id, "open")
         await accept(ann, sent)
-        assert "changes sent by Ben" in (await ann.library.editing.drop_old(note.id)).warnings[-1]
+        assert "changes sent by Ben" in (await ann.library.items.old_versions.drop(note.id)).warnings[-1]
 
 
 async def test_a_change_with_a_nul_character_is_refused_in_words(tmp_path: Path) -> None:

@@ -40,14 +40,14 @@ async def test_a_link_outlasts_a_rename_and_a_drop_also_for_a_newcomer(tmp_path:
         await ann.social.circles.new("team", CircleRequest())
         costs = await page(ann, "Expenses")
         await ann.library.items.edit(costs, EditRequest(title="Costs"))
-        await ann.library.editing.drop_old(costs)
+        await ann.library.items.old_versions.drop(costs)
         await ann.social.circles.add("team", CircleRequest(("Ben",)))
         await ann.library.items.edit(costs, EditRequest(text="Keep receipts."))
         await settle()
         travel = await page(ben, "Travel", "See [[Expenses]] and [[Visa]].")
         visa = await page(ann, "Visa")
         await ann.library.items.edit(visa, EditRequest(title="Permits"))
-        await ann.library.editing.drop_old(visa)
+        await ann.library.items.old_versions.drop(visa)
         await settle()
         for one in (ann, ben):
             assert (await seen(one, travel)).targets == {"[[Expenses]]": costs, "[[Visa]]": visa}

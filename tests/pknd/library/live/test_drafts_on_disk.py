@@ -59,7 +59,7 @@ async def test_unpublished_words_outlast_tidying_and_are_kept_without_a_secret(t
         ]
         await leave_draft(ben, item, *keys, step(1, "code is swordfish"))
         await change(ada, item, "swordfish", "swordfish\n\nMore")
-        await library.editing.old_versions.drop(item)
+        await library.items.old_versions.drop(item)
         await settle()
         async with editor(ben, item) as second:
             await settle()
@@ -68,7 +68,7 @@ async def test_unpublished_words_outlast_tidying_and_are_kept_without_a_secret(t
             await settle()
             # An open editor goes on too, and is handed its words for the new start.
             await change(ada, item, "More", "More still")
-            await library.editing.old_versions.drop(item)
+            await library.items.old_versions.drop(item)
             await settle()
             assert "ended" not in second.last and "still" in second.text
             assert [one["ask"] for one in second.earlier] == [False] and not await kept(ben)

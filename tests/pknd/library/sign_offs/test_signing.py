@@ -78,7 +78,7 @@ async def test_a_signature_holds_on_all_machines_and_outlasts_a_restore(tmp_path
 
         # A dropped version leaves the record, but no proof.
         await change(ann, item, "One", "Two")
-        await ann.daemon.library.editing.drop_old(item)
+        await ann.daemon.library.items.old_versions.drop(item)
         await settle()
         assert [one.state for one in (await asking.record(item, RequestChoice())).signers] == ["signed"]
         assert "erased" in await refused(asking.proof(item, ProofRequest()), "no-such-item")

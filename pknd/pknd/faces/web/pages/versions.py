@@ -122,7 +122,7 @@ async def _drop(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     if field(await face.form(request), "sure") != "yes":
         raise DomainError(ErrorCode.BAD_REQUEST, "say that you are sure")
-    dropped = await face.services.editing.drop_old(request.match_info["item"])
+    dropped = await face.services.items.old_versions.drop(request.match_info["item"])
     return go_to(f"/items/{dropped.item}")
 
 

@@ -16,7 +16,7 @@ from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.notes.markdown import capture_markdown
 from pknd.formats.capture.syntax.comments import MARKDOWN
 from pknd.formats.capture.syntax.excerpts import clipped
-from pknd.library.audience_changes.erased_words import ErasedWords
+from pknd.library.deleting.erased_words import ErasedWords
 from pknd.library.publishing.publisher import Draft
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC

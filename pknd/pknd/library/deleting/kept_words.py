@@ -16,8 +16,8 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Retraction
 from pkn_protocol.values import value_class
 from pknd.base import log
-from pknd.library.audience_changes.erased_words import ErasedWords
-from pknd.library.audience_changes.kept_drafts import kept_drafts
+from pknd.library.deleting.erased_words import ErasedWords
+from pknd.library.deleting.kept_drafts import kept_drafts
 from pknd.library.publishing.publisher import Draft, Made, Publisher
 from pknd.network.sync.service import Sync
 from pknd.social.trust.own_circles import PRIVATE

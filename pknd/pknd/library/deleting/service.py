@@ -30,9 +30,9 @@ from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.library.audience_changes.retract import Retracting, check_whole, items_from_files
-from pknd.library.editing.erasing import Erasing
-from pknd.library.editing.erasing_plans import (
+from pknd.library.deleting.erasing import Erasing
+from pknd.library.deleting.erasing_words import Words, circle_items, find_words, note_on_folders
+from pknd.library.deleting.plans import (
     Act,
     Erasure,
     erase_item,
@@ -40,7 +40,7 @@ from pknd.library.editing.erasing_plans import (
     is_joint,
     plan_deletion,
 )
-from pknd.library.editing.erasing_words import Words, circle_items, find_words, note_on_folders
+from pknd.library.deleting.retract import Retracting, check_whole, items_from_files
 from pknd.library.publishing.attachments import is_only_attached, orphaned_attachments
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, exact_ref, find_record
@@ -79,7 +79,7 @@ class Deleting:
     ) -> None:
         self._store = env.store
         self._publisher = publisher
-        self._erasing = erasing
+        self.erasing = erasing
         self._retracting = retracting
 
     async def one(self, ref: str, how: RetractOptions) -> Retracted:
@@ -173,7 +173,7 @@ class Deleting:
         plan, written = one.plan, None
         if not dry_run:
             remember = await self._retracting.remembering(plan.state.item) if plan.is_whole else None
-            written = await self._erasing.write(plan, remember)
+            written = await self.erasing.write(plan, remember)
         return RetractedItem(
             one.ref,
             one.title,
@@ -281,7 +281,7 @@ class Deleting:
     ) -> None:
         for _, act in orphans:
             if isinstance(act, Erasure):
-                await self._erasing.write(act)
+                await self.erasing.write(act)
             elif act is not None:
                 await self._retracting.alone(act)
 

@@ -28,11 +28,11 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import shown
-from pknd.library.audience_changes.drafts import restored_draft
-from pknd.library.audience_changes.kept_history import history_drafts
-from pknd.library.audience_changes.narrowing import narrow
 from pknd.library.contents.fingerprints import fingerprint
-from pknd.library.editing.erasing_plans import is_joint
+from pknd.library.deleting.kept_history import history_drafts
+from pknd.library.deleting.narrowing import narrow
+from pknd.library.deleting.plans import is_joint
+from pknd.library.editing.copies import restored_draft
 from pknd.library.publishing.attachments import Attachment, attachments_of
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.sources.carry_over import stored_text

@@ -21,7 +21,8 @@ from pkn_protocol.records.suggestions import patch_of
 from pkn_protocol.search.believed import is_text
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.library.editing.erasing_plans import (
+from pknd.library.deleting.erasing_quotes import quoting
+from pknd.library.deleting.plans import (
     Act,
     Erasure,
     described,
@@ -31,7 +32,6 @@ from pknd.library.editing.erasing_plans import (
     with_survivor,
     writers,
 )
-from pknd.library.editing.erasing_quotes import quoting
 from pknd.library.links.tables import targets_in
 from pknd.library.publishing.publisher import Draft
 from pknd.library.publishing.uploads import with_ids

@@ -13,7 +13,7 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.suggestions import patch_of
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.notes.markdown import capture_markdown
-from pknd.library.audience_changes.drafts import body_of
+from pknd.library.editing.copies import body_of
 from pknd.library.publishing.publisher import Draft
 from pknd.library.sources.carry_over import stored_text
 from pknd.social.trust.own_circles import PRIVATE

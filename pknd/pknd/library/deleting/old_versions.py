@@ -21,8 +21,8 @@ from pkn_protocol.records.targets import former_names
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.comments import HTML, MARKDOWN, comment_spans
-from pknd.library.editing.erasing_plans import Act, Erasure, rewritten
-from pknd.library.editing.item_service import ItemService
+from pknd.library.deleting.plans import Act, Erasure, rewritten
+from pknd.library.deleting.service import Deleting
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import (
     check_certain,
@@ -50,10 +50,10 @@ def shared_comments_alert(item: Cid, title: str) -> Alert:
 
 
 class OldVersions:
-    def __init__(self, env: Environment, publisher: Publisher, items: ItemService) -> None:
+    def __init__(self, env: Environment, publisher: Publisher, deleting: Deleting) -> None:
         self._env = env
         self._publisher = publisher
-        self._items = items
+        self._deleting = deleting
 
     async def drop(self, ref: str) -> Dropped:
         """Delete the user's old versions of an item, on this machine and on the readers' machines.
@@ -74,9 +74,9 @@ class OldVersions:
             return Dropped(cid_text(notice.record.item_id), len(old), (_COPIES, *quoted) if is_shared else ())
         plan, head, others = await store.read(partial(self._plan, ref=ref))
         item, old = cid_text(plan.state.item), plan.dropped
-        attached = await self._items.drop_attachments(plan.lost)
+        attached = await self._deleting.after_drop(plan.lost)
         if old or plan.version is not None:
-            await self._items.erasing.write(plan)
+            await self._deleting.erasing.write(plan)
         notices = await store.read(lambda db: notices_before(db, head.record.item_id))
         for notice in notices:
             old += await self._drop_before(notice)
@@ -111,7 +111,7 @@ class OldVersions:
         found, state = await self._env.store.read(lambda db: (versions(db, item), state_of(db, item)))
         own = tuple(one.record for one in reversed(found) if one.record.author == me and one != notice)
         if own:
-            await self._items.erasing.write(Erasure(state, Act.TAKEN_BACK, own, about=notice.record.id))
+            await self._deleting.erasing.write(Erasure(state, Act.TAKEN_BACK, own, about=notice.record.id))
         return own
 
     async def alerts(self) -> list[Alert]:

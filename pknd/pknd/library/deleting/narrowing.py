@@ -8,7 +8,7 @@ from functools import partial
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
-from pknd.library.audience_changes.drafts import new_item_draft, stored, with_ids
+from pknd.library.editing.copies import new_item_draft, stored, with_ids
 from pknd.library.links.tables import next_targets
 from pknd.library.links.targets import hrefs_of
 from pknd.library.publishing.attachments import Attachment

@@ -16,7 +16,7 @@ from pkn_protocol.records.drops import drop_fields, in_drops
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.places import Placement
-from pknd.library.editing.erasing_plans import Act, Erasure, erase_item
+from pknd.library.deleting.plans import Act, Erasure, erase_item
 from pknd.library.editing.placing import place_draft
 from pknd.library.publishing.publisher import Made, Publisher, RecordDraft
 from pknd.storage.environment import Environment

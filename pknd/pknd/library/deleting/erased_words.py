@@ -23,7 +23,7 @@ from pkn_protocol.records.quotes import THREAD_MARKS, own_words
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, HEADING, patch_of
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.matching import TooDifferent
-from pknd.library.editing.erasing_plans import ERASED_TITLE
+from pknd.library.deleting.plans import ERASED_TITLE
 from pknd.library.versions.item_text import current_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
