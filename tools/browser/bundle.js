@@ -12,8 +12,6 @@ const { metafile } = await build({
   target: "es2022",
   minify: true,
   metafile: true,
-  // The editor shares the scripts of the Markdown form, which the daemon serves as they are.
-  external: ["/static/*"],
   logLevel: "warning",
 });
 

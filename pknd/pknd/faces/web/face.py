@@ -7,6 +7,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
 from hashlib import blake2b
+from pathlib import Path
 from typing import Any
 
 from aiohttp import web
@@ -22,6 +23,7 @@ from pkn_protocol.control.summaries import ItemSummary
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.faces.services import Services
+from pknd.faces.web import static_files
 from pknd.faces.web.common import signs
 from pknd.faces.web.common.advice import way_on
 from pknd.faces.web.common.mentions import with_mentions
@@ -42,6 +44,7 @@ from pknd.faces.web.common.words import (
     speaker_of,
     when,
 )
+from pknd.faces.web.compiled_templates import CompiledTemplates
 from pknd.faces.web.gate import Gate
 from pknd.faces.web.phone.access import PhoneAccess
 from pknd.faces.web.phone.allowed import is_offered
@@ -163,6 +166,7 @@ class Face:
         now: Callable[[], int],
         random_bytes: Callable[[int], bytes],
         changes: Changes,
+        home: Path,
     ) -> None:
         self.services = services
         self.gate = gate
@@ -186,6 +190,7 @@ class Face:
             trim_blocks=True,
             lstrip_blocks=True,
             auto_reload=False,
+            bytecode_cache=CompiledTemplates(home),
         )
         self._templates.filters |= {
             "when": lambda time: when(time, self.now()),
@@ -205,6 +210,7 @@ class Face:
         self._templates.globals |= {
             **{one.__name__: one for one in (signs.icon, signs.avatar, signs.tile)},
             "kind_icon": signs.kind_icon,
+            "static": static_files.address,
             "hue": signs.hue,
             "writing": services.live.writing,
             "circle_names": services.collections.circle_names,
@@ -213,7 +219,8 @@ class Face:
         }
 
     def prepare(self) -> None:
-        """Compile the templates of the first views; blocking."""
+        """Load the static files and the templates of the first views; blocking."""
+        static_files.version()
         shared = ("base", "parts", "sidebar", "icons", "collection/parts", "collection/tree", "verdicts")
         for name in (*shared, "home", "news", "alerts", "search", "found"):
             self._templates.get_template(f"{name}.html")

@@ -80,6 +80,7 @@ class WebInterface:
             now=self._env.now,
             random_bytes=self._env.random_bytes,
             changes=self._env.store.changes,
+            home=self._env.home,
         )
         await asyncio.to_thread(face.prepare)
         stored = await self._env.store.read(lambda db: get_setting(db, _PORT))

@@ -2,11 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
-import re
 from collections.abc import Awaitable, Callable
-from pathlib import Path
-from zlib import crc32
 
 from aiohttp import web
 from aiohttp.typedefs import Middleware
@@ -17,7 +13,7 @@ from pkn_protocol.control.status import LogLevel
 from pknd.base import log
 from pknd.faces.control.acts import Acts
 from pknd.faces.control.replies import explained
-from pknd.faces.web import arriving
+from pknd.faces.web import arriving, static_files
 from pknd.faces.web.common import sidebar
 from pknd.faces.web.editors import copies, editing, preview, suggestions, together, writing
 from pknd.faces.web.face import COOKIE, FACE, Face, cookie_name
@@ -30,14 +26,10 @@ from pknd.faces.web.phone import settings as phone_settings
 from pknd.faces.web.search import asking, searching
 from pknd.faces.web.settings import devices, machine, own_data, review, welcome
 from pknd.faces.web.teams import circles, collections, invitations, people
-from pknd.formats.html.texts import text_style
 
 COOKIE_SECONDS = 400 * 24 * 3600
 """The longest that browsers keep one."""
 _FORM_BYTES = MOST_COPIED_BYTES
-_STATIC = Path(__file__).with_name("static")
-_TYPES = {".js": "text/javascript", ".css": "text/css", ".svg": "image/svg+xml"}
-_STATIC_NAME = re.compile(r"(?:[\w-]{1,40}/){0,4}[\w-]{1,40}\.(?:js|css|svg)", re.ASCII)
 _OPEN = ("/static/", "/enter/", "/feeds/")
 """Addresses that need no cookie: they show nothing of anybody, or hold a secret themselves."""
 _OF_PROXIES = ("Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP", "Via")
@@ -123,7 +115,7 @@ def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteD
     made[FACE], made[sidebar.OPEN] = face, {}
     face.services.items.memo.on_clear.append(sidebar.forget_rows)
     made.on_response_prepare.append(_with_headers)
-    made.add_routes([web.get("/static/style.css", _style), web.get("/static/{name:.+}", _static)])
+    made.router.add_get("/static/{name:.+}", static_files.send)
     for route in routes:
         # What changes something is finished, even if the browser goes away.
         handler = route.handler if route.method == "GET" else acts.whole(route.handler)
@@ -134,37 +126,6 @@ def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteD
 async def _with_headers(request: web.Request, response: web.StreamResponse) -> None:
     for name, value in _HEADERS.items():
         response.headers.setdefault(name, value)
-    if request.path.startswith("/static/"):
-        # Short, so that old scripts do not outlast an upgrade.
-        response.headers["Cache-Control"] = "max-age=60"
-
-
-async def _style(request: web.Request) -> web.StreamResponse:
-    """All style sheets in the order of their names, so that a view waits for one request."""
-
-    def joined() -> bytes:
-        own = b"".join(sheet.read_bytes() for sheet in sorted(_STATIC.glob("styles/*.css")))
-        return own + text_style()
-
-    return await _file(request, joined, "text/css")
-
-
-async def _static(request: web.Request) -> web.StreamResponse:
-    """A script or picture. aiohttp's own handler leaves the file open if the browser goes away meanwhile."""
-    if not _STATIC_NAME.fullmatch(name := request.match_info["name"]):
-        raise web.HTTPNotFound
-    file = _STATIC / name
-    return await _file(request, lambda: file.read_bytes() if file.is_file() else None, _TYPES[file.suffix])
-
-
-async def _file(request: web.Request, read: Callable[[], bytes | None], kind: str) -> web.StreamResponse:
-    """Send a static file, unless the browser has it already."""
-    if (body := await asyncio.to_thread(read)) is None:
-        raise web.HTTPNotFound
-    headers = {"ETag": f'"{len(body):x}-{crc32(body):x}"'}
-    if request.headers.get("If-None-Match") == headers["ETag"]:
-        return web.Response(status=304, headers=headers)
-    return web.Response(body=body, headers=headers, content_type=kind, charset="utf-8")
 
 
 async def _enter(request: web.Request) -> web.StreamResponse:

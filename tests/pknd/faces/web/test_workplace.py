@@ -196,9 +196,13 @@ async def test_an_open_sidebar_follows_changes_and_a_lost_right(tmp_path: Path) 
 
 
 async def test_a_browser_gets_a_static_file_once(browser) -> None:
-    for name in ("style.css", "workplace/tree.js"):
+    for address in re.findall(r'"(/static/[^"]+)"', (await browser.get("/write"))[1]):
+        async with browser.session.get(browser.address + address) as answer:
+            assert "immutable" in answer.headers["Cache-Control"], address
+    for name in ("style.css", "v-0ld/workplace/tree.js"):
         async with browser.session.get(f"{browser.address}/static/{name}") as answer:
             tag = answer.headers["ETag"]
+            assert answer.headers["Cache-Control"] == "no-cache"
         assert (await browser.get(f"/static/{name}", **{"If-None-Match": tag}))[0] == 304
     for name in ("none.js", "..%2Fserver.py", "workplace", "x" * 300 + ".js"):
         assert (await browser.get(f"/static/{name}"))[0] == 404

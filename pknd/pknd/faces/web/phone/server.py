@@ -15,7 +15,7 @@ from pknd.faces.web.phone.allowed import ALLOWED
 from pknd.faces.web.server import COOKIE_SECONDS, Handler, all_routes, assembled, refused
 
 _PAIR = "/pair/{code}"
-_OPEN = (_PAIR, "/static/{name}", "/static/style.css")
+_OPEN = (_PAIR, "/static/{name}")
 _MODELS = ("iPhone", "iPad", "Android")
 
 

@@ -30,6 +30,9 @@ function remembered(mode = "") {
   }
 }
 
+/** @returns {Promise<typeof Built>} */
+const loadBuilt = () => import(new URL("../built/editor.js", import.meta.url).href);
+
 // The visual editor in its form. `module` is the built script.
 export class Visual {
   hidden = element("p", {}, HIDDEN);
@@ -183,7 +186,7 @@ function pasteAsMarkdown(field, module) {
 export async function switching(form, attachments, opening) {
   const { text, title } = form.elements;
   const radios = [...document.querySelectorAll("input")].filter(({ name }) => name === "editor");
-  const built = radios.length ? import("/static/built/editor.js") : null;
+  const built = radios.length ? loadBuilt() : null;
   const together = form.elements.live ? new Together(form, attachments, opening) : null;
   let visual = /** @type {Visual | null} */ (null);
   let entered = /** @type {Promise<unknown> | undefined} */ (undefined);
@@ -204,7 +207,7 @@ export async function switching(form, attachments, opening) {
       return together?.leave();
     }
     try {
-      const module = await import("/static/built/editor.js");
+      const module = await loadBuilt();
       visual ??= new Visual(module, form, attachments);
       visual.follow();
       show(mode);

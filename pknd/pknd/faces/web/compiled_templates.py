@@ -1,0 +1,39 @@
+"""Compiled templates on disk. Compiling them would take a third of the time from a start to a page."""
+
+from __future__ import annotations
+
+import os
+import sys
+from contextlib import suppress
+from pathlib import Path
+
+import jinja2
+from jinja2.bccache import Bucket, FileSystemBytecodeCache
+
+from pkn_protocol.control.status import LogLevel
+from pknd.base import log
+from pknd.base.version import VERSION
+
+
+class CompiledTemplates(FileSystemBytecodeCache):
+    """The files lie with Python's own bytecode, or in the home if the installation is read-only."""
+
+    def __init__(self, home: Path) -> None:
+        beside = Path(__file__).with_name("__pycache__")
+        folder = beside if os.access(beside, os.W_OK) else home / "compiled"
+        super().__init__(str(folder), f"template-%s.{sys.implementation.cache_tag}.pyc")
+
+    def get_source_checksum(self, source: str) -> str:
+        return super().get_source_checksum(f"{VERSION} {jinja2.__version__} {source}")
+
+    def load_bytecode(self, bucket: Bucket) -> None:
+        # A file that a power cut has damaged raises anything, and is compiled again.
+        with suppress(Exception):
+            super().load_bytecode(bucket)
+
+    def dump_bytecode(self, bucket: Bucket) -> None:
+        try:
+            Path(self.directory).mkdir(exist_ok=True)
+            super().dump_bytecode(bucket)
+        except OSError as error:
+            log.event("web.template_not_kept", LogLevel.DEBUG, error=str(error))
