@@ -35,10 +35,10 @@ _KEPT_SHARE = 0.6
 """Of a passage, and of its sentence."""
 _CONTEXT_SHARE = 0.8
 """Of the context on each side of a reworded passage. Entries of a list are often much alike."""
-_UNSPACED = "\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff"
-_TOKEN = re.compile(rf"[^\W{_UNSPACED}]+|\S")
+UNSPACED = "\u0e00-\u0eff\u1000-\u109f\u1780-\u17ff\u3040-\u30ff\u3400-\u9fff"
+_TOKEN = re.compile(rf"[^\W{UNSPACED}]+|\S")
 _SENTENCE_END = re.compile(r"\n|(?<=[.?!]) |(?<=[。！？])")
-_LETTERS = re.compile(rf"[^\W{_UNSPACED}]{{2}}")
+_LETTERS = re.compile(rf"[^\W{UNSPACED}]{{2}}")
 
 
 class Span(NamedTuple):

@@ -11,6 +11,7 @@ from typing import TypeAlias
 
 from pknd.formats.capture.syntax.blocks import Kind, Stretch
 from pknd.formats.capture.syntax.code import inline_code_of, stretches_of
+from pknd.formats.capture.syntax.traced import Traced
 
 _Rule: TypeAlias = tuple[str, re.Pattern[str], str | Callable[[re.Match[str]], str]]
 """Rewrite rule: a substring that must be present, a pattern, and its replacement."""
@@ -56,6 +57,19 @@ _INLINE: Sequence[_Rule] = (
     ("~~", re.compile(r"~~(?=\S)([^~\n]+)(?<=\S)~~"), r"\1"),
     ("==", re.compile(r"(?<![\w=])==(?=\S)([^=\n]+)(?<=\S)=="), r"\1"),
 )
+_RARE: Sequence[_Rule] = (
+    ("*", re.compile(r"\*(?=\S)([^*\n]+)(?<=\S)\*"), r"\1"),
+    ("\\", re.compile(r"\\(?=\r?\n)"), ""),
+    ("<wbr", re.compile(r"<wbr ?/?>"), ""),
+    ("|", re.compile(r"(?<=\s)\|(?=\s)"), " "),
+    ("[", re.compile(r"\[(?<![\w\]]\[)([^\[\]\n]+)\](?!\w)"), r"\1"),
+)
+"""Signs that may be syntax. An excerpt keeps them, and a search for words looks past them."""
+_ESCAPED = re.compile(r"\\([!-/:-@\[-`{-~])")
+_SIGNS = "!#*+-:<=>[\\]^_`{|~"
+_MASKS = "".join(chr(0xFDD0 + number) for number in range(len(_SIGNS)))
+"""Unicode's noncharacters. They stand in for the signs that are no syntax, while syntax is stripped."""
+_MASKING = str.maketrans(_SIGNS, _MASKS)
 _ANY_MARK = re.compile(r"[\]`~<*_\\&={^]|^[ \t]*[-|:+>#!]", re.MULTILINE)
 """Quick test for any Markdown syntax. Most titles and passages have none."""
 _LITERAL = re.compile(
@@ -92,6 +106,37 @@ def plain_markdown(text: str) -> str:
 def plain_prose(text: str) -> str:
     """Strip Markdown syntax, pictures and table borders."""
     return _plain(text, (*_BLOCKS, *_PICTURES, *_INLINE, ("|", _TABLE_ROW, _cells)))
+
+
+def traced_markdown(text: str) -> Traced:
+    """Strip the syntax of a whole text, and keep track of each character. Entities stay."""
+    traced = Traced(text)
+    if _ANY_MARK.search(text) is None:
+        return traced
+    parts, ticks, at = list[str](), list[tuple[int, int, str]](), 0
+    for begin, end, kind in _code_in(text) if "`" in text or "~~~" in text else ():
+        code = text[begin:end]
+        parts += [text[at:begin], code.translate(_MASKING)]
+        if kind is Kind.INLINE_CODE:
+            run = len(code) - len(code.lstrip("`"))
+            ticks += [(begin, begin + run, ""), (end - run, end, "")]
+        at = end
+    traced = Traced("".join([*parts, text[at:]])).edited(ticks)
+    traced = traced.edited(
+        (*one.span(), one[1].translate(_MASKING)) for one in _ESCAPED.finditer(traced.text)
+    )
+    for mark, pattern, kept in (*_BLOCKS, *_INLINE, *_RARE):
+        if mark in traced.text:
+            traced = traced.edited(cut for one in pattern.finditer(traced.text) for cut in _cuts(one, kept))
+    for mask, sign in zip(_MASKS, _SIGNS, strict=True):
+        traced.text = traced.text.replace(mask, sign)
+    return traced
+
+
+def _cuts(found: re.Match[str], kept: object) -> list[tuple[int, int, str]]:
+    if kept == r"\1" and found[1] is not None:
+        return [(found.start(), found.start(1), ""), (found.end(1), found.end(), "")]
+    return [(*found.span(), " " if kept == " " else "")]
 
 
 def _plain(text: str, rules: Sequence[_Rule], *, has_blocks: bool = True) -> str:
