@@ -27,7 +27,7 @@ from typing import Any
 
 _CLONE_NEWNET = 0x40000000
 _LOADED_LATE = (
-    "pknd.storage.store.migrations.schema",
+    "sqlite_utils.migrations",
     "pknd.storage.repair",
     "pknd.faces.web.server",
     "tomlkit",

@@ -13,7 +13,10 @@ from pathlib import Path
 from pknd.storage.backup.create import make_backup
 from pknd.storage.backup.restore import restore
 from pknd.storage.home import Home
+from pknd.storage.store.engine.migration import MIGRATIONS
 from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.records.recomputation import RECOMPUTATIONS, recompute
+from pknd.storage.store.records.remarks import REMARKS
 from tests.support.empty_store import new_store
 from tests.support.harness import Node
 from tests.support.inside import Inside
@@ -58,10 +61,10 @@ def kill_in_migration(home: Path) -> None:
     """Begin to upgrade a home, and die without clean-up when the states of its items are half written."""
     program = (
         "import os, pathlib, sys\n"
-        "from pknd.storage.store.migrations import m34_item_states as migration\n"
+        "from pknd.storage.store.records import recomputation\n"
         "from pknd.storage.store.store import Store\n"
-        "refresh = migration.refresh_stale\n"
-        "migration.refresh_stale = lambda db: (refresh(db), os._exit(9))\n"
+        "put = recomputation.put_new_items\n"
+        "recomputation.put_new_items = lambda *given: (put(*given), os._exit(9))\n"
         "Store.open(pathlib.Path(sys.argv[1]))"
     )
     assert subprocess.run([sys.executable, "-P", "-c", program, home], check=False).returncode == 9
@@ -93,18 +96,16 @@ def occupy(volume: Path) -> Path:
 
 
 def undo_migration(db: sqlite3.Connection) -> None:
-    """Make the next opening migrate the database once more."""
-    db.execute("DROP TABLE rating")
-    db.execute("DROP INDEX record_remark")
-    db.execute("DROP INDEX record_remark_shown")
-    db.execute("DROP INDEX record_item")
-    db.execute("CREATE INDEX record_item ON record(item) WHERE item IS NOT NULL")
-    # Relayed remarks are opened once the items have states.
-    db.execute("DROP TRIGGER state_text_changed")
-    for table in ("item_state", "stale_item", "admin_record", "admin"):
-        db.execute(f"DROP TABLE {table}")
-    db.execute("DELETE FROM _sqlite_migrations WHERE name IN ('0009_remarks', '0034_item_states')")
-    db.execute("PRAGMA user_version = 8")
+    """Leave remarks and states as the migrations leave those of schema 8, for the next opening."""
+    db.execute(f"UPDATE record SET shown = 0 WHERE {REMARKS}")
+    db.execute("DELETE FROM rating")
+    db.execute("DELETE FROM item_state")
+    db.executemany("INSERT INTO recomputation (name) VALUES (?)", [(name,) for name in RECOMPUTATIONS])
+
+
+def repeat_migration(db: sqlite3.Connection, number: int) -> None:
+    db.executescript(MIGRATIONS[number - 1].read_text("utf-8"))
+    recompute(db)
 
 
 def garbage(path: Path) -> None:

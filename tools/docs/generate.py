@@ -39,7 +39,13 @@ def main() -> int:
     status: int = runpy.run_path(str(Path(__file__).with_name("reference.py")))["main"]()
     manual = runpy.run_path(str(Path(__file__).with_name("manual.py")))["manual_page"]
     openapi = runpy.run_path(str(Path(__file__).with_name("openapi.py")))["document"]
-    for path, written in ((PAGE, page()), (FOLDER / "pkn.1", manual()), (FOLDER / "openapi.json", openapi())):
+    schema = runpy.run_path(str(Path(__file__).with_name("schema.py")))["schema_file"]
+    for path, written in (
+        (PAGE, page()),
+        (FOLDER / "pkn.1", manual()),
+        (FOLDER / "openapi.json", openapi()),
+        (FOLDER / "spec" / "schema.sql", schema()),
+    ):
         if path.exists() and path.read_text("utf-8") == written:
             continue
         if "--check" in sys.argv:

@@ -16,9 +16,9 @@ from pknd.library.search.local import local_query, search, statistics_of
 from pknd.library.search.reading import put_comments, unread_comments
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.index.index import IndexReader, is_tidy, tidy_some
-from pknd.storage.store.migrations.sql_only import COMMENT_WORDS
 from pknd.storage.store.records.ingest import Status, ingest
 from pknd.storage.store.records.lookup import Filter
+from tests.support.homes import repeat_migration
 from tests.support.people import NOW, Person
 
 ME = Person("me")
@@ -121,8 +121,7 @@ def test_an_older_home_has_its_comments_read_once(
     db.execute("DELETE FROM recent_posting")
     near = {anna: 1, bruno: 1}
     assert found(db, "turbulence", near) == {}
-    for statement in COMMENT_WORDS:
-        db.execute(statement)
+    repeat_migration(db, 10)
     read(db)
     assert list(found(db, "turbulence", near)) == [question.id]
     assert unread_comments(db) == []

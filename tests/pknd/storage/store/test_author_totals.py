@@ -6,12 +6,11 @@ import sqlite3
 from random import Random
 
 import pytest
-from sqlite_utils import Database
 
-from pknd.storage.store.migrations.m26_author_totals import author_totals
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts
 from pknd.storage.store.records.retention import bytes_of
+from tests.support.homes import repeat_migration
 from tests.support.people import NOW, Person
 
 pytestmark = pytest.mark.slow
@@ -56,7 +55,7 @@ def test_totals_follow_every_change_and_the_migration_finds_the_same(
     for (name,) in db.execute("SELECT name FROM sqlite_master WHERE name GLOB 'total_*'").fetchall():
         db.execute(f"DROP TRIGGER {name}")
     db.execute("DROP TABLE author_total")
-    author_totals(Database(db))
+    repeat_migration(db, 26)
     check()
     db.execute("DELETE FROM record WHERE author = ?", (bruno.author,))
     check()

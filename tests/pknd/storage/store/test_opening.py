@@ -10,12 +10,9 @@ import sqlite3
 import subprocess
 import sys
 import threading
-from collections.abc import Collection, Sequence
 from pathlib import Path
 
 import pytest
-from sqlite_utils import Database
-from sqlite_utils.migrations import Migrations
 
 from bench.payloads import text_payload
 from pkn_protocol.records.model import Item
@@ -32,6 +29,7 @@ from pknd.storage.store.engine.backups import (
 )
 from pknd.storage.store.engine.database import SCHEMA_VERSION, open_database, was_closed_in_order
 from pknd.storage.store.engine.lock import HomeLock
+from pknd.storage.store.engine.migration import MIGRATIONS
 from pknd.storage.store.engine.readers import open_reader
 from pknd.storage.store.errors import (
     HomeInUse,
@@ -41,10 +39,8 @@ from pknd.storage.store.errors import (
     StoreTooNew,
     StoreUnreadable,
 )
-from pknd.storage.store.index.index import IndexReader, NewDocument, add_documents
+from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.postings import IndexedTerms
-from pknd.storage.store.index.runs import drop_documents
-from pknd.storage.store.migrations import schema
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts, get
 from pknd.storage.store.store import Store
@@ -79,7 +75,7 @@ async def test_a_new_database_is_private_and_set_up_to_forget(tmp_path: Path) ->
     assert (tmp_path / "home").stat().st_mode & 0o777 == 0o700
     await store.close()
     assert pragma(store.path, "auto_vacuum") == 2
-    assert pragma(store.path, "user_version") == SCHEMA_VERSION == len(schema.MIGRATIONS._migrations)
+    assert pragma(store.path, "user_version") == SCHEMA_VERSION
     with contextlib.closing(sqlite3.connect(store.path)) as db:
         assert db.execute("PRAGMA journal_mode").fetchone() == ("wal",)
     with contextlib.closing(open_database(store.path)) as db:
@@ -186,12 +182,11 @@ async def test_a_home_that_is_no_folder_of_files_is_named(tmp_path: Path) -> Non
 
 
 @pytest.fixture
-def later(old_home: Path, monkeypatch: pytest.MonkeyPatch) -> Migrations:
+def later(old_home: Path, monkeypatch: pytest.MonkeyPatch) -> list[Path]:
     """The steps of a later program, which takes the place of the one that wrote the home."""
-    later = Migrations("pkn")
-    later._migrations = list(schema.MIGRATIONS._migrations)
-    later(name="9001_more")(lambda db: db.execute("CREATE TABLE more (x)"))
-    monkeypatch.setattr(schema, "MIGRATIONS", later)
+    later = [*MIGRATIONS, old_home / "9001_more.sql"]
+    later[-1].write_text("CREATE TABLE more (x);")
+    monkeypatch.setattr("pknd.storage.store.engine.database.MIGRATIONS", later)
     monkeypatch.setattr("pknd.storage.store.engine.database.SCHEMA_VERSION", SCHEMA_VERSION + 1)
     return later
 
@@ -211,25 +206,18 @@ async def test_a_migration_makes_a_backup_of_what_was(old_home: Path) -> None:
 
 @pytest.mark.slow
 async def test_an_update_that_was_cut_off_is_finished_and_no_older_program_comes_between(
-    old_home: Path, later: Migrations, monkeypatch: pytest.MonkeyPatch
+    old_home: Path, later: list[Path], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    cuts = 2
-
-    def last(db: Database) -> None:
-        nonlocal cuts
-        db.execute("CREATE TABLE last (x)")
-        if cuts:
-            cuts -= 1
-            raise RuntimeError("cut off")
-
-    later(name="9002_last")(last)
+    later.append(old_home / "9002_last.sql")
+    later[-1].write_text("CREATE TABLE last (x); SELECT cut_off;")
     monkeypatch.setattr("pknd.storage.store.engine.database.SCHEMA_VERSION", SCHEMA_VERSION + 2)
     for _ in range(2):
-        with pytest.raises(RuntimeError):
+        with pytest.raises(Exception, match="cut_off"):
             Store.open(old_home)
         with monkeypatch.context() as older, pytest.raises(StoreTooNew):
             older.setattr("pknd.storage.store.engine.database.SCHEMA_VERSION", SCHEMA_VERSION)
             Store.open(old_home)
+    later[-1].write_text("CREATE TABLE last (x);")
     store = Store.open(old_home)
     assert (await store.read(counts)).items == 60
     await store.close()
@@ -346,19 +334,8 @@ def test_an_sqlite_that_is_too_old_is_named(tmp_path: Path, monkeypatch: pytest.
 
 
 def test_what_was_found_by_a_sketch_that_no_text_could_show_is_so_no_longer(
-    tmp_path: Path, anna: Person, monkeypatch: pytest.MonkeyPatch
+    tmp_path: Path, anna: Person
 ) -> None:
-    together: list[int] = []
-    dropped: list[int] = []
-
-    def adding(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> None:
-        together.append(len(documents))
-        add_documents(db, documents)
-
-    def dropping(db: sqlite3.Connection, docs: Collection[int]) -> None:
-        dropped.append(len(docs))
-        drop_documents(db, docs)
-
     claimed = make_sketch(analyse("turbulence", "en"))
     texts = make_sketch(analyse("Buns with butter", "en"))
     db = open_database(tmp_path / "pkn.db")
@@ -378,14 +355,10 @@ def test_what_was_found_by_a_sketch_that_no_text_could_show_is_so_no_longer(
         db.execute("DELETE FROM _sqlite_migrations WHERE name LIKE '0005%'")
         db.execute("PRAGMA user_version = 4")
     db.close()
-    monkeypatch.setattr(schema, "_INDEXED_AT_ONCE", 2)
-    monkeypatch.setattr(schema, "add_documents", adding)
-    monkeypatch.setattr("pknd.storage.store.index.runs.drop_documents", dropping)
     db = open_database(tmp_path / "pkn.db")
     reader = IndexReader(db)
     found = [
         reader.frequency(analyse(word, "en"), public_only=True) for word in ("turbulence", "watch", "butter")
     ]
     assert found == [0, 5, 1]
-    assert together == [2, 2, 1] and dropped == [5], "in parts, and runs are written anew once"
     db.close()

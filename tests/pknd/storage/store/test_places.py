@@ -6,12 +6,10 @@ from contextlib import closing
 from itertools import permutations
 
 import pytest
-from sqlite_utils import Database
 
 from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.model import Item, Unknown
-from pknd.storage.store.migrations.m35_folder_settings import folder_settings
 from pknd.storage.store.records.departures import apply_departure, apply_return
 from pknd.storage.store.records.folder_settings import setting_of
 from pknd.storage.store.records.ingest import ingest
@@ -19,6 +17,7 @@ from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.trees import TreeReader
 from tests.support.empty_store import new_database
+from tests.support.homes import repeat_migration
 from tests.support.people import NOW, Person
 
 ANNA, STRANGER = Person("Anna"), Person("Stranger")
@@ -98,7 +97,7 @@ def test_a_folder_has_the_newest_settings_that_count(db):
     apply_departure(db, circle, STRANGER.author, (), b"", complete=True)
     assert settings() == ("People", "i")
     db.execute("DROP TABLE folder_setting")
-    folder_settings(Database(db))
+    repeat_migration(db, 35)
     assert settings() == ("People", "i")
     apply_return(db, circle, STRANGER.author)
     assert settings() == ("Spam", "i")

@@ -1,14 +1,18 @@
-"""The chapter on what lies on disk names each table and column that there is, and no other."""
+"""The chapter on what lies on disk names each table that there is, and no other."""
 
 from __future__ import annotations
 
 import re
+import runpy
 import sqlite3
+from contextlib import closing
 from pathlib import Path
 
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES
 from pknd.storage.store.engine.backups import KEPT_BACKUPS
 from pknd.storage.store.engine.database import ALWAYS_CHECKED_BYTES, APPLICATION_ID
+from pknd.storage.store.engine.migration import MIGRATIONS, migrate
+from pknd.storage.store.records.recomputation import RECOMPUTATIONS, recompute
 from pknd.storage.store.store import AT_ONCE_BYTES
 
 CHAPTER = Path(__file__).resolve().parents[4] / "docs" / "spec" / "disk.md"
@@ -16,18 +20,21 @@ CHAPTER = Path(__file__).resolve().parents[4] / "docs" / "spec" / "disk.md"
 
 def test_the_chapter_on_disk_describes_the_schema(db: sqlite3.Connection) -> None:
     text = CHAPTER.read_text(encoding="utf-8")
-    described: dict[str, set[str]] = {}
-    for table, columns in re.findall(r"^\| `(\w+)` \| ((?:`\w+`(?:, )?)+) \|", text, re.MULTILINE):
-        described[table] = set(re.findall(r"\w+", columns))
-    about_record = text.split("**`record`**")[1].split("**Parts of records**")[0]
-    rows = re.findall(r"^\| ((?:`\w+`(?:, )?)+) \|", about_record, re.MULTILINE)
-    described["record"] = {name for row in rows for name in re.findall(r"\w+", row)}
-    actual = {
-        table: {column for (column,) in db.execute("SELECT name FROM pragma_table_info(?)", (table,))}
-        for (table,) in db.execute("SELECT name FROM sqlite_master WHERE type = 'table'")
-        if not table.startswith(("sqlite_", "_sqlite"))
-    }
-    assert described == actual
+    described = re.findall(r"^\| `(\w+)` \|", text.split("**Parts of records**")[1], re.MULTILINE)
+    tables = db.execute("SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT GLOB '*sqlite_*'")
+    assert {"record", *described} == {name for (name,) in tables}
+    generated = runpy.run_path(str(CHAPTER.parents[2] / "tools/docs/schema.py"))["schema_file"]()
+    assert CHAPTER.with_name("schema.sql").read_text("utf-8") == generated, "run make docs"
+
+
+def test_migrations_are_numbered_sql_files_that_ask_for_known_recomputations() -> None:
+    assert sorted(MIGRATIONS[0].parent.glob("[!.]*.*")) == MIGRATIONS
+    assert [int(file.name[:4]) for file in MIGRATIONS] == list(range(1, len(MIGRATIONS) + 1))
+    with closing(sqlite3.connect(":memory:", isolation_level=None)) as db:
+        migrate(db, MIGRATIONS[:1])
+        migrate(db)
+        assert {name for (name,) in db.execute("SELECT name FROM recomputation")} == set(RECOMPUTATIONS)
+        recompute(db)
 
 
 def test_the_chapter_on_disk_states_the_figures_of_the_code() -> None:

@@ -10,6 +10,7 @@ from urllib.parse import quote
 
 from pknd.base import machine  # noqa: TID251 - for programs that have no environment
 from pknd.storage.store.engine.backups import make_backup
+from pknd.storage.store.engine.migration import MIGRATIONS, count_applied, migrate
 from pknd.storage.store.engine.readers import BUSY_TIMEOUT_MS
 from pknd.storage.store.engine.replacement import finish_replacing
 from pknd.storage.store.engine.soundness import problem_of
@@ -20,7 +21,7 @@ from pknd.storage.store.settings import get_setting
 
 DATABASE_NAME = "pkn.db"
 APPLICATION_ID = 0x706B6E31
-SCHEMA_VERSION = 44
+SCHEMA_VERSION = len(MIGRATIONS)
 """The number of migrations. An older pkn refuses a home with a higher one."""
 OLDEST_SQLITE = (3, 35, 0)
 """The first with RETURNING."""
@@ -168,31 +169,17 @@ def _prepare(connection: sqlite3.Connection, path: Path, now: int) -> None:
     connection.execute("PRAGMA recursive_triggers = ON")
     # Statement journals and sorters hold texts, so keep them off the disk.
     connection.execute("PRAGMA temp_store = MEMORY")
-    applied = _applied_migrations(connection)
+    applied = count_applied(connection)
     # An interrupted migration already has a backup. Another would displace the last consistent state.
     is_begun = connection.execute("PRAGMA user_version").fetchone()[0] == SCHEMA_VERSION
     if not is_begun and 0 < applied < SCHEMA_VERSION:
         make_backup(connection, path.parent, now=now)
     # Set this first, so that an older pkn cannot write to a half-migrated schema.
     connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
-    if applied < SCHEMA_VERSION:
-        _migrate(connection, is_new=is_new)
+    migrate(connection, MIGRATIONS)
+    if connection.execute("SELECT 1 FROM recomputation").fetchall():
+        # Programs that only check a database do not need the code of records and search.
+        from pknd.storage.store.records.recomputation import recompute
+
+        recompute(connection)
     connection.execute(f"PRAGMA application_id = {APPLICATION_ID}")
-
-
-def _applied_migrations(connection: sqlite3.Connection) -> int:
-    if not connection.execute("SELECT 1 FROM sqlite_master WHERE name = '_sqlite_migrations'").fetchall():
-        return 0
-    return int(connection.execute("SELECT count(*) FROM _sqlite_migrations").fetchone()[0])
-
-
-def _migrate(connection: sqlite3.Connection, *, is_new: bool) -> None:
-    # These take 3 MiB, and most starts do not need them.
-    from sqlite_utils import Database
-
-    from pknd.storage.store.migrations.schema import MIGRATIONS
-
-    database = Database(connection, execute_plugins=False)
-    # A new database takes all steps with one sync.
-    with database.atomic() if is_new else contextlib.nullcontext():
-        MIGRATIONS.apply(database)

@@ -1,7 +1,7 @@
 """Indexing and scoring of comments.
 
 Their postings are separate from those of items, so they affect neither word statistics nor answers to peers.
-Triggers note new and deleted comments (`store.migrations.sql_only`).
+Triggers note new and deleted comments (migration 10).
 """
 
 from __future__ import annotations

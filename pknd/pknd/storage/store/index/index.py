@@ -138,7 +138,7 @@ def _add(
     if not heads:
         return
     _clear(db, [doc for doc, *_ in heads])
-    # This goes first, or a trigger marks the document as unread (`store.migrations.texts`).
+    # This goes first, or a trigger marks the document as unread (migration 6).
     insert_rows(db, "INSERT INTO whole_document (doc)", 1, [(doc,) for doc in whole])
     insert_rows(db, "INSERT INTO document (doc, length, public, lang)", 4, heads)
     changes: dict[tuple[bool, str], tuple[int, int]] = defaultdict(lambda: (0, 0))

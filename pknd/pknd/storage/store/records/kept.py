@@ -63,7 +63,7 @@ def save_before_drop(db: sqlite3.Connection, drop: Record, rows: Collection[int]
 
     After that, nothing else could tell the user's lines from those that a version took over.
     """
-    if name_in(drop.audience or "") is None or not can_keep(db):
+    if name_in(drop.audience or "") is None:
         return
     me = get_setting(db, OWNER)
     own = [*_held(db, drop.item_id, _WRITTEN, me), *_cowritten(db, drop.item_id, me)]
@@ -79,7 +79,7 @@ def save_before_drop(db: sqlite3.Connection, drop: Record, rows: Collection[int]
 
 
 def can_keep(db: sqlite3.Connection) -> bool:
-    """Tell whether a database has the tables. An earlier migration applies drops too."""
+    """Tell whether a database has the tables. Backups and repairs also read older ones."""
     return db.execute("SELECT 1 FROM pragma_table_info('kept_record')").fetchone() is not None
 
 

@@ -1,0 +1,903 @@
+-- The schema of pkn.db. disk.md explains the tables.
+-- Written by tools/docs/generate.py from pknd/pknd/storage/store/migrations.
+
+CREATE TABLE admin (
+    circle TEXT,
+    author BLOB,
+    lists BLOB,
+    PRIMARY KEY (circle, author)
+) WITHOUT ROWID;
+
+CREATE TABLE admin_record (
+    circle TEXT,
+    author BLOB,
+    id BLOB,
+    PRIMARY KEY (circle, author, id)
+) WITHOUT ROWID;
+
+CREATE TABLE arrival (
+    seq INTEGER PRIMARY KEY AUTOINCREMENT,
+    record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE
+);
+CREATE INDEX arrival_record ON arrival(record);
+
+CREATE TABLE author_total (
+    author BLOB PRIMARY KEY,
+    records INTEGER NOT NULL,
+    items INTEGER NOT NULL,
+    bytes INTEGER NOT NULL
+) WITHOUT ROWID;
+
+CREATE TABLE block (
+    cid BLOB PRIMARY KEY,
+    size INTEGER NOT NULL,
+    place INTEGER NOT NULL,
+    data BLOB,
+    own_file INTEGER REFERENCES own_file(rowid),
+    position INTEGER
+);
+CREATE INDEX block_file ON block(place, size) WHERE place = 1;
+CREATE INDEX block_own_file ON block(own_file) WHERE own_file IS NOT NULL;
+CREATE TRIGGER kept_block_stays BEFORE DELETE ON block
+    WHEN EXISTS (SELECT 1 FROM kept_block WHERE cid = old.cid) BEGIN SELECT RAISE(IGNORE); END;
+CREATE TRIGGER total_block_came AFTER INSERT ON block
+    WHEN EXISTS (SELECT 1 FROM block_use WHERE cid = new.cid) BEGIN
+    UPDATE author_total SET bytes = bytes + new.size WHERE new.place <> 2 AND author IN
+        (SELECT author FROM block_use CROSS JOIN record ON record.rowid = block_use.record WHERE cid = new.cid);
+END;
+CREATE TRIGGER total_block_changed AFTER UPDATE OF size, place ON block BEGIN
+    UPDATE author_total SET bytes = bytes - old.size WHERE old.place <> 2 AND author IN
+        (SELECT author FROM block_use CROSS JOIN record ON record.rowid = block_use.record WHERE cid = old.cid);
+    UPDATE author_total SET bytes = bytes + new.size WHERE new.place <> 2 AND author IN
+        (SELECT author FROM block_use CROSS JOIN record ON record.rowid = block_use.record WHERE cid = new.cid);
+END;
+CREATE TRIGGER total_block_went AFTER DELETE ON block BEGIN
+    UPDATE author_total SET bytes = bytes - old.size WHERE old.place <> 2 AND author IN
+        (SELECT author FROM block_use CROSS JOIN record ON record.rowid = block_use.record WHERE cid = old.cid);
+END;
+
+CREATE TABLE block_use (
+    cid BLOB NOT NULL,
+    record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
+    PRIMARY KEY (cid, record)
+) WITHOUT ROWID;
+CREATE INDEX block_use_record ON block_use(record);
+CREATE TRIGGER total_use_came AFTER INSERT ON block_use BEGIN
+    UPDATE author_total
+    SET bytes = bytes + coalesce((SELECT size FROM block WHERE cid = new.cid AND place <> 2), 0)
+    WHERE author = (SELECT author FROM record WHERE rowid = new.record) AND NOT EXISTS (
+        SELECT 1 FROM block_use CROSS JOIN record ON record.rowid = block_use.record
+        WHERE cid = new.cid AND block_use.record <> new.record AND record.author = author_total.author
+    );
+END;
+CREATE TRIGGER total_use_went AFTER DELETE ON block_use BEGIN
+    UPDATE author_total
+    SET bytes = bytes - coalesce((SELECT size FROM block WHERE cid = old.cid AND place <> 2), 0)
+    WHERE author = (SELECT author FROM record WHERE rowid = old.record) AND NOT EXISTS (
+        SELECT 1 FROM block_use CROSS JOIN record ON record.rowid = block_use.record
+        WHERE cid = old.cid AND block_use.record <> old.record AND record.author = author_total.author
+    );
+END;
+
+CREATE TABLE borrowed_lines (
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
+    numbers TEXT NOT NULL
+);
+
+CREATE TABLE circle_change (
+    number INTEGER PRIMARY KEY,
+    id BLOB NOT NULL UNIQUE,
+    circle TEXT NOT NULL,
+    block BLOB NOT NULL,
+    device BLOB NOT NULL,
+    received INTEGER NOT NULL,
+    stamp INTEGER NOT NULL DEFAULT (random()),
+    root BLOB NOT NULL DEFAULT x''
+);
+CREATE INDEX circle_change_by_circle ON circle_change(circle, root);
+
+CREATE TABLE circle_key (
+    change BLOB PRIMARY KEY,
+    tag BLOB NOT NULL,
+    secret BLOB NOT NULL
+);
+
+CREATE TABLE circle_member (
+    circle TEXT NOT NULL,
+    person BLOB NOT NULL,
+    present INTEGER NOT NULL,
+    time INTEGER NOT NULL,
+    PRIMARY KEY (circle, person)
+);
+CREATE TRIGGER news_change_19 AFTER INSERT ON circle_member WHEN EXISTS (SELECT 1 FROM news)
+    BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
+CREATE TRIGGER news_change_20 AFTER UPDATE ON circle_member WHEN EXISTS (SELECT 1 FROM news)
+    BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
+CREATE TRIGGER news_change_21 AFTER DELETE ON circle_member WHEN EXISTS (SELECT 1 FROM news)
+    BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
+
+CREATE TABLE copied_text (
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE
+);
+
+CREATE TABLE device (
+    device BLOB PRIMARY KEY,
+    author BLOB NOT NULL,
+    record BLOB NOT NULL
+) WITHOUT ROWID;
+CREATE INDEX device_author ON device(author);
+
+CREATE TABLE device_retraction (
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
+    author BLOB NOT NULL,
+    device BLOB NOT NULL,
+    time INTEGER NOT NULL,
+    parts INTEGER,
+    renewed INTEGER NOT NULL DEFAULT 0
+);
+CREATE INDEX device_retraction_device ON device_retraction(author, device, time, parts);
+
+CREATE TABLE document (
+    doc INTEGER PRIMARY KEY,
+    length INTEGER NOT NULL,
+    public INTEGER NOT NULL,
+    lang TEXT NOT NULL
+);
+CREATE TRIGGER document_came AFTER INSERT ON document
+    WHEN NOT EXISTS (SELECT 1 FROM whole_document WHERE doc = new.doc)
+    AND EXISTS (SELECT 1 FROM payload WHERE record = new.doc AND complete)
+BEGIN INSERT OR IGNORE INTO unread_document (doc) VALUES (new.doc); END;
+CREATE TRIGGER document_text_went AFTER DELETE ON document
+BEGIN DELETE FROM document_text WHERE doc = old.doc; END;
+CREATE TRIGGER document_went AFTER DELETE ON document BEGIN
+    DELETE FROM whole_document WHERE doc = old.doc;
+    DELETE FROM unread_document WHERE doc = old.doc;
+    DELETE FROM document_words WHERE doc = old.doc;
+END;
+CREATE TRIGGER embedding_outdated BEFORE DELETE ON document BEGIN
+    INSERT OR REPLACE INTO former_embedding SELECT doc, item, vectors, sentences
+    FROM embedding CROSS JOIN record ON record.rowid = doc WHERE doc = old.doc
+    AND (length(sentences) OR item NOT IN (SELECT item FROM former_embedding));
+END;
+CREATE TRIGGER embedding_went AFTER DELETE ON document BEGIN
+    DELETE FROM embedding WHERE doc = old.doc;
+    DELETE FROM unembedded_document WHERE doc = old.doc;
+END;
+CREATE TRIGGER summary_to_embed AFTER INSERT ON document WHEN EXISTS (SELECT 1 FROM embedding_model)
+BEGIN INSERT OR IGNORE INTO unembedded_document VALUES (new.doc, 0); END;
+CREATE TRIGGER term_vector_went AFTER DELETE ON document
+    BEGIN DELETE FROM term_vector WHERE doc = old.doc; END;
+
+CREATE TABLE document_text (
+    doc INTEGER PRIMARY KEY,
+    problem TEXT,
+    text BLOB NOT NULL
+);
+
+CREATE TABLE document_total (
+    public INTEGER,
+    lang TEXT,
+    documents INTEGER NOT NULL,
+    length INTEGER NOT NULL,
+    PRIMARY KEY (public, lang)
+) WITHOUT ROWID;
+
+CREATE TABLE document_words (
+    doc INTEGER PRIMARY KEY,
+    words TEXT NOT NULL
+);
+CREATE TRIGGER counted_words_go BEFORE DELETE ON document_words
+    WHEN NOT EXISTS (SELECT 1 FROM uncounted_words WHERE doc = old.doc) BEGIN
+    DELETE FROM word WHERE documents = 1
+    AND word IN (SELECT value FROM json_each('[' || replace(json_quote(old.words), '\n', '","') || ']'));
+    UPDATE word SET documents = documents - 1
+    WHERE word IN (SELECT value FROM json_each('[' || replace(json_quote(old.words), '\n', '","') || ']'));
+END;
+CREATE TRIGGER words_came AFTER INSERT ON document_words
+BEGIN INSERT INTO uncounted_words (doc) VALUES (new.doc); END;
+CREATE TRIGGER words_went AFTER DELETE ON document_words
+BEGIN DELETE FROM uncounted_words WHERE doc = old.doc; END;
+
+CREATE TABLE embedding (
+    seq INTEGER PRIMARY KEY AUTOINCREMENT,
+    doc INTEGER NOT NULL UNIQUE,
+    vectors BLOB NOT NULL,
+    sentences BLOB NOT NULL
+);
+
+CREATE TABLE embedding_model (
+    fingerprint TEXT NOT NULL
+);
+
+CREATE TABLE enclosure (
+    item BLOB NOT NULL,
+    position INTEGER NOT NULL,
+    url TEXT NOT NULL,
+    type TEXT NOT NULL,
+    size INTEGER NOT NULL,
+    PRIMARY KEY (item, position)
+) WITHOUT ROWID;
+
+CREATE TABLE epoch (
+    tag BLOB PRIMARY KEY,
+    secret BLOB NOT NULL,
+    author BLOB NOT NULL,
+    circle TEXT NOT NULL,
+    made INTEGER NOT NULL,
+    current INTEGER NOT NULL
+) WITHOUT ROWID;
+CREATE TRIGGER roster_change_2 AFTER INSERT ON epoch
+    BEGIN UPDATE roster_stamp SET stamp = randomblob(16); END;
+CREATE TRIGGER roster_change_3 AFTER DELETE ON epoch
+    BEGIN UPDATE roster_stamp SET stamp = randomblob(16); END;
+CREATE TRIGGER roster_change_4 AFTER UPDATE OF author, secret ON epoch
+    BEGIN UPDATE roster_stamp SET stamp = randomblob(16); END;
+
+CREATE TABLE erased_record (
+    id BLOB PRIMARY KEY,
+    retraction BLOB NOT NULL,
+    time INTEGER NOT NULL,
+    received INTEGER NOT NULL
+) WITHOUT ROWID;
+
+CREATE TABLE erasure (
+    cid BLOB PRIMARY KEY
+) WITHOUT ROWID;
+
+CREATE TABLE feed (
+    number INTEGER PRIMARY KEY AUTOINCREMENT,
+    url TEXT NOT NULL UNIQUE,
+    title TEXT NOT NULL,
+    site TEXT NOT NULL DEFAULT '',
+    tags TEXT NOT NULL DEFAULT '[]',
+    every INTEGER,
+    etag TEXT,
+    modified TEXT,
+    added INTEGER NOT NULL,
+    looked INTEGER,
+    due INTEGER,
+    not_before INTEGER NOT NULL DEFAULT 0,
+    failures INTEGER NOT NULL DEFAULT 0,
+    problem TEXT
+);
+
+CREATE TABLE feed_entry (
+    feed INTEGER NOT NULL REFERENCES feed(number) ON DELETE CASCADE,
+    guid BLOB NOT NULL,
+    address BLOB,
+    digest BLOB NOT NULL,
+    item BLOB NOT NULL,
+    record BLOB NOT NULL,
+    written INTEGER NOT NULL,
+    expires INTEGER,
+    listed INTEGER NOT NULL DEFAULT 1,
+    PRIMARY KEY (feed, guid)
+) WITHOUT ROWID;
+CREATE INDEX feed_entry_address ON feed_entry(address) WHERE address IS NOT NULL;
+CREATE INDEX feed_entry_item ON feed_entry(item);
+CREATE TRIGGER news_change_10 AFTER UPDATE ON feed_entry WHEN EXISTS (SELECT 1 FROM news WHERE about =
+    new.item)
+    BEGIN INSERT INTO news_change (item) VALUES (new.item); END;
+CREATE TRIGGER news_change_11 AFTER DELETE ON feed_entry WHEN EXISTS (SELECT 1 FROM news WHERE about =
+    old.item)
+    BEGIN INSERT INTO news_change (item) VALUES (old.item); END;
+CREATE TRIGGER news_change_9 AFTER INSERT ON feed_entry WHEN EXISTS (SELECT 1 FROM news WHERE about =
+    new.item)
+    BEGIN INSERT INTO news_change (item) VALUES (new.item); END;
+
+CREATE TABLE floor (
+    author BLOB PRIMARY KEY,
+    time INTEGER NOT NULL,
+    id BLOB NOT NULL
+) WITHOUT ROWID;
+
+CREATE TABLE folder_setting (
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
+    tree TEXT NOT NULL,
+    parent TEXT NOT NULL,
+    name TEXT NOT NULL,
+    title TEXT,
+    rank TEXT
+);
+CREATE INDEX folder_setting_parent ON folder_setting(tree, parent, name);
+
+CREATE TABLE followed_file (
+    folder INTEGER NOT NULL REFERENCES followed_folder(number) ON DELETE CASCADE,
+    stamp BLOB NOT NULL,
+    PRIMARY KEY (folder, stamp)
+) WITHOUT ROWID;
+
+CREATE TABLE followed_folder (
+    number INTEGER PRIMARY KEY AUTOINCREMENT,
+    path BLOB NOT NULL UNIQUE,
+    audience TEXT,
+    usual TEXT NOT NULL,
+    rest REAL NOT NULL,
+    mount INTEGER NOT NULL
+);
+
+CREATE TABLE forgotten_document (
+    doc INTEGER PRIMARY KEY
+);
+
+CREATE TABLE former_embedding (
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
+    item BLOB NOT NULL UNIQUE,
+    vectors BLOB NOT NULL,
+    sentences BLOB NOT NULL
+);
+
+CREATE TABLE former_member (
+    author BLOB,
+    circle TEXT,
+    parts BLOB NOT NULL,
+    listed_from INTEGER,
+    PRIMARY KEY (author, circle)
+) WITHOUT ROWID;
+
+CREATE TABLE handle (
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
+    handle BLOB NOT NULL
+);
+CREATE INDEX handle_value ON handle(handle);
+
+CREATE TABLE import_item (
+    run INTEGER NOT NULL REFERENCES import_run(number) ON DELETE CASCADE,
+    item BLOB NOT NULL,
+    PRIMARY KEY (run, item)
+) WITHOUT ROWID;
+
+CREATE TABLE import_run (
+    number INTEGER PRIMARY KEY AUTOINCREMENT,
+    began INTEGER NOT NULL,
+    paths TEXT NOT NULL
+);
+
+CREATE TABLE invitation (
+    number INTEGER PRIMARY KEY AUTOINCREMENT,
+    text TEXT NOT NULL UNIQUE,
+    own INTEGER NOT NULL,
+    made INTEGER NOT NULL,
+    petname TEXT,
+    person BLOB,
+    name TEXT,
+    joined INTEGER,
+    ended TEXT,
+    proved INTEGER NOT NULL DEFAULT 0,
+    circle TEXT,
+    basis BLOB
+);
+
+CREATE TABLE item_name (
+    name TEXT NOT NULL,
+    record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
+    is_file INTEGER NOT NULL,
+    folder TEXT,
+    PRIMARY KEY (record, name)
+) WITHOUT ROWID;
+CREATE INDEX item_name_name ON item_name(name, folder);
+
+CREATE TABLE item_state (
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
+    item BLOB NOT NULL UNIQUE,
+    owner BLOB,
+    circle TEXT,
+    live INTEGER NOT NULL,
+    folder TEXT,
+    position TEXT NOT NULL,
+    title TEXT NOT NULL,
+    name TEXT,
+    filed INTEGER NOT NULL,
+    picture INTEGER NOT NULL,
+    attached INTEGER NOT NULL,
+    trashed INTEGER,
+    state BLOB
+);
+CREATE INDEX state_attached ON item_state(owner, circle) WHERE attached;
+CREATE INDEX state_circle ON item_state(circle, folder, position)
+    WHERE circle IS NOT NULL AND live AND NOT attached;
+CREATE INDEX state_owner ON item_state(owner, folder, position) WHERE live AND NOT attached;
+CREATE INDEX state_trashed ON item_state(circle, trashed) WHERE trashed IS NOT NULL;
+CREATE TRIGGER news_change_6 AFTER INSERT ON item_state WHEN EXISTS (SELECT 1 FROM news WHERE about =
+    new.item)
+    BEGIN INSERT INTO news_change (item) VALUES (new.item); END;
+CREATE TRIGGER news_change_7 AFTER UPDATE ON item_state WHEN EXISTS (SELECT 1 FROM news WHERE about =
+    new.item)
+    BEGIN INSERT INTO news_change (item) VALUES (new.item); END;
+CREATE TRIGGER news_change_8 AFTER DELETE ON item_state WHEN EXISTS (SELECT 1 FROM news WHERE about =
+    old.item)
+    BEGIN INSERT INTO news_change (item) VALUES (old.item); END;
+
+CREATE TABLE kept_block (
+    cid BLOB NOT NULL,
+    version BLOB NOT NULL,
+    PRIMARY KEY (cid, version)
+) WITHOUT ROWID;
+CREATE INDEX kept_block_version ON kept_block(version);
+
+CREATE TABLE kept_copy (
+    item BLOB PRIMARY KEY,
+    handle BLOB NOT NULL,
+    title TEXT NOT NULL,
+    eraser BLOB NOT NULL
+) WITHOUT ROWID;
+
+CREATE TABLE kept_record (
+    id BLOB PRIMARY KEY,
+    item BLOB NOT NULL,
+    block BLOB NOT NULL,
+    cause BLOB,
+    current INTEGER NOT NULL,
+    borrowed TEXT
+);
+CREATE INDEX kept_record_item ON kept_record(item);
+
+CREATE TABLE link (
+    target BLOB NOT NULL,
+    record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
+    PRIMARY KEY (target, record)
+) WITHOUT ROWID;
+CREATE INDEX link_record ON link(record);
+
+CREATE TABLE listed_record (
+    author BLOB,
+    id BLOB,
+    circle TEXT,
+    PRIMARY KEY (author, id, circle)
+) WITHOUT ROWID;
+
+CREATE TABLE live_draft (
+    number INTEGER PRIMARY KEY AUTOINCREMENT,
+    item BLOB NOT NULL,
+    versions BLOB NOT NULL,
+    standing INTEGER NOT NULL,
+    time INTEGER NOT NULL,
+    clock BLOB NOT NULL,
+    published BLOB NOT NULL
+);
+
+CREATE TABLE live_entry (
+    draft INTEGER NOT NULL REFERENCES live_draft ON DELETE CASCADE,
+    position INTEGER NOT NULL,
+    entry BLOB NOT NULL,
+    PRIMARY KEY (draft, position)
+) WITHOUT ROWID;
+
+CREATE TABLE moved (
+    old BLOB,
+    record INTEGER REFERENCES record(rowid) ON DELETE CASCADE,
+    PRIMARY KEY (old, record)
+) WITHOUT ROWID;
+CREATE INDEX moved_record ON moved(record);
+
+CREATE TABLE near (
+    author BLOB PRIMARY KEY
+) WITHOUT ROWID;
+CREATE TRIGGER news_change_16 AFTER INSERT ON near WHEN EXISTS (SELECT 1 FROM news)
+    BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
+CREATE TRIGGER news_change_17 AFTER UPDATE ON near WHEN EXISTS (SELECT 1 FROM news)
+    BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
+CREATE TRIGGER news_change_18 AFTER DELETE ON near WHEN EXISTS (SELECT 1 FROM news)
+    BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
+
+CREATE TABLE news (
+    seq INTEGER PRIMARY KEY,
+    record INTEGER NOT NULL UNIQUE REFERENCES record(rowid) ON DELETE CASCADE,
+    reason TEXT,
+    event TEXT,
+    actor BLOB,
+    about BLOB,
+    since INTEGER
+);
+CREATE INDEX news_about ON news(about, reason);
+CREATE TRIGGER news_change_0 AFTER INSERT ON news
+    BEGIN INSERT INTO news_change (item) VALUES (new.about); END;
+CREATE TRIGGER news_change_1 AFTER UPDATE ON news
+    BEGIN INSERT INTO news_change (item) VALUES (new.about); END;
+CREATE TRIGGER news_change_2 AFTER DELETE ON news
+    BEGIN INSERT INTO news_change (item) VALUES (old.about); END;
+
+CREATE TABLE news_change (
+    seq INTEGER PRIMARY KEY,
+    item BLOB
+);
+CREATE TRIGGER news_change_added AFTER INSERT ON news_change
+BEGIN DELETE FROM news_change WHERE seq <= new.seq - 1000; END;
+
+CREATE TABLE own_file (
+    rowid INTEGER PRIMARY KEY,
+    path BLOB NOT NULL,
+    size INTEGER NOT NULL,
+    mtime_ns INTEGER NOT NULL,
+    key BLOB,
+    pieces TEXT
+);
+
+CREATE TABLE own_setting (
+    key TEXT PRIMARY KEY,
+    block BLOB NOT NULL,
+    seen BLOB NOT NULL,
+    received INTEGER
+) WITHOUT ROWID;
+
+CREATE TABLE payload (
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
+    cid BLOB NOT NULL,
+    size INTEGER NOT NULL,
+    complete INTEGER NOT NULL
+);
+CREATE INDEX payload_cid ON payload(cid);
+CREATE INDEX payload_missing ON payload(complete) WHERE NOT complete;
+CREATE TRIGGER document_file_went AFTER UPDATE OF complete ON payload WHEN NOT new.complete
+BEGIN DELETE FROM document_text WHERE doc = new.record; END;
+CREATE TRIGGER state_text_changed AFTER UPDATE OF complete ON payload WHEN new.complete <> old.complete
+BEGIN
+    INSERT INTO stale_item SELECT item, 0 FROM record CROSS JOIN item_state USING (item)
+    WHERE record.rowid = new.record AND state IS NOT NULL AND item NOT IN (SELECT item FROM stale_item);
+END;
+CREATE TRIGGER text_came_or_went AFTER UPDATE OF complete ON payload
+    WHEN new.complete <> EXISTS (SELECT 1 FROM whole_document WHERE doc = new.record)
+    AND EXISTS (SELECT 1 FROM document WHERE doc = new.record)
+BEGIN INSERT OR IGNORE INTO unread_document (doc) VALUES (new.record); END;
+CREATE TRIGGER text_is_here AFTER INSERT ON payload
+    WHEN new.complete AND EXISTS (SELECT 1 FROM document WHERE doc = new.record)
+    AND NOT EXISTS (SELECT 1 FROM whole_document WHERE doc = new.record)
+BEGIN INSERT OR IGNORE INTO unread_document (doc) VALUES (new.record); END;
+
+CREATE TABLE peer (
+    device BLOB PRIMARY KEY,
+    author BLOB,
+    addresses TEXT NOT NULL DEFAULT '[]',
+    found TEXT NOT NULL,
+    last_seen INTEGER,
+    rtt_ms REAL,
+    version TEXT,
+    problem TEXT,
+    bytes_in INTEGER NOT NULL DEFAULT 0,
+    bytes_out INTEGER NOT NULL DEFAULT 0,
+    violations INTEGER NOT NULL DEFAULT 0,
+    refused_until INTEGER NOT NULL DEFAULT 0
+) WITHOUT ROWID;
+
+CREATE TABLE period_sum (
+    scope BLOB,
+    author BLOB,
+    period INTEGER,
+    count INTEGER NOT NULL,
+    value BLOB NOT NULL,
+    bytes INTEGER NOT NULL DEFAULT 0,
+    PRIMARY KEY (scope, author, period)
+);
+
+CREATE TABLE person (
+    author BLOB PRIMARY KEY,
+    trust TEXT NOT NULL,
+    petname TEXT UNIQUE COLLATE NOCASE,
+    since INTEGER NOT NULL
+) WITHOUT ROWID;
+CREATE TRIGGER news_change_13 AFTER INSERT ON person WHEN EXISTS (SELECT 1 FROM news)
+    BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
+CREATE TRIGGER news_change_14 AFTER UPDATE ON person WHEN EXISTS (SELECT 1 FROM news)
+    BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
+CREATE TRIGGER news_change_15 AFTER DELETE ON person WHEN EXISTS (SELECT 1 FROM news)
+    BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
+
+CREATE TABLE posting (
+    rowid INTEGER PRIMARY KEY,
+    run INTEGER NOT NULL,
+    first INTEGER NOT NULL,
+    last INTEGER NOT NULL,
+    count INTEGER NOT NULL,
+    stems BLOB NOT NULL,
+    ends BLOB NOT NULL,
+    publics BLOB NOT NULL,
+    codes BLOB NOT NULL,
+    entries BLOB NOT NULL
+);
+CREATE UNIQUE INDEX posting_first ON posting(run, first);
+
+CREATE TABLE posting_run (
+    run INTEGER PRIMARY KEY,
+    level INTEGER NOT NULL,
+    target INTEGER
+);
+
+CREATE TABLE rating (
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
+    item BLOB NOT NULL,
+    author BLOB NOT NULL,
+    time INTEGER NOT NULL,
+    expires INTEGER,
+    value INTEGER NOT NULL
+);
+CREATE INDEX rating_author ON rating(author, item);
+CREATE INDEX rating_item ON rating(item, time, author, value, expires);
+
+CREATE TABLE read_mark (
+    item BLOB NOT NULL,
+    age INTEGER NOT NULL,
+    position INTEGER NOT NULL,
+    record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
+    PRIMARY KEY (item, age, position)
+) WITHOUT ROWID;
+CREATE INDEX read_mark_record ON read_mark(record);
+
+CREATE TABLE recent_posting (
+    rowid INTEGER PRIMARY KEY,
+    count INTEGER NOT NULL,
+    stems BLOB NOT NULL,
+    codes BLOB NOT NULL,
+    entries BLOB NOT NULL
+);
+
+CREATE TABLE recomputation (
+    name TEXT PRIMARY KEY,
+    done INTEGER NOT NULL DEFAULT 0
+) WITHOUT ROWID;
+
+CREATE TABLE record (
+    rowid INTEGER PRIMARY KEY,
+    id BLOB NOT NULL UNIQUE,
+    author BLOB NOT NULL,
+    time INTEGER NOT NULL,
+    kind TEXT NOT NULL,
+    scope BLOB NOT NULL,
+    period INTEGER NOT NULL,
+    wire INTEGER NOT NULL,
+    inner INTEGER REFERENCES record(rowid),
+    item BLOB,
+    audience TEXT,
+    expires INTEGER,
+    received INTEGER NOT NULL,
+    understood INTEGER NOT NULL,
+    head INTEGER NOT NULL DEFAULT 0,
+    shown INTEGER NOT NULL DEFAULT 0,
+    block BLOB NOT NULL
+);
+CREATE INDEX record_about
+    ON record(item, substr(block, instr(block, x'6561626f7574d82a582500') + 11, 36))
+    WHERE kind = 'comment' AND shown;
+CREATE INDEX record_asking ON record(item)
+    WHERE kind = 'comment' AND (instr(block, CAST('dmarkkplease-read' AS BLOB)) OR instr(block,
+    CAST('dmarkmrequest-ended' AS BLOB)) OR instr(block, CAST('dmarkhapproved' AS BLOB)));
+CREATE INDEX record_author ON record(author, time);
+CREATE INDEX record_comment ON record(item, time, id, author, audience, expires, kind, shown)
+    WHERE kind = 'comment' AND shown;
+CREATE INDEX record_expires ON record(author, expires) WHERE expires IS NOT NULL;
+CREATE INDEX record_grant ON record(scope, author, time, id) WHERE kind = 'grant';
+CREATE INDEX record_head ON record(item, author) WHERE head;
+CREATE INDEX record_inner ON record(inner) WHERE inner IS NOT NULL;
+CREATE INDEX record_item ON record(item, kind) WHERE item IS NOT NULL;
+CREATE INDEX record_kind ON record(kind, author, time, head, shown);
+CREATE INDEX record_listed ON record(time DESC) WHERE head AND shown;
+CREATE INDEX record_marked ON record(item, author)
+    WHERE kind = 'comment' AND instr(block, CAST('dmark' AS BLOB));
+CREATE INDEX record_patch ON record(item)
+    WHERE kind = 'comment' AND instr(block, CAST('epatch' AS BLOB));
+CREATE INDEX record_period ON record(scope, author, period, time) WHERE wire;
+CREATE INDEX record_quote ON record(item, time)
+    WHERE kind = 'comment' AND shown AND instr(block, CAST('equote' AS BLOB));
+CREATE INDEX record_remark ON record(item, kind, author, time)
+    WHERE kind IN ('comment', 'rating', 'share', 'tagging');
+CREATE INDEX record_remark_shown ON record(item, kind, author)
+    WHERE kind IN ('comment', 'rating', 'share', 'tagging') AND shown;
+CREATE INDEX record_unopened ON record(scope) WHERE kind = 'sealed' AND inner IS NULL;
+CREATE INDEX record_without_effect ON record(author) WHERE NOT understood;
+CREATE TRIGGER bookmark_went AFTER DELETE ON record WHEN old.kind = 'bookmark' BEGIN
+    DELETE FROM web_page WHERE item = old.item AND NOT EXISTS (
+        SELECT 1 FROM record WHERE item = old.item AND +kind = 'bookmark'
+    );
+END;
+CREATE TRIGGER comment_came AFTER UPDATE OF shown ON record
+    WHEN new.kind = 'comment' AND new.shown AND NOT old.shown
+BEGIN INSERT OR IGNORE INTO unread_comment (record) VALUES (new.rowid); END;
+CREATE TRIGGER comment_was_hidden AFTER UPDATE OF shown ON record
+    WHEN new.kind = 'comment' AND old.shown AND NOT new.shown BEGIN
+    INSERT OR IGNORE INTO forgotten_document (doc)
+        SELECT old.rowid WHERE NOT EXISTS (SELECT 1 FROM unread_comment WHERE record = old.rowid);
+    DELETE FROM unread_comment WHERE record = old.rowid;
+END;
+CREATE TRIGGER comment_went AFTER DELETE ON record
+    WHEN old.kind = 'comment' AND old.shown BEGIN
+    INSERT OR IGNORE INTO forgotten_document (doc)
+        SELECT old.rowid WHERE NOT EXISTS (SELECT 1 FROM unread_comment WHERE record = old.rowid);
+    DELETE FROM unread_comment WHERE record = old.rowid;
+END;
+CREATE TRIGGER move_arrived AFTER INSERT ON record
+WHEN new.kind = 'place' AND new.item IS NOT NULL AND NOT instr(new.block, CAST('trash' AS BLOB))
+AND EXISTS (SELECT 1 FROM setting WHERE key > 'watched:' AND key < 'watched;')
+BEGIN INSERT INTO arrival (record) VALUES (new.rowid); END;
+CREATE TRIGGER news_change_3 AFTER INSERT ON record WHEN EXISTS (SELECT 1 FROM news WHERE about = new.item)
+    BEGIN INSERT INTO news_change (item) VALUES (new.item); END;
+CREATE TRIGGER news_change_4 AFTER UPDATE ON record WHEN EXISTS (SELECT 1 FROM news WHERE about = new.item)
+    BEGIN INSERT INTO news_change (item) VALUES (new.item); END;
+CREATE TRIGGER news_change_5 AFTER DELETE ON record WHEN EXISTS (SELECT 1 FROM news WHERE about = old.item)
+    BEGIN INSERT INTO news_change (item) VALUES (old.item); END;
+CREATE TRIGGER roster_change_0 AFTER INSERT ON record WHEN new.kind = 'grant'
+    BEGIN UPDATE roster_stamp SET stamp = randomblob(16); END;
+CREATE TRIGGER roster_change_1 AFTER DELETE ON record WHEN old.kind = 'grant'
+    BEGIN UPDATE roster_stamp SET stamp = randomblob(16); END;
+CREATE TRIGGER total_record_came AFTER INSERT ON record BEGIN
+    INSERT INTO author_total VALUES (new.author, 1, new.head AND new.shown, length(new.block))
+    ON CONFLICT (author) DO UPDATE
+    SET records = records + 1, items = items + excluded.items, bytes = bytes + excluded.bytes;
+END;
+CREATE TRIGGER total_record_changed AFTER UPDATE OF head, shown ON record BEGIN
+    UPDATE author_total SET items = items + (new.head AND new.shown) - (old.head AND old.shown)
+    WHERE author = new.author;
+END;
+CREATE TRIGGER total_record_goes BEFORE DELETE ON record BEGIN
+    DELETE FROM block_use WHERE record = old.rowid;
+    UPDATE author_total SET records = records - 1, items = items - (old.head AND old.shown),
+        bytes = bytes - length(old.block) WHERE author = old.author;
+    DELETE FROM author_total WHERE author = old.author AND records = 0;
+END;
+CREATE TRIGGER trash_arrived AFTER INSERT ON record
+WHEN new.kind = 'place' AND new.item IS NOT NULL AND instr(new.block, CAST('trash' AS BLOB))
+BEGIN INSERT INTO arrival (record) VALUES (new.rowid); END;
+
+CREATE TABLE recovery (
+    one INTEGER PRIMARY KEY CHECK (one = 1),
+    began INTEGER NOT NULL,
+    applied INTEGER NOT NULL DEFAULT 0
+);
+
+CREATE TABLE remaining_record (
+    id BLOB NOT NULL,
+    retraction INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
+    PRIMARY KEY (id, retraction)
+) WITHOUT ROWID;
+CREATE INDEX remaining_record_retraction ON remaining_record(retraction);
+
+CREATE TABLE replaced (
+    old BLOB NOT NULL,
+    record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
+    PRIMARY KEY (old, record)
+) WITHOUT ROWID;
+CREATE INDEX replaced_record ON replaced(record);
+
+CREATE TABLE retracted (
+    item BLOB,
+    author BLOB,
+    retraction BLOB NOT NULL,
+    owner INTEGER NOT NULL,
+    PRIMARY KEY (item, author)
+) WITHOUT ROWID;
+
+CREATE TABLE retracted_record (
+    id BLOB PRIMARY KEY,
+    retraction BLOB NOT NULL
+) WITHOUT ROWID;
+CREATE INDEX retracted_record_retraction ON retracted_record(retraction);
+
+CREATE TABLE roster_stamp (
+    stamp BLOB NOT NULL
+);
+
+CREATE TABLE seen_news (
+    seq INTEGER PRIMARY KEY,
+    record INTEGER NOT NULL UNIQUE REFERENCES record(rowid) ON DELETE CASCADE,
+    reason TEXT NOT NULL,
+    seen INTEGER NOT NULL,
+    event TEXT,
+    actor BLOB,
+    since INTEGER
+);
+
+CREATE TABLE served_feed (
+    number INTEGER PRIMARY KEY AUTOINCREMENT,
+    secret TEXT NOT NULL UNIQUE,
+    choice TEXT NOT NULL UNIQUE,
+    made INTEGER NOT NULL
+);
+
+CREATE TABLE setting (
+    key TEXT PRIMARY KEY,
+    value BLOB NOT NULL
+) WITHOUT ROWID;
+
+CREATE TABLE source (
+    path BLOB PRIMARY KEY,
+    digest BLOB NOT NULL,
+    item BLOB NOT NULL,
+    record BLOB NOT NULL,
+    content BLOB,
+    names TEXT
+) WITHOUT ROWID;
+CREATE INDEX source_content ON source(content) WHERE content IS NOT NULL;
+CREATE INDEX source_digest ON source(digest);
+CREATE INDEX source_item ON source(item);
+
+CREATE TABLE stale_item (
+    item BLOB PRIMARY KEY,
+    by_records INTEGER NOT NULL
+) WITHOUT ROWID;
+
+CREATE TABLE tag (
+    tag TEXT NOT NULL,
+    record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
+    PRIMARY KEY (tag, record)
+) WITHOUT ROWID;
+CREATE INDEX tag_record ON tag(record);
+
+CREATE TABLE term_vector (
+    doc INTEGER PRIMARY KEY,
+    length INTEGER NOT NULL,
+    tokens INTEGER NOT NULL,
+    stems BLOB NOT NULL,
+    sizes BLOB NOT NULL
+);
+
+CREATE TABLE uncounted_words (
+    doc INTEGER PRIMARY KEY
+);
+
+CREATE TABLE unembedded_document (
+    doc INTEGER PRIMARY KEY,
+    stage INTEGER NOT NULL
+);
+CREATE INDEX unembedded_stage ON unembedded_document(stage, doc DESC);
+
+CREATE TABLE unread_comment (
+    record INTEGER PRIMARY KEY
+);
+
+CREATE TABLE unread_document (
+    doc INTEGER PRIMARY KEY,
+    plain INTEGER NOT NULL DEFAULT 0,
+    outdated INTEGER NOT NULL DEFAULT 0
+);
+
+CREATE TABLE version (
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
+    item BLOB NOT NULL,
+    number INTEGER NOT NULL,
+    facts BLOB NOT NULL,
+    is_distinct INTEGER NOT NULL
+);
+CREATE INDEX version_distinct ON version(item, facts, is_distinct) WHERE is_distinct;
+CREATE INDEX version_number ON version(item, number);
+
+CREATE TABLE watch (
+    number INTEGER PRIMARY KEY AUTOINCREMENT,
+    name TEXT NOT NULL UNIQUE COLLATE NOCASE,
+    query TEXT NOT NULL,
+    tags TEXT NOT NULL,
+    author BLOB,
+    kind TEXT,
+    since INTEGER,
+    made INTEGER NOT NULL,
+    after INTEGER NOT NULL
+);
+CREATE TRIGGER news_change_22 AFTER INSERT ON watch WHEN EXISTS (SELECT 1 FROM news)
+    BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
+CREATE TRIGGER news_change_23 AFTER UPDATE ON watch WHEN EXISTS (SELECT 1 FROM news)
+    BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
+CREATE TRIGGER news_change_24 AFTER DELETE ON watch WHEN EXISTS (SELECT 1 FROM news)
+    BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
+
+CREATE TABLE watch_match (
+    watch INTEGER NOT NULL REFERENCES watch(number) ON DELETE CASCADE,
+    record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
+    PRIMARY KEY (watch, record)
+) WITHOUT ROWID;
+CREATE INDEX watch_match_record ON watch_match(record);
+CREATE TRIGGER news_change_12 AFTER INSERT ON watch_match
+    BEGIN INSERT INTO news_change (item) VALUES ((SELECT about FROM news WHERE record = new.record)); END;
+
+CREATE TABLE web_page (
+    item BLOB PRIMARY KEY,
+    text TEXT NOT NULL
+);
+
+CREATE TABLE whole_document (
+    doc INTEGER PRIMARY KEY
+);
+CREATE TRIGGER text_to_embed AFTER INSERT ON whole_document
+    WHEN EXISTS (SELECT 1 FROM embedding WHERE doc = new.doc)
+BEGIN INSERT OR IGNORE INTO unembedded_document VALUES (new.doc, 1); END;
+
+CREATE TABLE word (
+    word TEXT PRIMARY KEY,
+    documents INTEGER NOT NULL
+) WITHOUT ROWID;

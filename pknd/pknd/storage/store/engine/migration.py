@@ -1,0 +1,45 @@
+"""The first part of an upgrade: the SQL files in `migrations/` change the schema (SPEC, On disk).
+
+A migration that needs code inserts a name into the table `recomputation`. See `records/recomputation.py`.
+The effect of a released migration is never changed.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import sqlite3
+from collections.abc import Sequence
+from operator import methodcaller
+from pathlib import Path
+
+MIGRATIONS = sorted((Path(__file__).parents[1] / "migrations").glob("[0-9]*.sql"))
+_REQUESTS = """CREATE TABLE IF NOT EXISTS recomputation (
+    name TEXT PRIMARY KEY, done INTEGER NOT NULL DEFAULT 0
+) WITHOUT ROWID"""
+
+
+def count_applied(connection: sqlite3.Connection) -> int:
+    if not connection.execute("SELECT 1 FROM sqlite_master WHERE name = '_sqlite_migrations'").fetchall():
+        return 0
+    return int(connection.execute("SELECT count(*) FROM _sqlite_migrations").fetchone()[0])
+
+
+def migrate(connection: sqlite3.Connection, files: Sequence[Path] = MIGRATIONS) -> None:
+    """Apply the missing migrations, each in a transaction."""
+    connection.execute(_REQUESTS)
+    applied = count_applied(connection)
+    if applied >= len(files):
+        return
+    # These take 3 MiB, and most starts do not need them.
+    from sqlite_utils import Database
+    from sqlite_utils.migrations import Migrations
+
+    steps = Migrations("pkn")
+    for file in files:
+        steps(name=file.stem)(methodcaller("executescript", file.read_text("utf-8")))
+    database = Database(connection, execute_plugins=False)
+    # A new database takes all steps with one sync, and has nothing to recompute.
+    with contextlib.nullcontext() if applied else database.atomic():
+        steps.apply(database)
+        if not applied:
+            connection.execute("DELETE FROM recomputation")

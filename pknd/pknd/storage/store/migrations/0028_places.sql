@@ -1,0 +1,1 @@
+-- Its table was replaced by 0034.

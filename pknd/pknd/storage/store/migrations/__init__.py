@@ -1,1 +1,0 @@
-"""The history of the schema. `schema.py` lists the migrations in their order."""

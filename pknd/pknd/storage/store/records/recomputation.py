@@ -1,0 +1,193 @@
+"""The second part of an upgrade: rows that follow from records are computed again, on the newest schema.
+
+Migrations ask for a recomputation by its name. Each batch commits with its position, so the next start goes
+on after a kill. A recomputation must be harmless where its rows are right already.
+"""
+
+# ruff: noqa: S608
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections.abc import Callable, Sequence
+from typing import NamedTuple
+
+from pkn_protocol.file_formats import LAID_OUT
+from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.records.model import ABOUT_KINDS, Item
+from pkn_protocol.search.believed import document_of
+from pkn_protocol.sign_offs.marks import sign_off_of
+from pkn_protocol.text.inflection import LOCAL_STEMMERS
+from pkn_protocol.text.languages import primary
+from pknd.storage.store.engine.erasure import erasure_needed
+from pknd.storage.store.index.index import NewDocument, add_documents
+from pknd.storage.store.records.audience_changes import index_audience_changes
+from pknd.storage.store.records.drops import apply_drop
+from pknd.storage.store.records.folder_settings import add_folder_setting
+from pknd.storage.store.records.ingest import take_waiting
+from pknd.storage.store.records.item_names import index_names
+from pknd.storage.store.records.links import index_links
+from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, get_row
+from pknd.storage.store.records.places import put_new_items
+from pknd.storage.store.records.remarks import REMARKS, add_remark
+from pknd.storage.store.records.removal import remove_records
+from pknd.storage.store.records.retract import remark_retraction
+from pknd.storage.store.records.versions import PUBLIC_SCOPE, STATE_KINDS, refresh_item, refresh_stale
+from pknd.storage.store.rows import parts
+from pknd.storage.store.sources.web_pages import reindex_web_pages
+
+_BATCH_RECORDS = 1000
+_Apply = Callable[[sqlite3.Connection, Sequence[Held]], None]
+
+
+class Recomputation(NamedTuple):
+    """`rows` is SQL that selects rowids of `record`. `apply` gets those records in batches."""
+
+    rows: str
+    apply: _Apply
+
+
+def recompute(db: sqlite3.Connection) -> None:
+    """Run the requested recomputations in the order of `RECOMPUTATIONS`."""
+    requested = dict(db.execute("SELECT name, done FROM recomputation"))
+    for name in sorted(requested, key=list(RECOMPUTATIONS).index):
+        query, apply = RECOMPUTATIONS[name]
+        rows = sorted(row for (row,) in db.execute(query) if row > requested[name])
+        for batch in parts(rows, _BATCH_RECORDS):
+            with db:
+                db.execute("BEGIN IMMEDIATE")
+                apply(db, [held for row in batch if (held := get_row(db, row))])
+                refresh_stale(db)
+                db.execute("UPDATE recomputation SET done = ? WHERE name = ?", (batch[-1], name))
+        db.execute("DELETE FROM recomputation WHERE name = ?", (name,))
+
+
+def _each(apply: Callable[[sqlite3.Connection, Held], object]) -> _Apply:
+    def apply_to_all(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
+        for held in batch:
+            apply(db, held)
+
+    return apply_to_all
+
+
+def _mark_unread(db: sqlite3.Connection, held: Held, *, outdated: bool = False) -> None:
+    into = "REPLACE INTO" if outdated else "INSERT OR IGNORE INTO"
+    db.execute(f"{into} unread_document (doc, outdated) VALUES (?, ?)", (held.rowid, outdated))
+
+
+def _reread_document(db: sqlite3.Connection, held: Held) -> None:
+    if document_of(held.record) is not None:
+        _mark_unread(db, held)
+
+
+def _reread_office_file(db: sqlite3.Connection, held: Held) -> None:
+    kind, body = document_of(held.record), held.record.body
+    # A mail may have such a file attached.
+    if kind and kind.suffixes[0] in (*LAID_OUT, ".eml"):
+        db.execute("DELETE FROM document_text WHERE doc = ?", (held.rowid,))
+        _mark_unread(db, held)
+    elif isinstance(body, Item) and body.payload and body.payload.type == "text/html":
+        _mark_unread(db, held, outdated=True)
+
+
+def _stem_again(db: sqlite3.Connection, held: Held) -> None:
+    if isinstance(body := held.record.body, Item) and primary(body.lang or "") in LOCAL_STEMMERS:
+        _mark_unread(db, held, outdated=True)
+        comments = db.execute(
+            "INSERT OR IGNORE INTO unread_comment (record) SELECT rowid FROM record"
+            " WHERE kind = 'comment' AND shown AND item = ? RETURNING record",
+            (held.record.item_id,),
+        ).fetchall()
+        db.executemany("INSERT OR IGNORE INTO forgotten_document (doc) VALUES (?)", comments)
+
+
+def _index_documents(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
+    add_documents(db, [NewDocument(held.rowid, held.record, held.scope == PUBLIC_SCOPE) for held in batch])
+
+
+def _index_item_parts(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
+    items = [(held.rowid, body) for held in batch if isinstance(body := held.record.body, Item)]
+    for index in (index_links, index_names, index_audience_changes):
+        index(db, items)
+
+
+def _put_first_states(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
+    db.executemany("DELETE FROM item_state WHERE record = ?", [(held.rowid,) for held in batch])
+    items = [(held.rowid, held.record, body) for held in batch if isinstance(body := held.record.body, Item)]
+    put_new_items(db, items)
+
+
+def _index_remark(db: sqlite3.Connection, held: Held) -> None:
+    """Index a remark, or delete it if an earlier program kept it after its retraction."""
+    if (retraction := remark_retraction(db, held.record)) is not None:
+        db.execute("INSERT OR IGNORE INTO retracted_record VALUES (?, ?)", (held.record.id, retraction))
+        remove_records(db, [held.rowid])
+        erasure_needed(db)
+    elif held.record.kind in ABOUT_KINDS:
+        add_remark(db, held.rowid, held.record)
+
+
+def _hide_sign_off(db: sqlite3.Connection, held: Held) -> None:
+    if sign_off_of(held.record) is not None:
+        db.execute("UPDATE record SET shown = 0 WHERE rowid = ?", (held.rowid,))
+        db.execute("DELETE FROM news WHERE record = ?", (held.rowid,))
+
+
+def _convert_read_marks(db: sqlite3.Connection, _: Sequence[Held]) -> None:
+    marks = db.execute("DELETE FROM setting WHERE key GLOB 'read:*' RETURNING value").fetchall()
+    db.executemany(
+        "INSERT OR IGNORE INTO read_mark (item, age, position, record)"
+        " SELECT item, ?, ?, rowid FROM record WHERE id = ?",
+        [
+            (age, position, parse_cid(version))
+            for (value,) in marks
+            for age, text in enumerate(json.loads(value))
+            for position, version in enumerate(text)
+        ],
+    )
+
+
+_RECORDS = "SELECT rowid FROM record WHERE"
+_ONCE = "SELECT 1 << 62"
+"""One empty batch, for work that needs no records."""
+_WITH_HISTORY = f"FROM record WHERE kind IN ({STATE_KINDS}) AND item NOT NULL AND (item <> id OR NOT head)"
+RECOMPUTATIONS = {
+    # These four mark texts for the background reader.
+    "web_pages": Recomputation(
+        _ONCE, lambda db, _: reindex_web_pages(db, [near for (near,) in db.execute("SELECT * FROM near")])
+    ),
+    "document_texts": Recomputation("SELECT doc FROM document", _each(_reread_document)),
+    "local_stems": Recomputation("SELECT doc FROM document WHERE lang <> ''", _each(_stem_again)),
+    "office_texts": Recomputation(
+        "SELECT doc FROM document_text UNION SELECT doc FROM whole_document", _each(_reread_office_file)
+    ),
+    "documents": Recomputation(f"{_RECORDS} head AND shown", _index_documents),
+    "item_parts": Recomputation(
+        f"{_RECORDS} kind IN ({ITEM_KIND_LIST}) EXCEPT SELECT record FROM version WHERE NOT is_distinct",
+        _index_item_parts,
+    ),
+    "first_states": Recomputation(
+        f"{_RECORDS} head AND item NOT IN (SELECT item {_WITH_HISTORY})", _put_first_states
+    ),
+    "item_states": Recomputation(
+        f"SELECT max(rowid) {_WITH_HISTORY} GROUP BY item",
+        _each(lambda db, held: refresh_item(db, held.record.item_id)),
+    ),
+    "remarks": Recomputation(
+        f"{_RECORDS} {REMARKS} AND understood OR kind = 'relayed'", _each(_index_remark)
+    ),
+    "sign_offs": Recomputation(f"{_RECORDS} kind = 'comment' AND shown", _each(_hide_sign_off)),
+    "drops": Recomputation(
+        f"{_RECORDS} kind = 'drop' AND understood", _each(lambda db, held: apply_drop(db, held.record))
+    ),
+    "relayed_remarks": Recomputation(
+        "SELECT max(rowid) FROM record WHERE kind = 'relayed' AND inner IS NULL GROUP BY item",
+        _each(lambda db, held: take_waiting(db, held.record.item_id, now=held.received)),
+    ),
+    "folder_settings": Recomputation(
+        f"{_RECORDS} kind = 'place' AND item IS NULL AND understood",
+        _each(lambda db, held: add_folder_setting(db, held.rowid, held.record)),
+    ),
+    "read_marks": Recomputation(_ONCE, _convert_read_marks),
+}
+"""All recomputations. Each may rely on the rows of those before it."""
