@@ -1,0 +1,183 @@
+"""The user's unpublished texts and their files (SPEC, Live, Private drafts). They stay on this machine."""
+
+from __future__ import annotations
+
+import json
+import sqlite3
+from collections.abc import Callable, Collection, Mapping
+from dataclasses import asdict, field, replace
+from enum import StrEnum
+from typing import Any
+
+from pkn_protocol.live.drafts import Content
+from pkn_protocol.records.ids import Cid, cid_text, parse_cid
+from pkn_protocol.values import value_class
+from pknd.storage.store.drafts import delete_drafts, draft_rows
+from pknd.storage.store.engine.erasure import erasure_needed
+
+
+class Cause(StrEnum):
+    """The last thing that happened to a draft beside typing. Its editor says so."""
+
+    TYPED = "typed"
+    LATE = "late"
+    """It was a version that missed an erasure or a move."""
+    DROPPED = "dropped"
+    """Old versions were deleted, and its start with them."""
+    ERASED = "erased"
+    MOVED = "moved"
+    CLEANED = "cleaned"
+    """The user erased words in the draft itself."""
+
+
+@value_class
+class Base:
+    """The versions that a draft began with. `content` is None if they went before pkn kept their text."""
+
+    item: Cid
+    versions: tuple[Cid, ...]
+    level: int
+    content: Content | None
+
+
+@value_class
+class PrivateDraft:
+    id: str
+    base: Base | None
+    """None for a new text."""
+    present: Content
+    time: int
+    cause: Cause = Cause.TYPED
+    late: tuple[Cid, ...] = ()
+    """The user's late versions behind it. Done and Discard take them back."""
+    place: str = "edit"
+    """Its editor: "edit" or "suggest" for an item, or else an address."""
+    fields: Mapping[str, str] = field(default_factory=dict)
+    """The other fields of its form. `live` is the point that it has reached in a shared draft."""
+    stamp: str = ""
+    """The tab that saved it last, and the number of that save."""
+
+
+@value_class
+class DraftFile:
+    name: str
+    size: int
+    is_chosen: bool
+    """Whether it is published even if the text does not name it."""
+
+
+def base_text(base: Base) -> str:
+    versions, content = list(map(cid_text, base.versions)), base.content and asdict(base.content)
+    return _json({"item": cid_text(base.item), "versions": versions, "level": base.level, "content": content})
+
+
+def read_base(text: str) -> Base:
+    """Read what `base_text` wrote. Raises ValueError for anything else."""
+    match json.loads(text):
+        case {"item": str(item), "versions": list(ids), "level": int(level), "content": content}:
+            versions = tuple(parse_cid(str(one)) for one in ids)
+            return Base(parse_cid(item), versions, level, None if content is None else _content(content))
+    raise ValueError("no start of a draft")
+
+
+def _content(given: Any) -> Content:
+    match given:
+        case {"title": str(title), "tags": list(tags), "text": str(text)}:
+            return Content(title, tuple(map(str, tags)), text)
+    raise ValueError("no text of a draft")
+
+
+def _json(value: object) -> str:
+    return json.dumps(value, ensure_ascii=False)
+
+
+def private_drafts(db: sqlite3.Connection, item: Cid | None = None) -> list[PrivateDraft]:
+    """List the drafts of one item or of all, newest first."""
+    return _select(db, "?1 IS NULL" if item is None else "item = ?1", item)
+
+
+def private_draft(db: sqlite3.Connection, name: str) -> PrivateDraft | None:
+    return next(iter(_select(db, "id = ?", name)), None)
+
+
+def _select(db: sqlite3.Connection, condition: str, value: object) -> list[PrivateDraft]:
+    rows = db.execute(
+        "SELECT id, base, present, time, cause, late, place, fields, stamp FROM private_draft"  # noqa: S608
+        f" WHERE {condition} ORDER BY time DESC, id",
+        (value,),
+    )
+    return [
+        PrivateDraft(
+            name,
+            base and read_base(base),
+            _content(json.loads(present)),
+            time,
+            Cause(cause),
+            tuple(map(parse_cid, late.split())),
+            place,
+            json.loads(fields),
+            stamp,
+        )
+        for name, base, present, time, cause, late, place, fields, stamp in rows
+    ]
+
+
+def put_private_draft(db: sqlite3.Connection, draft: PrivateDraft) -> None:
+    """Store a draft, in place of the one with its id. That one's files stay."""
+    db.execute(
+        "INSERT INTO private_draft VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10) ON CONFLICT (id)"
+        " DO UPDATE SET (item, time, cause, late, place, stamp, fields, base, present)"
+        " = (?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)",
+        (
+            draft.id,
+            draft.base and draft.base.item,
+            draft.time,
+            draft.cause,
+            " ".join(map(cid_text, draft.late)),
+            draft.place,
+            draft.stamp,
+            _json(draft.fields),
+            draft.base and base_text(draft.base),
+            _json(asdict(draft.present)),
+        ),
+    )
+
+
+def delete_private_draft(db: sqlite3.Connection, name: str) -> None:
+    db.execute("DELETE FROM private_draft WHERE id = ?", (name,))
+
+
+def clean_private_draft(db: sqlite3.Connection, name: str, clean: Callable[[str], str]) -> None:
+    """Erase words in a draft. The page's stored steps go too, and its open editors get the cleaned text."""
+    if (draft := private_draft(db, name)) is None:
+        return
+    if (base := draft.base) is not None:
+        base = replace(base, content=base.content and base.content.cleaned(clean))
+        delete_drafts(db, [row.number for row in draft_rows(db, base.item)])
+    fields = {key: value for key, value in draft.fields.items() if key != "live"}
+    fields |= {key: clean(fields[key]) for key in ("message", "folder") if key in fields}
+    present, stamp = draft.present.cleaned(clean), f"{Cause.CLEANED}.{draft.time}"
+    put_private_draft(
+        db, replace(draft, base=base, present=present, cause=Cause.CLEANED, fields=fields, stamp=stamp)
+    )
+    erasure_needed(db)
+
+
+def draft_files(db: sqlite3.Connection, draft: str) -> list[DraftFile]:
+    query = "SELECT name, length(data), chosen FROM draft_file WHERE draft = ? ORDER BY rowid"
+    return [DraftFile(name, size, bool(chosen)) for name, size, chosen in db.execute(query, (draft,))]
+
+
+def read_draft_file(db: sqlite3.Connection, draft: str, name: str) -> bytes | None:
+    row = db.execute("SELECT data FROM draft_file WHERE draft = ? AND name = ?", (draft, name)).fetchone()
+    return None if row is None else bytes(row[0])
+
+
+def put_draft_file(db: sqlite3.Connection, draft: str, name: str, data: bytes, *, is_chosen: bool) -> None:
+    db.execute("INSERT OR REPLACE INTO draft_file VALUES (?, ?, ?, ?)", (draft, name, is_chosen, data))
+
+
+def keep_draft_files(db: sqlite3.Connection, draft: str, names: Collection[str]) -> None:
+    """Delete all other files of a draft."""
+    query = "DELETE FROM draft_file WHERE draft = ? AND name NOT IN (SELECT value FROM json_each(?))"
+    db.execute(query, (draft, _json(list(names))))

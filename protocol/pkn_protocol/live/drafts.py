@@ -1,0 +1,124 @@
+"""A private draft meets the text that survived an erasure, a move or tidying (SPEC, Live, Private drafts)."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Sequence
+
+from pkn_protocol.text.matching import LineMatcher, TooDifferent, lines_of
+from pkn_protocol.text.merge import merge_tags, merge_texts, merge_values
+from pkn_protocol.values import value_class
+
+GAP = "[erased]"
+_LEAST_CHARS = 4
+"""No shorter words can be erased."""
+_AROUND_CHARS = 24
+"""The text on each side of a gap by which its place is found in an earlier text."""
+_MOST_GAPS = 64
+_MOST_PHRASE_CHARS = 200
+_WORD = re.compile(r"\w+")
+_PIECE = re.compile(r"\s+|[\u2e80-\u9fff]|[^\W\u2e80-\u9fff]+|.")
+_SPACED = re.compile(r"[^\W\d_\u0e00-\u109f\u1780-\u17ff\u2e80-\ud7af]+")
+"""Letters of the scripts that put spaces between words."""
+
+
+@value_class
+class Content:
+    title: str = ""
+    tags: tuple[str, ...] = ()
+    text: str = ""
+
+    @property
+    def whole(self) -> str:
+        return "\n".join((self.title, *self.tags, self.text))
+
+    def cleaned(self, clean: Callable[[str], str]) -> Content:
+        tags = tuple(tag for tag in self.tags if clean(tag) == tag)
+        return Content(clean(self.title), tags, clean(self.text))
+
+
+def merge_draft(start: Content | None, present: Content, survivor: Content, *, has_risen: bool) -> Content:
+    """Carry the changes from `start` to `present` over to `survivor`. Conflicts get marks.
+
+    `has_risen` says that the page's level is above the draft's. Without a start every difference gets marks.
+    """
+    clean = eraser(start, present, survivor, has_risen=has_risen)
+    start, present = start and start.cleaned(clean), present.cleaned(clean)
+    try:
+        text = merge_texts(start and start.text, survivor.text, present.text, ("", "")).text
+    except TooDifferent:
+        known = set(lines_of((start or survivor).text))
+        added = (line for line in lines_of(present.text) if line not in known)
+        text = "\n\n".join((survivor.text.rstrip(), *added)) + "\n"
+    if start is None:
+        return Content(survivor.title, survivor.tags, text)
+    title, _ = merge_values(start.title, [survivor.title, present.title])
+    return Content(title, merge_tags(start.tags, [survivor.tags, present.tags]), text)
+
+
+def eraser(
+    start: Content | None, present: Content, survivor: Content, *, has_risen: bool
+) -> Callable[[str], str]:
+    """Make the function that takes the erased words out of a draft. No record names them."""
+    before, after = start.whole if start else "", survivor.whole
+    phrases = sorted(set(_in_gaps(before, present.whole, after)), key=lambda one: (-len(one), one))
+    pattern = re.compile("|".join(map(_pattern_of, phrases)) or "(?!)", re.IGNORECASE)
+    gone = _words(before) - _words(f"{after} {GAP}") if has_risen else set()
+
+    def clean(text: str) -> str:
+        return _WORD.sub(lambda word: GAP if word[0].casefold() in gone else word[0], pattern.sub(GAP, text))
+
+    return clean
+
+
+def _words(text: str) -> set[str]:
+    return {word.casefold() for word in _WORD.findall(text) if len(word) >= _LEAST_CHARS}
+
+
+def _pattern_of(phrase: str) -> str:
+    spelt = r"\s+".join(map(re.escape, phrase.split()))
+    return rf"\b{spelt}\b" if _SPACED.fullmatch("".join(phrase.split())) else spelt
+
+
+def _in_gaps(before: str, present: str, after: str) -> Iterator[str]:
+    """Find the phrases that stood where the survivor has new gaps. A secret may consist of short words."""
+    old, new = lines_of(before), lines_of(after)
+    known, kept = set(old), set(new)
+    changed = [line for line in old if line not in kept]
+    # A version that this machine never got may have had a colleague's typing.
+    typed = [line for line in lines_of(present) if line not in kept and line not in known]
+    parts = (line.split(GAP) for line in new if GAP in line and line not in known)
+    gaps = [(one[at], one[at + 1]) for one in parts for at in range(len(one) - 1)]
+    for left, right in gaps[:_MOST_GAPS]:
+        found = _between(left, right, changed)
+        if not found and _WORD.search(left + right):
+            found = [one if right else one.split()[0] for one in _between(left, right, typed)]
+        for one in found[:_MOST_GAPS]:
+            if len(one) >= _LEAST_CHARS and GAP not in one and not re.search(_pattern_of(one), after):
+                yield one
+
+
+def _between(left: str, right: str, lines: Sequence[str]) -> list[str]:
+    begin, end = re.escape(left[-_AROUND_CHARS:]) or "^", re.escape(right[:_AROUND_CHARS]) or "$"
+    pattern = re.compile(rf"{begin}(\S.{{0,{_MOST_PHRASE_CHARS}}}?){end}")
+    return [found[1] for line in lines if (found := pattern.search(line))]
+
+
+def own_words(start: Content, present: Content) -> list[str]:
+    """List the passages that a draft added, for a page that its writer can no longer read."""
+    old, new = lines_of(start.whole), lines_of(present.whole)
+    known, kept = set(old) - {""}, set(new)
+    removed = _PIECE.findall("\n".join(line for line in old if line not in kept))
+    added = _PIECE.findall("\n".join("" if line in known else line for line in new))
+    try:
+        blocks = LineMatcher(None, removed, added).get_matching_blocks()
+    except TooDifferent:
+        blocks = []
+    passages, done = [], 0
+    for _, at, size in blocks:
+        # A space or a short word that both have does not part a new sentence.
+        if len("".join(added[at : at + size]).strip()) >= _LEAST_CHARS:
+            passages.append("".join(added[done:at]))
+            done = at + size
+    found = (re.sub(r"\n{3,}", "\n\n", one).strip() for one in (*passages, "".join(added[done:])))
+    return [one for one in found if _WORD.search(one)]

@@ -1,0 +1,55 @@
+"""A draft is merged onto the text that survived, and brings no erased word along."""
+
+from __future__ import annotations
+
+import pytest
+
+from pkn_protocol.live.drafts import GAP, Content, merge_draft, own_words
+
+
+@pytest.mark.parametrize("secret", ["hunter22", "p@s-w0!x", "Ida Li", "秘密の暗号"])
+@pytest.mark.parametrize("has_risen", [True, False])
+@pytest.mark.parametrize(
+    "typed",
+    [
+        "First line. New\n\nThe code is {0} today.\n",
+        "First line.\n\nThe new code is {0} from today.\n",
+        "Use {0} at the door.\n\nFirst line.\n\nThe code is {0} today.\n",
+        "The code is {0} today.\n\nFirst line.\n",
+    ],
+)
+def test_only_the_erased_words_leave_a_draft(secret: str, typed: str, has_risen: bool) -> None:
+    start, survivor = (
+        Content("Wifi", (), f"First line.\n\nThe code is {one} today.\n") for one in (secret, GAP)
+    )
+    present = Content(f"Wifi {secret}", ("it", secret), typed.format(secret))
+    merged = merge_draft(start, present, survivor, has_risen=has_risen)
+    assert merged == Content(f"Wifi {GAP}", ("it",), typed.format(GAP))
+
+
+@pytest.mark.parametrize(("has_risen", "word"), [(True, GAP), (False, "Swordfish")])
+def test_a_copy_of_a_deleted_word_goes_only_after_an_erasure(has_risen: bool, word: str) -> None:
+    start, survivor = Content(text="One\n\nTwo\n\nswordfish\n"), Content(text="One\n\nTwo\n")
+    present = Content(text=start.text.replace("One", "One Swordfish"))
+    assert merge_draft(start, present, survivor, has_risen=has_risen).text == f"One {word}\n\nTwo\n"
+
+
+@pytest.mark.parametrize("start", [None, Content(text="One\n")])
+def test_a_secret_that_the_start_lacks_is_found_by_its_place(start: Content | None) -> None:
+    present, survivor = Content(text="One\n\nCode: hunter22 mine\n"), Content(text=f"One\n\nCode: {GAP}\n")
+    text = merge_draft(start, present, survivor, has_risen=True).text
+    assert "hunter22" not in text and "mine" in text
+
+
+def test_a_name_stays_inside_longer_words() -> None:
+    start, survivor = (Content(text=f"Ask {one} first.\n") for one in ("Mark", GAP))
+    present = Content(text=start.text + "\nThe market grows.\n")
+    assert "The market grows." in merge_draft(start, present, survivor, has_risen=True).text
+
+
+def test_own_words_have_nothing_of_the_page() -> None:
+    start = Content("Salaries", (), "Tom earns 5000 a month.\n\nEva earns 6000.\n")
+    present = Content(
+        "Salaries", (), "Eva earns 6000.\n\nTom earns 5000 a month. Too little\n\nAsk a boss.\n"
+    )
+    assert own_words(start, present) == ["Too little\n\nAsk a boss."]
