@@ -58,8 +58,8 @@ def _lacks(what: str) -> str | None:
         return None if shutil.which("node") and shutil.which("npm") else "Node.js and npm are not installed"
     if what == "chromium":
         return None if shutil.which("chromium") else "Chromium is not installed"
-    if what == "ffmpeg":
-        return None if shutil.which("ffmpeg") else "ffmpeg is not installed"
+    if what in ("ffmpeg", "rclone", "syncthing", "weed"):
+        return None if shutil.which(what) else f"{what} is not installed"
     if what == "pandoc":
         listed = ["pandoc", "--list-input-formats"]
         formats = subprocess.run(listed, capture_output=True).stdout if shutil.which("pandoc") else b""

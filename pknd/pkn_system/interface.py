@@ -114,6 +114,9 @@ class Privacy(ABC):
     def keep_new_files_private(self) -> None:
         """Let only the user read what this process makes, where rights are not inherited from the folder."""
 
+    def share_like_folder(self, path: Path) -> None:
+        """Give a new file or folder the rights of its parent, where it does not inherit them."""
+
 
 class Processes(ABC):
     @abstractmethod

@@ -67,6 +67,13 @@ class Posix(System):
     def keep_new_files_private(self) -> None:
         os.umask(_OTHERS)
 
+    def share_like_folder(self, path: Path) -> None:
+        rights = path.parent.stat().st_mode & (0o2777 if path.is_dir() else 0o666)
+        descriptor = self.open_descriptor(path, follow_link=False)
+        with suppress(OSError):  # Many network drives have no modes.
+            os.fchmod(descriptor, rights)
+        os.close(descriptor)
+
     def start_apart(
         self, command: Sequence[str], *, environment: Mapping[str, str] | None = None, **streams: Any
     ) -> Popen[bytes]:

@@ -47,6 +47,8 @@ def agent(label: str, command: Sequence[str], errors: Path) -> bytes:
             "KeepAlive": {"Crashed": True},
             # The page waits for it. Other types get less of processor and disk.
             "ProcessType": "Interactive",
+            # A sync client may download a mailbox's file only when it is read.
+            "MaterializeDatalessFiles": True,
             "StandardErrorPath": str(errors),
         }
     )

@@ -9,7 +9,6 @@ import asyncio
 import socket
 from collections.abc import Callable, Collection
 from contextlib import AsyncExitStack, suppress
-from urllib.request import getproxies, proxy_bypass
 
 import aiohttp
 from aiohttp.abc import AbstractResolver
@@ -23,6 +22,7 @@ from pknd.formats.http_client.authorities import verifying_context
 from pknd.formats.http_client.body import PACKED, BadBody, Sink, TooLong, read_body, stream_body
 from pknd.formats.http_client.failures import FetchError, broken, refused
 from pknd.formats.http_client.guard import Guard
+from pknd.formats.http_client.proxies import proxy_for
 from pknd.formats.http_client.urls import redirect_target, web_address
 
 _REDIRECTS = frozenset({301, 302, 303, 307, 308})
@@ -193,7 +193,7 @@ class HttpClient:
             request = session.get(url, headers=headers, proxy=proxy, allow_redirects=False)
             return await stack.enter_async_context(request)
 
-        if (proxy := await asyncio.to_thread(_proxy_for, url, self._proxy())) is None:
+        if (proxy := await asyncio.to_thread(proxy_for, url, self._proxy())) is None:
             return await send(None)
         place = await self._place_behind_proxy(url.raw_host or "")
         if place is not Place.INTERNET:
@@ -264,28 +264,3 @@ async def _read(
 def _plain(value: str | None) -> str | None:
     """Drop a header's value that could not be stored, shown or sent back as it came."""
     return value if value and value.isprintable() and len(value) <= _KEPT_HEADER_CHARS else None
-
-
-def _proxy_for(url: URL, setting: str) -> URL | None:
-    """Return the proxy that the setting or the system names for an address; blocking.
-
-    Raises:
-        FetchError: the system names a proxy that is no HTTP proxy.
-    """
-    if setting == "off" or proxy_bypass(url.host_port_subcomponent or ""):
-        return None
-    if setting != "system":
-        return URL(setting)
-    if not (named := getproxies().get(url.scheme)):
-        return None
-    try:
-        proxy = URL(named if "://" in named else f"http://{named}")
-    except ValueError:
-        proxy = URL()
-    if proxy.scheme not in ("http", "https") or not proxy.host:
-        raise FetchError(
-            ErrorCode.UNREACHABLE,
-            f"{url.scheme}_proxy does not name an HTTP proxy",
-            "give the setting proxy an address like http://proxy.example:3128, or off",
-        )
-    return proxy

@@ -1,0 +1,94 @@
+"""The address of a mailbox's place: checking what the user gave, and opening it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+from yarl import URL
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_system import system
+from pknd.base import places as networks
+from pknd.base.errors import DomainError
+from pknd.network.mailbox.places.folder import Folder
+from pknd.network.mailbox.places.place import ROOT, Place
+from pknd.storage.environment import Environment
+from pknd.storage.keys.logins import Login
+
+_SCHEMES = ("https", "http", "s3", "s3+https", "s3+http")
+_FORMS = "give a folder, https://HOST/FOLDER for WebDAV, s3://BUCKET/FOLDER or s3+https://HOST/BUCKET/FOLDER"
+_S3_QUERY = re.compile(r"region=[a-z0-9-]{1,40}")
+
+
+def is_server(address: str) -> bool:
+    return "://" in address
+
+
+def check_address(text: str, home: Path) -> tuple[str, Login | None]:
+    """Return the address to keep and show, and the user and password that stood in it; blocking.
+
+    Raises:
+        DomainError: it names no place, or an unsafe one.
+    """
+    text = text.strip().strip('"')  # Windows copies a path with quotes.
+    return _check_server(text) if is_server(text) else (str(_check_folder(text, home)), None)
+
+
+def _check_folder(text: str, home: Path) -> Path:
+    try:
+        path = Path(text).expanduser()
+        exists = path.is_absolute() and path.is_dir()
+    except (OSError, RuntimeError):
+        exists = False
+    if not exists:
+        message = f'the folder "{text}" was not found'
+        raise DomainError(
+            ErrorCode.BAD_VALUE, message, "give the whole path of a folder that the team shares"
+        )
+    path, home = system.real_folder(path), system.real_folder(home)
+    path = path.parent if path.name == ROOT else path
+    if path.is_relative_to(home) or home.is_relative_to(path):
+        raise DomainError(
+            ErrorCode.BAD_VALUE,
+            f'sharing "{path}" could give away your keys, which lie in "{home}"',
+            "choose a folder apart from pkn's home",
+        )
+    return path
+
+
+def _check_server(text: str) -> tuple[str, Login | None]:
+    # The text may hold a password, so no message repeats it.
+    wrong = DomainError(ErrorCode.BAD_VALUE, "this is no address of a mailbox", _FORMS)
+    try:
+        url = URL(text)
+    except ValueError:
+        raise wrong from None
+    folders = [part for part in url.raw_parts[1:] if part]
+    if folders[-1:] == [ROOT] and not (url.scheme.startswith("s3+") and len(folders) == 1):
+        folders.pop()
+    if url.scheme not in _SCHEMES or not url.host or (url.scheme.startswith("s3+") and not folders):
+        raise wrong
+    if url.fragment or (
+        url.query and not (url.scheme.startswith("s3") and _S3_QUERY.fullmatch(url.query_string))
+    ):
+        raise wrong
+    if url.scheme == "http" and networks.place_of_host(url.host) is networks.Place.INTERNET:
+        message = f"your password would travel to {url.host} unencrypted"
+        raise DomainError(ErrorCode.BAD_VALUE, message, "begin the address with https://")
+    bare = url.with_user(None).with_path("/".join(folders), encoded=True, keep_query=True)
+    return str(bare), Login(url.user, url.password or "") if url.user else None
+
+
+def open_place(address: str, login: Login | None, env: Environment, proxy: Callable[[], str]) -> Place:
+    """Open a checked address without touching the storage. `proxy` returns the setting of that name."""
+    if not is_server(address):
+        return Folder(Path(address), env.now, env.random_bytes)
+    # These load the XML parser, which a folder does not need.
+    from pknd.network.mailbox.places.s3 import S3
+    from pknd.network.mailbox.places.server import Server
+    from pknd.network.mailbox.places.webdav import WebDav
+
+    url, server = URL(address), Server(address, proxy, env.chance)
+    return S3(url, login, server, env.now) if url.scheme.startswith("s3") else WebDav(url, login, server)

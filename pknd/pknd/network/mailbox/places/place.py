@@ -1,0 +1,80 @@
+"""The interface to the storage of a mailbox: a folder, WebDAV or S3."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import Protocol
+
+from pkn_protocol.control.errors import ErrorCode
+from pknd.base.errors import DomainError
+
+ROOT = "pkn-mailbox"
+"""The subfolder of the user's place that has all files."""
+MARKER, MARKER_TEXT = ".pknignore", b"*\n"
+"""Keeps older releases from publishing a mailbox that lies in a followed folder."""
+MOST_NAMES = 200_000
+"""Most files of one listing, which stays in memory."""
+
+
+class Failure(StrEnum):
+    GONE = "gone"
+    FULL = "full"
+    DENIED = "denied"
+    UNREACHABLE = "unreachable"
+    """It may pass by itself: no network, a throttling server, a file that is still being downloaded."""
+
+
+_HINTS = {
+    Failure.GONE: "check that the drive is connected and the place is shared with you, or name it again",
+    Failure.FULL: "make room there",
+    Failure.DENIED: "check your access to it, or name it again with the right password",
+    Failure.UNREACHABLE: "",
+}
+
+
+class PlaceError(DomainError):
+    """A failure of the storage. Its message names no password."""
+
+    def __init__(self, kind: Failure, message: str, hint: str = "") -> None:
+        code = ErrorCode.NO_ROOM if kind is Failure.FULL else ErrorCode.UNREACHABLE
+        super().__init__(code, message, hint or _HINTS[kind])
+        self.kind = kind
+
+
+def gone(address: str) -> PlaceError:
+    return PlaceError(Failure.GONE, f'"{address}" has no folder {ROOT}')
+
+
+def full(address: str) -> PlaceError:
+    return PlaceError(Failure.FULL, f'the storage "{address}" is full')
+
+
+def denied(address: str) -> PlaceError:
+    return PlaceError(Failure.DENIED, f'the storage "{address}" refuses access')
+
+
+def overfull(address: str) -> PlaceError:
+    return PlaceError(
+        Failure.FULL, f'"{address}" has too many files to list', f"move other programs' files out of {ROOT}"
+    )
+
+
+class Place(Protocol):
+    """Files below `ROOT`, named `NAME` or `FOLDER/NAME`. Each call ends in time, or raises `PlaceError`."""
+
+    async def create(self) -> None:
+        """Make `ROOT` if it is missing, and prove that it can be written. No other call makes it."""
+
+    async def list(self, folder: str = "") -> dict[str, int]:
+        """List the bare names and the sizes of all files in one folder. A missing subfolder has none."""
+
+    async def read(self, name: str, most: int) -> bytes | None:
+        """Read a file; None if it is missing, no plain file, or longer than `most` bytes."""
+
+    async def write(self, name: str, data: bytes) -> None:
+        """Write a file, in place of one with that name."""
+
+    async def delete(self, name: str) -> None:
+        """Delete a file, unless it is missing."""
+
+    async def close(self) -> None: ...

@@ -1,0 +1,168 @@
+"""A mailbox in a bucket of Amazon S3, or of a server that speaks its protocol."""
+
+from __future__ import annotations
+
+import asyncio
+import hmac
+import re
+from collections.abc import Callable, Mapping
+from datetime import UTC, datetime
+from email.utils import parsedate_to_datetime
+from hashlib import sha256
+from http import HTTPStatus
+from urllib.parse import quote, unquote_plus
+
+from yarl import URL
+
+from pknd.network.mailbox.places import place
+from pknd.network.mailbox.places.place import MARKER, MARKER_TEXT, MOST_NAMES, ROOT, Failure, PlaceError
+from pknd.network.mailbox.places.server import LISTING_BYTES, MOST_PAGES, Reply, Server, parse_size
+from pknd.storage.keys.logins import Login
+
+_REGION = re.compile(r"[a-z0-9-]{1,40}")
+_REGION_IN_HOST = re.compile(r"s3[.-]([a-z0-9-]+)\.[^.]+\.")
+_FIRST_REGION = "us-east-1"
+_FULL = re.compile(r"Quota|StorageFull")
+"""Amazon has no such error, so each other server has its own code."""
+_MOST_SKEW_MS = 5 * 60_000
+"""Servers refuse a request that is dated 15 minutes off."""
+_TRIES = 3
+"""One answer may correct the region, and another the time."""
+
+
+class S3:
+    """`url` is `s3://BUCKET/FOLDER` at Amazon, else `s3+https://HOST/BUCKET/FOLDER`; both take `?region=`."""
+
+    def __init__(self, url: URL, login: Login | None, server: Server, now: Callable[[], int]) -> None:
+        self._endpoint = None if url.scheme == "s3" else URL(str(url).removeprefix("s3+")).origin()
+        self._bucket, *folders = url.parts[1:] if self._endpoint else (url.host or "", *url.parts[1:])
+        self._prefix = "".join(f"{folder}/" for folder in (*folders, ROOT))
+        in_host = self._endpoint and _REGION_IN_HOST.match(url.host or "")
+        self._region = url.query.get("region") or (in_host[1] if in_host else _FIRST_REGION)
+        self._login = login
+        self._server = server
+        self._now = now
+        self._skew_ms = 0
+
+    async def create(self) -> None:
+        await self.write(MARKER, MARKER_TEXT)
+
+    async def list(self, folder: str = "") -> dict[str, int]:
+        sizes: dict[str, int] = {}
+        prefix = self._prefix + (f"{folder}/" if folder else "")
+        query = {"list-type": "2", "prefix": prefix, "delimiter": "/", "encoding-type": "url"}
+        for _ in range(MOST_PAGES):
+            reply = await self._request("GET", "", query=query, most=LISTING_BYTES)
+            self._server.check(reply)
+            token = await asyncio.to_thread(self._parse_page, reply, sizes)
+            if len(sizes) > MOST_NAMES:
+                break
+            if token is None:
+                # A bucket has no folders, so the mailbox exists while it has a file.
+                if not sizes and not folder:
+                    raise place.gone(self._server.address)
+                return sizes
+            query["continuation-token"] = token
+        raise place.overfull(self._server.address)
+
+    async def read(self, name: str, most: int) -> bytes | None:
+        reply = await self._request("GET", self._prefix + name, most=most)
+        if reply.status == HTTPStatus.NOT_FOUND:
+            return None
+        self._server.check(reply)
+        return reply.body
+
+    async def write(self, name: str, data: bytes) -> None:
+        self._server.check(await self._request("PUT", self._prefix + name, data))
+
+    async def delete(self, name: str) -> None:
+        reply = await self._request("DELETE", self._prefix + name)
+        if reply.status != HTTPStatus.NOT_FOUND:
+            self._server.check(reply)
+
+    async def close(self) -> None:
+        await self._server.close()
+
+    async def _request(
+        self, method: str, key: str, data: bytes = b"", *, query: Mapping[str, str] = {}, most: int = 0
+    ) -> Reply:
+        if self._login is None:
+            raise place.denied(self._server.address)
+        digest = (await asyncio.to_thread(sha256, data)).hexdigest()
+        for _ in range(_TRIES):
+            url = self._url(key, query)
+            headers = sign_request(
+                method, url, digest, self._login, self._region, self._now() + self._skew_ms
+            )
+            reply = await self._server.request(method, url, headers, data, most)
+            if reply.is_ok:
+                return reply
+            if not (self._correct_region(reply) or self._correct_time(reply)):
+                break
+        code = _error_field(reply, "Code")
+        if code == "NoSuchBucket":
+            message = f'the bucket "{self._bucket}" does not exist'
+            raise PlaceError(Failure.GONE, message, "make it there, or check the address")
+        if _FULL.search(code):
+            raise place.full(self._server.address)
+        return reply
+
+    def _url(self, key: str, query: Mapping[str, str]) -> URL:
+        """Write an address in the one spelling that a signature covers."""
+        if self._endpoint is None and "." not in self._bucket:
+            bucket = f"https://{self._bucket}.s3.{self._region}.amazonaws.com"
+        else:  # Amazon's certificate covers no bucket with a dot.
+            bucket = f"{self._endpoint or f'https://s3.{self._region}.amazonaws.com'}/{quote(self._bucket)}"
+        pairs = "&".join(f"{name}={quote(value, safe='')}" for name, value in sorted(query.items()))
+        return URL(f"{bucket}/{quote(key)}?{pairs}", encoded=True)
+
+    def _correct_region(self, reply: Reply) -> bool:
+        region = reply.headers.get("x-amz-bucket-region") or _error_field(reply, "Region")
+        if region == self._region or not _REGION.fullmatch(region):
+            return False
+        self._region = region
+        return True
+
+    def _correct_time(self, reply: Reply) -> bool:
+        try:
+            skew = int(parsedate_to_datetime(reply.headers.get("Date", "")).timestamp() * 1000) - self._now()
+        except (ValueError, OverflowError, OSError):
+            return False
+        if abs(skew - self._skew_ms) < _MOST_SKEW_MS:
+            return False
+        self._skew_ms = skew
+        return True
+
+    def _parse_page(self, reply: Reply, sizes: dict[str, int]) -> str | None:
+        """Add a page's files to `sizes`, and return the token of the next page."""
+        fields = {}
+        for element in self._server.parse_listing(reply, "ListBucketResult"):
+            fields[element.tag.rpartition("}")[2]] = element.text
+            name = unquote_plus(element.findtext("{*}Key", "")).rpartition("/")[2]
+            if name and (size := parse_size(element.findtext("{*}Size"))) is not None:
+                sizes[name] = size
+        if fields.get("IsTruncated") != "true":
+            return None
+        if not (token := fields.get("NextContinuationToken")):
+            raise self._server.no_listing()
+        return str(token)
+
+
+def _error_field(reply: Reply, name: str) -> str:
+    found = re.search(rf"<{name}>([\w.-]+)</".encode(), reply.body or b"")
+    return found[1].decode() if found else ""
+
+
+def sign_request(method: str, url: URL, digest: str, login: Login, region: str, now: int) -> dict[str, str]:
+    """Make the headers of Signature Version 4. `digest` is the body's SHA-256, and the query is sorted."""
+    time = datetime.fromtimestamp(now // 1000, UTC).strftime("%Y%m%dT%H%M%SZ")
+    headers = {"host": url.host_port_subcomponent or "", "x-amz-content-sha256": digest, "x-amz-date": time}
+    names, lines = ";".join(headers), "".join(f"{name}:{value}\n" for name, value in headers.items())
+    request = "\n".join((method, url.raw_path, url.raw_query_string, lines, names, digest))
+    scope = f"{time[:8]}/{region}/s3/aws4_request"
+    signed = "\n".join(("AWS4-HMAC-SHA256", time, scope, sha256(request.encode()).hexdigest()))
+    key = f"AWS4{login.password}".encode()
+    for part in (*scope.split("/"), signed):
+        key = hmac.digest(key, part.encode(), "sha256")
+    proof = f"Credential={login.user}/{scope}, SignedHeaders={names}, Signature={key.hex()}"
+    return headers | {"Authorization": f"AWS4-HMAC-SHA256 {proof}"}

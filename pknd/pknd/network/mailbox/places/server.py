@@ -1,0 +1,189 @@
+"""Requests to a storage server: through the proxy, within limits, and again while it throttles."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+from collections.abc import Callable, Iterator, Mapping
+from http import HTTPStatus
+from typing import Any
+
+import aiohttp
+from lxml import etree
+from yarl import URL
+
+from pkn_protocol.values import value_class
+from pknd.base.places import Place, place_of_host
+from pknd.formats.http_client.authorities import verifying_context
+from pknd.formats.http_client.body import PACKED, BadBody, TooLong, read_body
+from pknd.formats.http_client.failures import FetchError, broken, refused
+from pknd.formats.http_client.proxies import proxy_for
+from pknd.network.mailbox.places import place
+from pknd.network.mailbox.places.place import Failure, PlaceError
+
+LISTING_BYTES = 64 * 1024 * 1024
+MOST_PAGES = 2000
+"""Most pages of one listing. Servers put 100 to 1,000 names on each."""
+_ERROR_BYTES = 64 * 1024
+_TRIES = 4
+_PASSING = frozenset({408, 423, 429, 500, 502, 503, 504})
+_MOST_WAIT_SECONDS = 30
+"""If a server asks for a longer pause, calls fail until it is over."""
+_MOST_PAUSE_SECONDS = 3600
+_CONNECT_SECONDS = 15
+_SILENT_SECONDS = 60
+_LEAST_BYTES_A_SECOND = 20_000
+
+
+@value_class
+class Reply:
+    """`body` is None if it is too long. `next_page` is the target of a `Link` header with `rel="next"`."""
+
+    status: int
+    headers: Mapping[str, str]
+    body: bytes | None
+    next_page: URL | None
+
+    @property
+    def is_ok(self) -> bool:
+        return HTTPStatus.OK <= self.status < HTTPStatus.MULTIPLE_CHOICES
+
+
+class Server:
+    """`address` names the storage in messages. `proxy` returns the setting, `chance` a number below 1."""
+
+    def __init__(self, address: str, proxy: Callable[[], str], chance: Callable[[], float]) -> None:
+        self.address = address
+        self._proxy = proxy
+        self._chance = chance
+        self._session: aiohttp.ClientSession | None = None
+        self._paused_until = 0.0
+
+    async def close(self) -> None:
+        session, self._session = self._session, None
+        if session is not None:
+            await session.close()
+
+    async def request(
+        self,
+        method: str,
+        url: URL,
+        headers: Mapping[str, str],
+        data: bytes = b"",
+        most: int = 0,
+        middlewares: tuple[aiohttp.ClientMiddlewareType, ...] = (),
+    ) -> Reply:
+        """Send a request that is safe to repeat, and read at most `most` bytes of a good answer."""
+        loop = asyncio.get_running_loop()
+        for tried in range(_TRIES):
+            wait = self._paused_until - loop.time()
+            if wait > _MOST_WAIT_SECONDS:
+                raise PlaceError(Failure.UNREACHABLE, f'"{self.address}" has asked for a pause')
+            await asyncio.sleep(max(wait, 0))
+            try:
+                reply = await self._send(method, url, headers, data, most, middlewares)
+            except FetchError as error:
+                failure = error
+                break
+            except (aiohttp.ClientError, TimeoutError, BadBody, ValueError) as error:
+                failure = broken(url.host or "", error)
+                if isinstance(error, aiohttp.ClientConnectorError | TimeoutError):
+                    break
+            else:
+                if reply.status not in _PASSING:
+                    return reply
+                failure = refused(url.host or "", reply.status, reply.headers)
+            pause = min(failure.retry_after or 2**tried * (1 + self._chance()) / 2, _MOST_PAUSE_SECONDS)
+            self._paused_until = max(self._paused_until, loop.time() + pause)
+        raise PlaceError(Failure.UNREACHABLE, failure.message, failure.hint)
+
+    async def _send(
+        self,
+        method: str,
+        url: URL,
+        headers: Mapping[str, str],
+        data: bytes,
+        most: int,
+        middlewares: tuple[aiohttp.ClientMiddlewareType, ...],
+    ) -> Reply:
+        tls = await asyncio.to_thread(verifying_context)
+        self._session = session = self._session or aiohttp.ClientSession(auto_decompress=False)
+        seconds = 2 * _SILENT_SECONDS + (len(data) + most) / _LEAST_BYTES_A_SECOND
+
+        async def send(proxy: URL | None) -> Reply:
+            async with session.request(
+                method,
+                url,
+                headers={"Accept-Encoding": PACKED, **headers},
+                data=io.BytesIO(data) if data else None,
+                proxy=proxy,
+                ssl=tls,
+                allow_redirects=False,
+                middlewares=middlewares,
+                timeout=aiohttp.ClientTimeout(
+                    seconds, sock_connect=_CONNECT_SECONDS, sock_read=_SILENT_SECONDS
+                ),
+            ) as response:
+                is_ok = response.status < HTTPStatus.MULTIPLE_CHOICES
+                try:
+                    body = await read_body(response, most if is_ok else _ERROR_BYTES)
+                except TooLong:
+                    body = None
+                link = response.links.get("next")
+                return Reply(response.status, response.headers, body, URL(link["url"]) if link else None)
+
+        is_local = place_of_host(url.host or "") is not Place.INTERNET
+        if is_local or (proxy := await asyncio.to_thread(proxy_for, url, self._proxy())) is None:
+            return await send(None)
+        try:
+            return await send(proxy)
+        except aiohttp.ClientHttpProxyError as error:
+            raise refused(f"the proxy {proxy.host}", error.status, {}) from None
+        except (aiohttp.ClientProxyConnectionError, aiohttp.ClientConnectorDNSError) as error:
+            message = f"the proxy {proxy.host} is not reachable"
+            raise PlaceError(Failure.UNREACHABLE, message, "check the setting proxy") from error
+
+    def check(self, reply: Reply) -> None:
+        """Raise the `PlaceError` of a reply that is no success."""
+        if reply.status in (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT, HTTPStatus.GONE):
+            raise place.gone(self.address)
+        if reply.status in (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN):
+            raise place.denied(self.address)
+        if reply.status == HTTPStatus.INSUFFICIENT_STORAGE:
+            raise place.full(self.address)
+        if reply.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
+            message = f'the storage "{self.address}" refuses a large file'
+            raise PlaceError(
+                Failure.FULL, message, "make room there, or raise the server's limit for uploads"
+            )
+        if not reply.is_ok:
+            failure = refused(f'"{self.address}"', reply.status, reply.headers)
+            raise PlaceError(Failure.UNREACHABLE, failure.message, failure.hint or "check the address")
+
+    def parse_listing(self, reply: Reply, root: str) -> Iterator[Any]:
+        """Yield the children of a listing's root element, one at a time; blocking.
+
+        A hotel's login page or half a listing must never pass for a mailbox that has lost files.
+        """
+        if reply.body is None:
+            raise place.overfull(self.address)
+        try:
+            for _, element in etree.iterparse(io.BytesIO(reply.body), resolve_entities=False):
+                if (parent := element.getparent()) is None:
+                    if etree.QName(element).localname == root:
+                        return
+                elif parent.getparent() is None:
+                    yield element
+                    element.clear()
+        except (etree.XMLSyntaxError, ValueError) as error:
+            raise self.no_listing() from error
+        raise self.no_listing()
+
+    def no_listing(self) -> PlaceError:
+        message = f'"{self.address}" did not answer with a whole list of files'
+        return PlaceError(Failure.UNREACHABLE, message, "check the address")
+
+
+def parse_size(text: str | None) -> int | None:
+    digits = (text or "").strip()
+    return int(digits[:18]) if digits.isascii() and digits.isdigit() else None

@@ -1,0 +1,124 @@
+"""A mailbox on a WebDAV server (RFC 4918), such as Nextcloud or a NAS."""
+
+from __future__ import annotations
+
+import asyncio
+from base64 import b64encode
+from http import HTTPStatus
+from urllib.parse import unquote
+
+import aiohttp
+from yarl import URL
+
+from pknd.formats.http_client.failures import FetchError
+from pknd.formats.http_client.urls import redirect_target
+from pknd.network.mailbox.places import place
+from pknd.network.mailbox.places.place import MARKER, MARKER_TEXT, MOST_NAMES, ROOT, Failure, PlaceError
+from pknd.network.mailbox.places.server import LISTING_BYTES, MOST_PAGES, Reply, Server, parse_size
+from pknd.storage.keys.logins import Login
+
+_QUESTION = (
+    b'<?xml version="1.0" encoding="utf-8"?>'
+    b'<propfind xmlns="DAV:"><prop><resourcetype/><getcontentlength/></prop></propfind>'
+)
+_MISSING = (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT, HTTPStatus.GONE)
+
+
+class WebDav:
+    def __init__(self, url: URL, login: Login | None, server: Server) -> None:
+        self._root = url / ROOT
+        self._login = login
+        self._server = server
+        self._digest: tuple[aiohttp.DigestAuthMiddleware, ...] = ()
+
+    async def create(self) -> None:
+        await self._make_folder("")
+        await self.write(MARKER, MARKER_TEXT)
+
+    async def list(self, folder: str = "") -> dict[str, int]:
+        sizes: dict[str, int] = {}
+        url = self._folder(folder)
+        for page in range(MOST_PAGES):
+            reply = await self._request("PROPFIND", url, _QUESTION, LISTING_BYTES)
+            if folder and not page and reply.status in _MISSING:
+                return {}
+            self._server.check(reply)
+            sizes |= await asyncio.to_thread(self._parse_sizes, reply)
+            if len(sizes) > MOST_NAMES:
+                break
+            if reply.next_page is None:
+                return sizes
+            url = reply.next_page
+        raise place.overfull(self._server.address)
+
+    async def read(self, name: str, most: int) -> bytes | None:
+        url = self._root / name
+        reply = await self._request("GET", url, most=most)
+        if not reply.is_ok and "Location" in reply.headers:
+            # Some providers send downloads from another host.
+            try:
+                url = redirect_target(url, reply.headers["Location"])
+            except FetchError as error:
+                raise PlaceError(Failure.UNREACHABLE, error.message) from error
+            reply = await self._request("GET", url, most=most)
+        if reply.status in _MISSING:
+            return None
+        self._server.check(reply)
+        return reply.body
+
+    async def write(self, name: str, data: bytes) -> None:
+        reply = await self._request("PUT", self._root / name, data)
+        # Apache answers 403 where the folder is missing.
+        if reply.status in (*_MISSING, HTTPStatus.FORBIDDEN) and (folder := name.rpartition("/")[0]):
+            await self._make_folder(folder)
+            reply = await self._request("PUT", self._root / name, data)
+        self._server.check(reply)
+
+    async def delete(self, name: str) -> None:
+        reply = await self._request("DELETE", self._root / name)
+        if reply.status not in _MISSING:
+            self._server.check(reply)
+
+    async def close(self) -> None:
+        await self._server.close()
+
+    def _folder(self, name: str) -> URL:
+        return self._root / (f"{name}/" if name else "")
+
+    async def _make_folder(self, name: str) -> None:
+        reply = await self._request("MKCOL", self._folder(name))
+        if not name and reply.status in _MISSING:
+            message = f'the folder "{self._server.address}" does not exist'
+            raise PlaceError(Failure.GONE, message, "make it there, or check the address")
+        if reply.status != HTTPStatus.METHOD_NOT_ALLOWED:  # It exists.
+            self._server.check(reply)
+
+    async def _request(self, method: str, url: URL, data: bytes = b"", most: int = 0) -> Reply:
+        """Send a request. Another host that the server names needs a certificate, and gets no password."""
+        is_own = (url.scheme, url.host, url.port) == (self._root.scheme, self._root.host, self._root.port)
+        if not is_own and url.scheme != "https":
+            message = f'"{self._server.address}" leads to another server without encryption'
+            raise PlaceError(Failure.UNREACHABLE, message, "check the address")
+        headers = {"Depth": "1", "Content-Type": "application/xml"} if method == "PROPFIND" else {}
+        if not is_own or (login := self._login) is None:
+            return await self._server.request(method, url, headers, data, most)
+        if not self._digest:
+            basic = f"Basic {b64encode(f'{login.user}:{login.password}'.encode()).decode()}"
+            reply = await self._server.request(method, url, headers | {"Authorization": basic}, data, most)
+            if ":" in login.user or not reply.headers.get("WWW-Authenticate", "").lower().startswith(
+                "digest"
+            ):
+                return reply
+            self._digest = (aiohttp.DigestAuthMiddleware(login.user, login.password),)
+        return await self._server.request(method, url, headers, data, most, self._digest)
+
+    def _parse_sizes(self, reply: Reply) -> dict[str, int]:
+        sizes = {}
+        for response in self._server.parse_listing(reply, "multistatus"):
+            if " 507" in response.findtext("{DAV:}status", ""):  # The server has cut the listing short.
+                raise self._server.no_listing()
+            name = unquote(response.findtext("{DAV:}href", "").strip()).rpartition("/")[2]
+            size = parse_size(response.findtext(".//{DAV:}getcontentlength"))
+            if name and size is not None and response.find(".//{DAV:}collection") is None:
+                sizes[name] = size
+        return sizes

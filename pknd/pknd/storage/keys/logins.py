@@ -1,0 +1,41 @@
+"""Passwords of mailboxes' servers, one private file each beside the keys. No backup or record has them."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, field
+from hashlib import sha256
+from pathlib import Path
+
+from pkn_system import system
+from pknd.storage.keys.secrets import KeysUnusable, write_private
+
+
+@dataclass(frozen=True, slots=True)
+class Login:
+    """For S3 these are the access key's id and its secret."""
+
+    user: str
+    password: str = field(repr=False)
+
+
+def keep_login(folder: Path, address: str, login: Login | None) -> None:
+    """Write the login for an address; None forgets it."""
+    if login is None:
+        system.delete(_path(folder, address))
+    else:
+        write_private(_path(folder, address), json.dumps([login.user, login.password]).encode())
+
+
+def read_login(folder: Path, address: str) -> Login | None:
+    try:
+        user, password = json.loads(_path(folder, address).read_bytes())
+    except FileNotFoundError:
+        return None
+    except (OSError, ValueError, TypeError):
+        raise KeysUnusable(f'the password for "{address}" cannot be read', "name the mailbox again") from None
+    return Login(str(user), str(password))
+
+
+def _path(folder: Path, address: str) -> Path:
+    return folder / f"mailbox-{sha256(address.encode()).hexdigest()[:16]}.login"

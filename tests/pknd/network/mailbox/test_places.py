@@ -1,0 +1,232 @@
+"""Folders, WebDAV and S3 behave alike, and each failure of theirs is named."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import shutil
+import time
+from contextlib import asynccontextmanager, nullcontext
+from hashlib import sha256
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+from aiohttp import test_utils, web
+from yarl import URL
+
+from pknd.base.errors import DomainError
+from pknd.network.mailbox.places.addresses import check_address, open_place
+from pknd.network.mailbox.places.place import Failure, PlaceError
+from pknd.network.mailbox.places.s3 import sign_request
+from pknd.storage.keys.logins import Login, keep_login, read_login
+from tests.support.disk import small_volume
+from tests.support.settling import settle
+from tests.support.storages import PASSWORD, rclone_webdav, seaweed_s3
+
+
+@asynccontextmanager
+async def opened(text, tmp_path, *, hours_off=0, proxy="off"):
+    now = int((time.time() + hours_off * 3600) * 1000)
+    env: Any = SimpleNamespace(now=lambda: now, random_bytes=os.urandom, chance=lambda: 0.5)
+    place = open_place(*check_address(str(text), tmp_path / "home"), env, lambda: proxy)
+    try:
+        yield place
+    finally:
+        await place.close()
+
+
+async def failure_of(call) -> Failure:
+    with pytest.raises(PlaceError) as caught:
+        await call
+    assert PASSWORD not in caught.value.line()
+    return caught.value.kind
+
+
+def plain_folder(folder):
+    folder.mkdir()
+    return nullcontext(str(folder))
+
+
+@pytest.mark.parametrize(
+    ("storage", "count"),
+    [
+        (plain_folder, 3),
+        pytest.param(rclone_webdav, 30, marks=[pytest.mark.long, pytest.mark.needs("rclone")]),
+        pytest.param(seaweed_s3, 1010, marks=[pytest.mark.long, pytest.mark.needs("weed")]),
+    ],
+)
+async def test_a_storage_keeps_lists_and_deletes_files(tmp_path, storage, count):
+    with storage(tmp_path / "drive") as address:
+        async with opened(address, tmp_path, hours_off=3) as place:
+            assert await failure_of(place.list()) is Failure.GONE
+            await place.create()
+            await place.create()
+            assert await place.list("files") == {}
+            large = os.urandom(3_000_000)
+            await place.write("files/large.pkn", large)
+            sizes = {f"{number}.pkn": number for number in range(count)} | {"ä (1).pkn": 5}
+            for name, size in sizes.items():
+                await place.write(name, bytes(size))
+            assert await place.list() == sizes | {".pknignore": 2}
+            assert await place.list("files") == {"large.pkn": len(large)}
+            assert await place.read("files/large.pkn", len(large)) == large
+            assert await place.read("files/large.pkn", len(large) - 1) is None
+            await place.delete("2.pkn")
+            await place.delete("2.pkn")
+            assert await place.read("2.pkn", 10) is None
+        if PASSWORD in address:
+            async with opened(address.replace(PASSWORD, "wrong"), tmp_path) as place:
+                assert await failure_of(place.list()) is Failure.DENIED
+
+
+@pytest.mark.needs("posix")
+async def test_a_shared_folder_stays_shared_and_leads_nowhere_else(tmp_path):
+    drive, secret = tmp_path / "drive", tmp_path / "secret"
+    drive.mkdir()
+    drive.chmod(0o770)
+    secret.write_text("mine")
+    root = drive / "pkn-mailbox"
+    async with opened(drive, tmp_path, hours_off=25) as place:
+        await place.create()
+        await place.write("files/a.pkn", b"a")
+        assert [(root / name).stat().st_mode & 0o777 for name in ("files", "files/a.pkn")] == [0o770, 0o660]
+        (root / "link.pkn").symlink_to(secret)
+        (root / "out").symlink_to(tmp_path)
+        os.mkfifo(root / "pipe.pkn")
+        (root / ".~pkn-crashed.tmp").write_text("half")
+        assert list(await place.list()) == [".pknignore"] and not list(root.glob("*.tmp"))
+        assert [await place.read(name, 99) for name in ("link.pkn", "pipe.pkn", "files")] == [None] * 3
+        assert await failure_of(place.delete("out/secret")) is Failure.DENIED
+        await place.write("link.pkn", b"theirs")
+        assert secret.read_text() == "mine"
+        shutil.rmtree(root)
+        assert await failure_of(place.write("files/b.pkn", b"b")) is Failure.GONE
+        assert not root.exists()
+
+
+@pytest.mark.needs("namespaces")
+async def test_a_full_folder_says_so_and_keeps_no_half_file(tmp_path):
+    with small_volume(tmp_path, 1) as volume:
+        async with opened(volume, tmp_path) as place:
+            await place.create()
+            assert await failure_of(place.write("a.pkn", bytes(2_000_000))) is Failure.FULL
+        assert [path.name for path in (volume / "pkn-mailbox").iterdir()] == [".pknignore"]
+
+
+@asynccontextmanager
+async def answering(*answers):
+    """Give these answers in turn, as real servers do only under load. Yield the host and the requests."""
+    requests: list[web.BaseRequest] = []
+
+    async def answer(request):
+        requests.append(request)
+        status, headers, text = answers[min(len(requests), len(answers)) - 1]
+        return web.Response(status=status, headers=headers, text=text)
+
+    async with test_utils.RawTestServer(answer) as server:
+        yield f"ada:{PASSWORD}@127.0.0.1:{server.port}", requests
+
+
+def listing(name, status=""):
+    size = "<propstat><prop><getcontentlength>7</getcontentlength></prop></propstat>"
+    return (
+        f'<multistatus xmlns="DAV:"><response><href>/x/{name}</href>{size}{status}</response></multistatus>'
+    )
+
+
+async def test_a_throttled_listing_waits_and_follows_its_pages(tmp_path):
+    pages = (207, {"Link": '<?page=2>; rel="next"'}, listing("a")), (207, {}, listing("b"))
+    async with (
+        answering((429, {"Retry-After": "20"}, ""), (503, {}, ""), *pages) as (host, requests),
+        opened(f"http://{host}", tmp_path) as place,
+    ):
+        listed = asyncio.create_task(place.list())
+        await settle(5)
+        assert len(requests) == 1
+        await settle(25)
+        assert await listed == {"a": 7, "b": 7} and requests[-1].path_qs == "/pkn-mailbox/?page=2"
+
+
+@pytest.mark.parametrize(
+    ("scheme", "answer", "kind", "asked"),
+    [
+        ("http", (429, {"Retry-After": "900"}, ""), Failure.UNREACHABLE, 1),
+        ("http", (200, {}, "<html><p>Welcome to our hotel</p></html>"), Failure.UNREACHABLE, 2),
+        ("http", (207, {}, listing("a")[:-5]), Failure.UNREACHABLE, 2),
+        ("http", (207, {}, listing("", "<status>HTTP/1.1 507 Cut</status>")), Failure.UNREACHABLE, 2),
+        ("http", (507, {}, ""), Failure.FULL, 2),
+        ("s3+http", (200, {}, ""), Failure.UNREACHABLE, 2),
+        ("s3+http", (403, {}, "<Error><Code>QuotaExceeded</Code></Error>"), Failure.FULL, 2),
+    ],
+)
+async def test_a_bad_answer_is_never_an_empty_mailbox(tmp_path, scheme, answer, kind, asked):
+    async with answering(answer) as (host, requests), opened(f"{scheme}://{host}/x", tmp_path) as place:
+        assert [await failure_of(place.list()) for _ in range(2)] == [kind, kind]
+        assert len(requests) == asked
+
+
+async def test_webdav_changes_to_digests_and_keeps_its_password_from_other_servers(tmp_path):
+    challenge = 401, {"WWW-Authenticate": 'Digest realm="nas", nonce="n", qop="auth"'}, ""
+    async with (
+        answering((200, {}, "")) as (other, strayed),
+        answering(challenge, challenge, (200, {}, "a"), (302, {"Location": f"http://{other}/"}, "")) as (
+            host,
+            requests,
+        ),
+        opened(f"http://{host}", tmp_path) as place,
+    ):
+        assert await place.read("a", 9) == b"a" and requests[2].headers["Authorization"].startswith("Digest")
+        assert await failure_of(place.read("b", 9)) is Failure.UNREACHABLE and not strayed
+
+
+async def test_s3_learns_its_region_through_the_proxy(tmp_path):
+    async with (
+        answering((400, {}, "<Error><Region>eu-north-1</Region></Error>"), (200, {}, "a")) as (
+            host,
+            requests,
+        ),
+        opened("s3+http://id:secret@storage.example/team", tmp_path, proxy=f"http://{host}") as place,
+    ):
+        assert await place.read("a", 9) == b"a"
+        assert (
+            "/eu-north-1/" in requests[1].headers["Authorization"] and requests[1].host == "storage.example"
+        )
+
+
+def test_a_signature_is_that_of_amazons_example():
+    url = URL("https://examplebucket.s3.amazonaws.com/?max-keys=2&prefix=J")
+    login = Login("EXAMPLE", "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY")
+    signed = sign_request("GET", url, sha256().hexdigest(), login, "us-east-1", 1_369_353_600_000)
+    assert signed["Authorization"].endswith(
+        "34b48302e7b5fa45bde8084f4b7868a86f0a534bc59db6670ed5711ef69dc6f7"
+    )
+
+
+def test_an_address_is_kept_without_its_password(tmp_path):
+    address, login = check_address(" https://ada:p%40ss@dav.example/Aero/pkn-mailbox/ ", tmp_path)
+    assert (address, login) == ("https://dav.example/Aero", Login("ada", "p@ss")) and "p@ss" not in repr(
+        login
+    )
+    keep_login(tmp_path, address, login)
+    assert (read_login(tmp_path, address), read_login(tmp_path, "https://other.example")) == (login, None)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "{}",
+        "{}/home/keys",
+        "{}/none",
+        "drive",
+        "ftp://a:tail@nas/x",
+        "http://a:tail@dav.example",
+        "s3+https://a.example",
+        "s3://b?region=a.example/",
+    ],
+)
+def test_a_wrong_or_unsafe_address_is_refused(tmp_path, text):
+    (tmp_path / "home" / "keys").mkdir(parents=True)
+    with pytest.raises(DomainError) as caught:
+        check_address(text.format(tmp_path), tmp_path / "home")
+    assert "tail" not in caught.value.line()
