@@ -198,6 +198,19 @@ BEGIN INSERT INTO uncounted_words (doc) VALUES (new.doc); END;
 CREATE TRIGGER words_went AFTER DELETE ON document_words
 BEGIN DELETE FROM uncounted_words WHERE doc = old.doc; END;
 
+CREATE TABLE draft_file (
+    draft TEXT NOT NULL REFERENCES private_draft ON DELETE CASCADE,
+    name TEXT NOT NULL,
+    chosen INTEGER NOT NULL,
+    data BLOB NOT NULL,
+    PRIMARY KEY (draft, name)
+);
+
+CREATE TABLE early_file (
+    file BLOB PRIMARY KEY,
+    item BLOB NOT NULL
+) WITHOUT ROWID;
+
 CREATE TABLE embedding (
     seq INTEGER PRIMARY KEY AUTOINCREMENT,
     doc INTEGER NOT NULL UNIQUE,
@@ -601,6 +614,20 @@ CREATE TABLE posting_run (
     level INTEGER NOT NULL,
     target INTEGER
 );
+
+CREATE TABLE private_draft (
+    id TEXT PRIMARY KEY NOT NULL,
+    item BLOB,
+    time INTEGER NOT NULL,
+    cause TEXT NOT NULL,
+    late TEXT NOT NULL,
+    place TEXT NOT NULL,
+    stamp TEXT NOT NULL,
+    fields TEXT NOT NULL,
+    base TEXT,
+    present TEXT NOT NULL
+);
+CREATE INDEX private_draft_item ON private_draft(item);
 
 CREATE TABLE rating (
     record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,

@@ -38,6 +38,8 @@ class Topic(IntEnum):
     FEEDS = auto()
     KEPT = auto()
     """Erased words of the user that are yet to be kept, or a private item that may keep them twice."""
+    DRAFTS = auto()
+    """A private draft has begun or ended, or has lost words by an erasure."""
     OWN_STATE = auto()
     """Trust, keys, names or addresses, which the user's devices share."""
 
@@ -83,6 +85,11 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
         "UPDATE ON kept_record",
         "INSERT ON record WHEN new.audience = 'private' AND new.item = new.id"
         " AND EXISTS (SELECT 1 FROM kept_copy)",
+    ),
+    Topic.DRAFTS: (
+        "INSERT ON private_draft",
+        "DELETE ON private_draft",
+        "UPDATE ON private_draft WHEN new.stamp GLOB 'cleaned.*'",
     ),
     Topic.FEEDS: ("INSERT ON feed",),
     Topic.OWN_STATE: (
