@@ -14,7 +14,7 @@ IN_PARALLEL := -n $(WORKERS) --dist worksteal
 unexport PYTHONDONTWRITEBYTECODE
 
 LONG_STAGES := test-long-sizes test-long-alone test-long-properties test-long-starts test-long-installs
-scenarios = $(wildcard $(1:%=tests/e2e/*/test_%.py))
+scenarios = $(foreach name,$(1),$(or $(wildcard tests/e2e/*/test_$(name).py),$(error no scenario "$(name)")))
 # These hold a promised time, race a transfer, start 73 daemons, or share one Wine server.
 ALONE := $(call scenarios,people twenty_hosts film circle_links) tests/windows/test_beside_linux.py
 # These are about how a process starts, which a fork cuts short.
