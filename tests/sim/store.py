@@ -19,7 +19,7 @@ from pkn_protocol.reconciliation.sums import (
 )
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Device, Record, Retraction, Vouch
-from pkn_protocol.sync.wants import BELOW_FLOOR
+from pkn_protocol.sync.wants import BELOW_FLOOR, TOO_FAR_AHEAD
 from pkn_protocol.trust.quotas import Quota, QuotaEntry, floor_of
 from tests.sim.held import Floor, Held, Place, place_of
 
@@ -86,7 +86,7 @@ class Store:
             return Outcome(Status.KNOWN)
         self.checked += 1
         if record.time > now + REFUSED_AHEAD_MS:
-            return Outcome(Status.REFUSED, "its time lies more than a day ahead")
+            return Outcome(Status.REFUSED, TOO_FAR_AHEAD)
         if record.expires is not None and record.expires <= now:
             return Outcome(Status.REFUSED, "expired")
         floor = self.floors.get(record.author)

@@ -19,7 +19,7 @@ from pkn_protocol.reconciliation.compare import (
     Responder,
 )
 from pkn_protocol.reconciliation.rows import ConnectionRoot
-from pkn_protocol.reconciliation.sums import HOUR_MS, comparison_instant
+from pkn_protocol.reconciliation.sums import HOUR_MS, REFUSED_AHEAD_MS, comparison_instant
 from pkn_protocol.sync.agreement import Agreement
 from pkn_protocol.sync.allowance import Allowance
 from pkn_protocol.sync.effects import Compute, Computed, IdsRead, ReadIds, ReadRows
@@ -41,6 +41,7 @@ newest one over the limit waits."""
 STALE_OFTEN = 2
 """This many stale comparisons in a row mean that a want message was lost."""
 MOST_AT_DISTANCE_MS = 2 * HOUR_MS
+"""Releases up to 0.4 answer `stale` to an instant that is farther from their own."""
 MOST_HELD = 256
 """Most messages that wait for the store before reading from the peer pauses."""
 
@@ -224,11 +225,9 @@ class Comparisons:
         self._out.send(machine.start())
 
     def _on_compare(self, compare: m.Compare, now: int) -> None:
-        at = comparison_instant(now)
-        if abs(compare.at - at) > MOST_AT_DISTANCE_MS:
-            # A wrong clock is no protocol violation. The peer retries later.
-            self._out.send(m.Stale(compare.number))
-            return
+        if compare.at != comparison_instant(now) and not self._meeting.outbound:
+            # The clocks differ, so the peer's comparison may not bring all that counts here.
+            self.check_within(0, now)
         self._take_compare(compare, now)
 
     def _take_compare(self, compare: m.Compare, now: int) -> None:
@@ -330,6 +329,9 @@ class Comparisons:
             self._stale += 1
             self.want_was_lost |= self._stale >= STALE_OFTEN
             self.set_due(not_before=now + wait)
+            return
+        if run.query.at > now + REFUSED_AHEAD_MS:
+            # It lists records that this side would refuse. Its own comparison finds the others.
             return
         self._stale = 0
         self.is_owed &= self._due or self._begin_with_root or self._own is not None

@@ -17,7 +17,7 @@ from pkn_protocol.sync.negotiation import Shared
 from pkn_protocol.sync.outbox import Outbox
 from pkn_protocol.sync.spreading import How
 from pkn_protocol.sync.upload import in_parts
-from pkn_protocol.sync.wants import BELOW_FLOOR
+from pkn_protocol.sync.wants import BELOW_FLOOR, TOO_FAR_AHEAD
 
 MOST_UNSTORED = 4096
 """Most requested or received records of one peer that are not on disk. It covers the batches in progress and
@@ -111,8 +111,9 @@ class Download:
         self._store_again = NOT_STORED_MS
         is_first, self._device_is_stored = not self._device_is_stored, True
         for reason, ids in outcome.refused.items():
-            # The next want tells the floor. Refusals would outlast it, and thousands end the connection.
-            if reason != BELOW_FLOOR:
+            # Floor and instant keep these out of comparisons. A refusal would outlast a lowered floor or a
+            # corrected clock, and thousands end the connection.
+            if reason not in (BELOW_FLOOR, TOO_FAR_AHEAD):
                 self._refuse(ids, reason)
         own = self._meeting.pair.hash(self._meeting.author)
         for part in in_parts(outcome.retractions):

@@ -17,6 +17,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 
+TOO_FAR_AHEAD = "its time lies more than a day ahead"
 BELOW_FLOOR = "older than what is kept of its author"
 """Reason for not storing a record."""
 

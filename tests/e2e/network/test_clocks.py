@@ -57,6 +57,33 @@ async def test_a_wrong_clock_is_told_and_is_no_fault(tmp_path: Path, off: int) -
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(
+    ("off", "dials"), [(HOURS, True), (-HOURS, True), (-HOURS, False), (YEAR, True), (YEAR, False)]
+)
+async def test_a_wrong_clock_stops_no_catching_up(tmp_path: Path, off: int, dials: bool) -> None:
+    wrong, right = Inside("Wrong", tmp_path), Inside("Right", tmp_path)
+    async with wrong.running(), right.running():
+        await write(right, "Tides", "public")
+        await write(wrong, "Nettles", "public")
+        wrong.offset = off
+        await (befriend(wrong, right) if dials else befriend(right, wrong))
+        await settle()
+        items = "SELECT id FROM record WHERE kind = 'note'"
+        assert rows(wrong, items) == rows(right, items) and len(rows(wrong, items)) == 2
+
+
+@pytest.mark.slow
+async def test_a_clock_that_was_a_year_behind_catches_up_once_it_is_right(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Anna", "Bruno") as (anna, bruno):
+        bruno.offset = -YEAR
+        await page(anna, "# Rota\n\nMonday.\n")
+        await settle(61)
+        bruno.offset = 0
+        await settle(61)
+        assert "Rota" in readable(bruno)
+
+
+@pytest.mark.slow
 async def test_work_from_a_year_ahead_is_named_and_then_reaches_the_team(tmp_path: Path) -> None:
     async def seen(person: Inside) -> tuple[str | None, str | None, list[str], int]:
         items = person.daemon.library.items

@@ -83,13 +83,11 @@ def compare(number: int = 2, *, at: int = 0, mine: int = 1, yours: int = 1) -> m
         (compare(), False),
         (compare(mine=2), True),
         (compare(yours=2), True),
-        (compare(at=MOST_AT_DISTANCE_MS), False),
-        (compare(at=-MOST_AT_DISTANCE_MS), False),
-        (compare(at=MOST_AT_DISTANCE_MS + 1), True),
-        (compare(at=-MOST_AT_DISTANCE_MS - 1), True),
+        (compare(at=MOST_AT_DISTANCE_MS + 1), False),
+        (compare(at=-MOST_AT_DISTANCE_MS - 1), False),
     ],
 )
-def test_a_comparison_over_other_wants_or_another_time_is_stale(asked: m.Compare, stale: bool) -> None:
+def test_a_comparison_is_stale_over_other_wants_and_at_no_time(asked: m.Compare, stale: bool) -> None:
     answer = Side().hears(asked, NOW)
     assert len(answer) == 1
     assert isinstance(answer[0], m.Stale) is stale

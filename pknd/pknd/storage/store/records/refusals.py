@@ -9,7 +9,7 @@ from pkn_protocol.reconciliation.sums import REFUSED_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Device, DeviceRetraction, Record, Retraction, Sealed
 from pkn_protocol.records.relayed import SAID_KINDS
-from pkn_protocol.sync.wants import BELOW_FLOOR
+from pkn_protocol.sync.wants import BELOW_FLOOR, TOO_FAR_AHEAD
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.drops import drop_against
 from pknd.storage.store.records.floors import Floor, floor_of
@@ -89,7 +89,7 @@ def refusal_of(record: Record, inner: Record | None, now: int, facts: Facts) -> 
     if inner is not None and not isinstance(record.body, Sealed):
         return Outcome(Status.REFUSED, reason="nothing is sealed in it")
     if record.time > now + REFUSED_AHEAD_MS:
-        return Outcome(Status.REFUSED, reason="its time lies more than a day ahead")
+        return Outcome(Status.REFUSED, reason=TOO_FAR_AHEAD)
     if record.expires is not None and record.expires <= now:
         return Outcome(Status.REFUSED, reason="expired")
     if not (record.is_standing or record.kind == "grant"):
