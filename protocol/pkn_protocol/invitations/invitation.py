@@ -30,7 +30,7 @@ _HEAD_BYTES = 2 + _HASH_BYTES + SECRET_BYTES + _EXPIRY_BYTES
 LEAST_BYTES = _HEAD_BYTES + _CHECK_BYTES
 PIN_BYTES = 12
 _IP, _NAME, _INTRODUCER, _PIN = 0, 1, 2, 3
-"""Types of entries. Only the first pin of a link counts; other entries of its type are for later."""
+"""Types of entries. Only the first pin of a link counts. An empty second one says that there is a mailbox."""
 _MOST_ENTRY_BYTES = 63
 _IP_BYTES = (4, 16)
 _HOST_NAME = re.compile(r"[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*")
@@ -85,6 +85,8 @@ class Invitation:
     """Listeners of the inviter's friends, who pass the guest on."""
     pin: bytes = b""
     """The hash by which a link names its circle."""
+    mailbox: bool = False
+    """Whether the circle has a mailbox, at which the guest can knock."""
 
     def is_by(self, author: AuthorId) -> bool:
         """Tell whether an author made this invitation."""
@@ -97,18 +99,22 @@ def hash_key(author: AuthorId) -> bytes:
 
 
 def fitting_introducers(
-    introducers: Iterable[Address], beside: Iterable[Address], pin: bytes = b""
+    introducers: Iterable[Address], beside: Iterable[Address], pin: bytes = b"", *, mailbox: bool = False
 ) -> tuple[Address, ...]:
     """Choose the introducers that an invitation has room for beside some addresses."""
-    taken = len(_entries(beside, (), pin))
+    taken = len(_entries(beside, (), pin, mailbox))
     return _fitting(introducers, _introducer_entry, taken)[:MOST_INTRODUCERS]
 
 
 def fitting_addresses(
-    addresses: Iterable[Address], introducers: Iterable[Address] = (), pin: bytes = b""
+    addresses: Iterable[Address],
+    introducers: Iterable[Address] = (),
+    pin: bytes = b"",
+    *,
+    mailbox: bool = False,
 ) -> tuple[Address, ...]:
     """Choose the addresses that an invitation has room for, the first ones first."""
-    return _fitting(addresses, _address_entry, len(_entries((), introducers, pin)))[:MOST_ADDRESSES]
+    return _fitting(addresses, _address_entry, len(_entries((), introducers, pin, mailbox)))[:MOST_ADDRESSES]
 
 
 def _fitting(
@@ -126,7 +132,7 @@ def _fitting(
 
 def encode_invitation(invitation: Invitation) -> bytes:
     """Write an invitation whose addresses are known to fit."""
-    entries = _entries(invitation.addresses, invitation.introducers, invitation.pin)
+    entries = _entries(invitation.addresses, invitation.introducers, invitation.pin, invitation.mailbox)
     length = LEAST_BYTES + len(entries)
     if length > MOST_BYTES:
         raise ValueError("too many addresses")
@@ -159,11 +165,10 @@ def decode_invitation(data: bytes) -> Invitation:
     expiry_at = secret_at + SECRET_BYTES
     entries = list(_read_entries(body[_HEAD_BYTES:]))
     inner = [entry for kind, content in entries if kind == _INTRODUCER for entry in _read_entries(content)]
-    pin = b""
-    if kind == Kind.CIRCLE:
-        pin = next((content for entry, content in entries if entry == _PIN), b"")
-        if len(pin) != PIN_BYTES:
-            raise BadInvitation(Flaw.TOO_NEW)
+    pins = [content for entry, content in entries if entry == _PIN and kind == Kind.CIRCLE]
+    pin = pins[0] if pins else b""
+    if kind == Kind.CIRCLE and len(pin) != PIN_BYTES:
+        raise BadInvitation(Flaw.TOO_NEW)
     return Invitation(
         Kind(kind),
         data[2:secret_at],
@@ -172,6 +177,7 @@ def decode_invitation(data: bytes) -> Invitation:
         tuple(_addresses(entries))[:MOST_ADDRESSES],
         tuple(_addresses(inner))[:MOST_INTRODUCERS],
         pin,
+        pins[1:2] == [b""],
     )
 
 
@@ -179,10 +185,13 @@ def _checksum(body: bytes) -> bytes:
     return sha256(body).digest()[:_CHECK_BYTES]
 
 
-def _entries(addresses: Iterable[Address], introducers: Iterable[Address], pin: bytes) -> bytes:
+def _entries(
+    addresses: Iterable[Address], introducers: Iterable[Address], pin: bytes, mailbox: bool
+) -> bytes:
     first = _entry(_PIN, pin) if pin else None
+    second = _entry(_PIN, b"") if mailbox else None
     return b"".join(
-        filter(None, (first, *map(_address_entry, addresses), *map(_introducer_entry, introducers)))
+        filter(None, (first, second, *map(_address_entry, addresses), *map(_introducer_entry, introducers)))
     )
 
 

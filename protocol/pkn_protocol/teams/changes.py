@@ -31,6 +31,8 @@ CHANGE_BYTES = 2048
 """Room for 16 parents and a device retraction. A `device` record beside a change has the same limit."""
 RETRACTION_BYTES = 768
 """A device retraction without a list has less than half of it."""
+HINT_BYTES = 200
+"""A sentence that tells members where a mailbox is."""
 ADMIN, WRITER, READER = ROLES = "admin", "writer", "reader"
 """The field `role` holds one of the last two, since `admin` has its own."""
 
@@ -91,6 +93,13 @@ class Follows:
 
 
 @value_class
+class Mailbox:
+    """Gives the circle a mailbox. `hint` tells members where it is; an empty one ends it."""
+
+    hint: str
+
+
+@value_class
 class Lost:
     """A removed device. If `final`, its person says that the device's unknown changes are void."""
 
@@ -129,7 +138,7 @@ class Merge:
     """A change that only joins its parents. Acts of later programs are read as this."""
 
 
-Act: TypeAlias = Add | Remove | Key | Link | ReaderLink | Follows | Lost | OldEpoch | Former | Merge
+Act: TypeAlias = Add | Remove | Key | Link | ReaderLink | Follows | Mailbox | Lost | OldEpoch | Former | Merge
 
 
 @value_class
@@ -254,7 +263,7 @@ def _act(f: Fields) -> Act:
             act = OldEpoch(f.bytes("tag", TAG_BYTES), f.integer("number", 0, MOST_EPOCHS))
         case "former":
             act = Former(_person(f), _name(f), f.flag("quit"), f.flag("past"))
-        case "reader_link" | "follows":
+        case "reader_link" | "follows" | "mailbox":
             # Release 0.3 takes these for merges, so a malformed one must stay valid.
             with suppress(BadField):
                 act = _later_act(name, f)
@@ -264,6 +273,8 @@ def _act(f: Fields) -> Act:
 def _later_act(name: str, f: Fields) -> Act:
     if name == "reader_link":
         return ReaderLink(f.bytes("key", KEY_BYTES), f.integer("until", 0, TIME_MOST))
+    if name == "mailbox":
+        return Mailbox(f.text("hint", HINT_BYTES, least=0))
     team = f.text("team", CHANGE_BYTES)
     return Follows(team) if is_circle_name(name_in(team) or "") else Merge()
 
@@ -293,6 +304,8 @@ def _fields(act: Act) -> dict[str, Value | None]:
             fields = {"act": "reader_link", "key": key, "until": until}
         case Follows(team):
             fields = {"act": "follows", "team": team}
+        case Mailbox(hint):
+            fields = {"act": "mailbox", "hint": hint}
         case Lost(retraction, final):
             fields = {"act": "lost", "retraction": retraction.block, "final": final}
         case OldEpoch(tag, number):

@@ -23,6 +23,7 @@ from pkn_protocol.teams.changes import (
     Key,
     Link,
     Lost,
+    Mailbox,
     Merge,
     OldEpoch,
     ReaderLink,
@@ -267,7 +268,7 @@ class ChangeLog:
         _include(self._acts, type(act), place)
         if change.seat is not None and not self._admin_seats >> self._places[change.seat] & 1:
             self._plain |= 1 << place
-        if isinstance(act, Add | Link | ReaderLink | Follows | OldEpoch | Former):
+        if isinstance(act, Add | Link | ReaderLink | Follows | Mailbox | OldEpoch | Former):
             self._note_voidable(change, place)
         if isinstance(act, Add):
             self._note_seat(act, place)
@@ -288,7 +289,7 @@ class ChangeLog:
         if self._removals.get(change.author, 0) & knows & ~self._knows[seat]:
             return False
         is_leaving = isinstance(act, Remove) and act.quit and act.person == change.author
-        is_for_members = is_leaving or isinstance(act, Key | Lost | Merge | ReaderLink | Follows)
+        is_for_members = is_leaving or isinstance(act, Key | Lost | Merge | ReaderLink | Follows | Mailbox)
         return is_for_members or bool(self._admin_seats >> seat & 1)
 
     def _note_voidable(self, change: Change, place: int) -> None:

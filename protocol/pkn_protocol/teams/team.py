@@ -20,6 +20,7 @@ from pkn_protocol.teams.changes import (
     Former,
     Key,
     Link,
+    Mailbox,
     ReaderLink,
 )
 from pkn_protocol.teams.log import ChangeLog
@@ -81,6 +82,15 @@ class Team:
             (log.order(one.id), act.team) for one, act in log.admin_acts(Follows) if not log.is_void(one.id)
         ]
         return min((one for one in said if one[1] != self.id), default=(None, None))[1]
+
+    @cached_property
+    def mailbox(self) -> str | None:
+        """The hint of the mailbox: empty if it has ended, None if there never was one. The last act decides."""
+        log = self.log
+        said = [
+            (log.order(one.id), act.hint) for one, act in log.admin_acts(Mailbox) if not log.is_void(one.id)
+        ]
+        return max(said, default=(None, None))[1]
 
     @cached_property
     def removers(self) -> frozenset[AuthorId]:

@@ -111,19 +111,26 @@ class InvitationDesk:
     ) -> shapes.Invitation:
         now, secret = self._env.now(), self._env.random_bytes(SECRET_BYTES)
         pin = b"" if circle is None else pin_of(secret, circle)
+        team = self._people.view.teams.get(circle or "")
+        mailbox = bool(team and team.mailbox)
         # The local network comes first. Its further addresses give way to those for the internet.
         own = self._addresses()
-        first = fitting_addresses((*given, *own[:1], *self._introducers.public_addresses()), pin=pin)
-        introducers = fitting_introducers(self._introducers.available(circle), first, pin)
+        first = fitting_addresses(
+            (*given, *own[:1], *self._introducers.public_addresses()), pin=pin, mailbox=mailbox
+        )
+        introducers = fitting_introducers(self._introducers.available(circle), first, pin, mailbox=mailbox)
         admins = await self._env.store.read(lambda db: admin_addresses(db, circle or ""))
         content = Invitation(
             kind,
             hash_key(self._env.keys.author),
             secret,
             (now // MINUTE_MS + 1 + minutes) * MINUTE_MS,
-            fitting_addresses((*first, *admins[:_ADMINS_FIRST], *own, *admins), introducers, pin),
+            fitting_addresses(
+                (*first, *admins[:_ADMINS_FIRST], *own, *admins), introducers, pin, mailbox=mailbox
+            ),
             introducers,
             pin,
+            mailbox,
         )
         if missing := [address for address in given if address not in content.addresses]:
             raise DomainError(
