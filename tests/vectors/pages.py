@@ -47,10 +47,12 @@ class _Story:
         fields = {"owner": _author(BEN) if replaces else None} | fields
         return self._add(person, self.kind, Item(title, payload=payload, **fields), replaces, {})
 
-    def drop(self, person: int, *named: int, about: int, over: tuple[int, ...] = ()) -> _Story:
+    def drop(
+        self, person: int, *named: int, about: int, over: tuple[int, ...] = (), **marks: Value
+    ) -> _Story:
         extra: dict[str, Value] = {"about": CidLink(self.records[about].id), "owner": _author(BEN)}
         return self._add(
-            person, "drop", Unknown(), named, extra | ({"over": self._links(over)} if over else {})
+            person, "drop", Unknown(), named, extra | marks | ({"over": self._links(over)} if over else {})
         )
 
     def move(self, person: int, path: str, rank: str) -> _Story:
@@ -71,6 +73,9 @@ class _Story:
             "path": "/",
             "rank": None,
             "trashed": False,
+            "level": 0,
+            "late": [ids[number] for number in answers.pop("missed", ())],
+            "ended": None,
         }
         return {
             "name": name,
@@ -106,6 +111,57 @@ def _leaked() -> _Story:
     return _Story().edit(CLEO, _BASE + "secret\n", 0).edit(ANNA, _BASE, 1).drop(ANNA, 1, about=2, over=(0,))
 
 
+def _cleaned() -> _Story:
+    story = _Story().edit(CLEO, _BASE + "secret\n", 0).edit(ANNA, _BASE, 1, cleaned=7)
+    return story.drop(ANNA, 1, about=2, over=(0,), cleaned=7)
+
+
+def _ended(person: int = ANNA, **marks: Any) -> _Story:
+    text = "An admin erased this item, with its history and comments.\n"
+    return _Story().edit(person, text, 0, title="Erased", path="/", **marks).drop(person, 0, about=1, **marks)
+
+
+def _erasures() -> list[dict[str, Any]]:
+    clean: dict[str, Any] = {"gone": (1,), "level": 7}
+    ended: dict[str, Any] = {"gone": (0,), "title": "Erased", "trashed": True}
+    return [
+        _cleaned()
+        .edit(BEN, "secret\n", 1, 0)
+        .case("an edit that missed an erasure", 2, missed=(4,), **clean),
+        _cleaned().edit(BEN, "later\n", 2).case("a level is inherited", 4, **clean),
+        _cleaned()
+        .edit(BEN, "secret\n", 1)
+        .case(
+            "a late version stands in for no text",
+            2,
+            missed=(4,),
+            late=(2,),
+            merged=(0,),
+            tags=["old"],
+            **clean,
+        ),
+        _cleaned()
+        .edit(ANNA, "other\n", 1, 0, cleaned=8)
+        .case("two erasures at once", 4, gone=(1,), missed=(2,), level=8),
+        _forked().drop(ANNA, about=1, cleaned=7).case("a level by a drop", 1, missed=(2,), level=7),
+        _edited().drop(CLEO, about=1, cleaned=7).case("a writer's drop sets no level", 1),
+        _Story()
+        .edit(CLEO, "high\n", 0, cleaned=2**48)
+        .case("a level far ahead", 1, level=TIME + 1 + 365 * 86_400_000),
+        _ended(ended="moved")
+        .edit(BEN, "back\n", 0, 1)
+        .trash(BEN)
+        .case("an ended item never returns", 1, ended="moved", **ended),
+        _ended(BEN, ended="erased").trash(BEN, 1).case("a writer ends no item", 1, **ended),
+        _ended().trash(ANNA, 1).case("a placeholder of release 0.4", 1, ended="erased", **ended),
+        _Story()
+        .edit(ANNA, "a film\n", 0, title="Erased", path="/")
+        .drop(ANNA, 0, about=1)
+        .trash(ANNA, 1)
+        .case("a page with the placeholder's title", 1, **ended),
+    ]
+
+
 def _states() -> list[dict[str, Any]]:
     both = _BASE + "four\nfive\n"
     crossed = _forked().edit(CLEO, both, 1, 2, title="Manual", tags=("new",)).edit(BEN, both, 1, 2)
@@ -125,7 +181,7 @@ def _states() -> list[dict[str, Any]]:
         .case("a member on another's note", 0, tags=["old"]),
         _Story("note").edit(ANNA, "yes\n", 0).case("an admin on another's note", 1),
         _leaked().case("over bridges a dropped version", 2, gone=(1,)),
-        _leaked().edit(BEN, "secret\n", 1).case("a late version stands beside", 4, 2, gone=(1,), merged=(2,)),
+        _leaked().edit(BEN, "secret\n", 1).case("an edit of a dropped version", 4, 2, gone=(1,), merged=(2,)),
         _edited().drop(CLEO, about=0, over=(1,)).case("a drop's link on a cycle is ignored", 1),
         _Story()
         .move(CLEO, "/hr", "i")
@@ -154,6 +210,10 @@ FIELDS: list[tuple[str, str, list[Value], list[Value]]] = [
     ("page", "joined", [True], [False, 1]),
     ("page", "writers", [[bytes(32)]], [[], [bytes(31)], [bytes(32)] * 2]),
     ("page", "draft", [bytes(8), bytes(20)], [bytes(7), bytes(21), bytes(788)]),
+    ("page", "cleaned", [1, 2**48], [-1, 2**48 + 1, True]),
+    ("page", "ended", ["erased", "moved"], ["gone", True]),
+    ("drop", "cleaned", [1], ["1"]),
+    ("drop", "ended", ["erased", "moved"], [["moved"]]),
     ("drop", "owner", [bytes(32)], [bytes(33)]),
     ("drop", "over", [_LINKS[:16]], [[], _LINKS[:17], _LINKS[:1] * 2, [CidLink(raw_cid(b""))]]),
     ("place", "trash", [False, _LINKS[:64]], [True, [], _LINKS]),
@@ -186,7 +246,7 @@ def files() -> dict[str, Any]:
     return {
         "circle": CIRCLE,
         "admin": _author(ANNA).hex(),
-        "states": _states(),
+        "states": [*_states(), *_erasures()],
         "fields": [
             {"field": field, "block": with_field(kind, field, value).block.hex(), "valid": values is valid}
             for kind, field, valid, malformed in FIELDS

@@ -39,9 +39,11 @@ class Rights:
 
     def governs(self, record: Record) -> bool:
         """Tell whether a record is by the owner, or has admin right in the item's circle."""
-        return record.author == self.owner or (
-            self.in_circle and record.audience == self.audience and self.known.has_admin_right(record)
-        )
+        return record.author == self.owner or self.is_admins(record)
+
+    def is_admins(self, record: Record) -> bool:
+        """Tell whether a record has admin right in the item's circle."""
+        return self.in_circle and record.audience == self.audience and self.known.has_admin_right(record)
 
     def may_change(self, record: Record) -> bool:
         """Tell whether a version, drop or `place` record counts."""

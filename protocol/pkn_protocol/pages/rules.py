@@ -8,6 +8,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 
+from pkn_protocol.pages.erasures import (
+    find_late,
+    inherit_levels,
+    is_old_placeholder,
+    may_be_old_placeholder,
+    resembles_placeholder,
+    stated_level,
+    stated_levels,
+)
 from pkn_protocol.pages.history import History, body_of, wording_of
 from pkn_protocol.pages.recent import RecentHistory
 from pkn_protocol.pages.rights import Knowledge, Rights, rights_of
@@ -17,7 +26,7 @@ from pkn_protocol.records.drops import Drop, read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.inheritance import inherited
 from pkn_protocol.records.limits import FORMER_NAMES
-from pkn_protocol.records.model import Item, Record
+from pkn_protocol.records.model import ENDED_ERASED, Item, Record
 from pkn_protocol.records.places import read_placement
 from pkn_protocol.records.targets import former_name, former_names, name_key
 
@@ -37,15 +46,13 @@ def is_notice(record: Record) -> bool:
 def item_state(item: Cid, records: Iterable[Record], known: Knowledge) -> tuple[ItemState, set[Cid]]:
     """Compute an item's state, and the versions that count. A withheld record is passed as not understood."""
     ordered = sorted(records, key=lambda one: (one.time, one.id))
-    versions = [one for one in ordered if one.is_item]
-    all_drops = [read_drop(one) for one in ordered if one.kind == drops.KIND and one.understood]
-    rights = rights_of(versions, all_drops, known)
-    authors: dict[Cid | None, AuthorId] = {one.id: one.author for one in versions}
-    valid_drops = [one for one in all_drops if rights.may_bridge(one.record, authors.get(one.about))]
-    history = History(versions, valid_drops)
+    rights, valid_drops, history = _read_history(ordered, known)
     order = history.oldest_first()
     counting = {cid: one for cid in order if (one := history.versions.get(cid)) and rights.may_change(one)}
+    admin_drops = [drop for drop in valid_drops if rights.is_admins(drop.record)]
     state = ItemState(item, rights.owner, rights.owner, audience=rights.audience)
+    if rights.in_circle:
+        state, counting = _after_erasures(state, history, counting, admin_drops, rights)
     if not counting:
         return state, set()
     oldest = next(iter(counting.values()))
@@ -74,7 +81,20 @@ def item_state(item: Cid, records: Iterable[Record], known: Knowledge) -> tuple[
         expected=tuple(sorted(over - history.versions.keys() - history.dropped)),
         has_notice=any(_is_owners_notice(one, rights) for one in governing),
     )
+    head = counting[heads[0]]
+    if not state.ended and is_old_placeholder(state, head, admin_drops) and rights.is_admins(head):
+        state = state._replace(ended=ENDED_ERASED)
     return state, set(counting)
+
+
+def level_after(bases: Iterable[Cid], records: Iterable[Record], known: Knowledge) -> int:
+    """Compute the level that a version repeats if it is written from `bases`."""
+    rights, valid_drops, history = _read_history(sorted(records, key=lambda one: (one.time, one.id)), known)
+    stated = stated_levels(
+        filter(rights.may_change, history.versions.values()),
+        (drop for drop in valid_drops if rights.is_admins(drop.record)),
+    )
+    return max((stated.get(cid, 0) for cid in history.upto(bases)), default=0)
 
 
 def first_state(version: Record, *, named: bool = True) -> ItemState:
@@ -138,6 +158,7 @@ def after_fork(
     if not (
         rights.in_circle
         and state.kind == PAGE
+        and not state.level
         and _is_plain_edit(state, version, rights)
         and any(map(history.counts, version.replaces))
         # Otherwise these depend on the order of all versions.
@@ -175,6 +196,8 @@ def after_placement(state: ItemState, record: Record, known: Knowledge) -> ItemS
     # An item that once was a page may still be open to others.
     if not state.heads or not (rights.is_open or rights.governs(record)):
         return None
+    if state.ended or may_be_old_placeholder(state):
+        return None
     placed, trash = _placements([record], rights)
     return state._replace(placed=max(state.placed, placed), trash=max(state.trash, trash))
 
@@ -182,6 +205,40 @@ def after_placement(state: ItemState, record: Record, known: Knowledge) -> ItemS
 def names_of(body: Item) -> list[bytes]:
     """Hash the names by which a link finds a version."""
     return [former_name(key) for key in dict.fromkeys(map(name_key, (body.title, body.name or ""))) if key]
+
+
+def _read_history(ordered: Sequence[Record], known: Knowledge) -> tuple[Rights, list[Drop], History]:
+    versions = [one for one in ordered if one.is_item]
+    all_drops = [read_drop(one) for one in ordered if one.kind == drops.KIND and one.understood]
+    rights = rights_of(versions, all_drops, known)
+    authors: dict[Cid | None, AuthorId] = {one.id: one.author for one in versions}
+    valid_drops = [one for one in all_drops if rights.may_bridge(one.record, authors.get(one.about))]
+    return rights, valid_drops, History(versions, valid_drops)
+
+
+def _after_erasures(
+    state: ItemState,
+    history: History,
+    counting: dict[Cid, Record],
+    admin_drops: Sequence[Drop],
+    rights: Rights,
+) -> tuple[ItemState, dict[Cid, Record]]:
+    """Find the end or the level of a circle's item, and the versions that still count."""
+    placeholders = {
+        cid: version
+        for cid, version in counting.items()
+        if body_of(version).ended and version.item is not None and rights.is_admins(version)
+    }
+    endings = [body_of(version).ended for version in placeholders.values()]
+    if ended := min(filter(None, (*endings, *(drop.ended for drop in admin_drops))), default=None):
+        return state._replace(ended=ended), placeholders
+    levels = inherit_levels(history, stated_levels(counting.values(), admin_drops))
+    if not levels:
+        return state, counting
+    late = find_late(history, counting, levels)
+    level, hidden = max((levels[cid] for cid in counting), default=0), set(late)
+    state = state._replace(level=level, cleaned=max(levels.values()), late=late)
+    return state, {cid: version for cid, version in counting.items() if cid not in hidden}
 
 
 def _is_readable(history: RecentHistory, known: Knowledge, cid: Cid) -> bool:
@@ -206,6 +263,8 @@ def _is_plain_edit(state: ItemState, version: Record, rights: Rights) -> bool:
         and (rights.known.first_author is not None or keeps_owner)
         and version.id not in state.expected
         and not (state.has_notice or is_notice(version))
+        and not (state.ended or state.late or body_of(version).ended or resembles_placeholder(version))
+        and stated_level(version) <= state.level == state.cleaned
         and ATTACHED not in version.extra
         and rights.may_change(version)
     )

@@ -48,7 +48,7 @@ class Wording(NamedTuple):
 
 
 class ItemState(NamedTuple):
-    """The state of one item. Its size does not depend on the number of versions."""
+    """The state of one item. Its size does not depend on the number of versions that count."""
 
     item: Cid
     owner: AuthorId | None = None
@@ -75,6 +75,14 @@ class ItemState(NamedTuple):
     """The missing versions that a drop says were replaced."""
     has_notice: bool = False
     """The owner has written a notice of a move. The heads need not follow it, nor all that it follows."""
+    ended: str | None = None
+    """An admin has "erased" or "moved" the item. Its heads are only placeholders, and in the trash."""
+    level: int = 0
+    """The level of the heads. Each erasure of words raises it."""
+    cleaned: int = 0
+    """The greatest level that any record states. It is above `level` while a version is on its way."""
+    late: tuple[Cid, ...] = ()
+    """The versions that missed an erasure of words, newest first. They do not count."""
 
     @property
     def circle(self) -> str | None:
@@ -92,7 +100,7 @@ class ItemState(NamedTuple):
     @property
     def is_trashed(self) -> bool:
         """An edit that the trash does not name brings the item back, even a concurrent one."""
-        return bool(self.heads) and set(self.heads) <= set(self.trash.heads)
+        return bool(self.heads) and (self.ended is not None or set(self.heads) <= set(self.trash.heads))
 
     @property
     def lead(self) -> Cid | None:

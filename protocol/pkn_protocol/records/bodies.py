@@ -9,6 +9,7 @@ from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.fields import BadField, Fields, checked_link, checked_text
 from pkn_protocol.records.ids import AuthorId, DeviceId, is_raw_cid, is_record_cid
 from pkn_protocol.records.model import (
+    ENDINGS,
     ITEM_KINDS,
     Body,
     Comment,
@@ -105,11 +106,13 @@ def _read_item(fields: Fields) -> Item:
         owner=read_owner(fields),
         formerly=_read_added(fields, "formerly", lambda size: size in _FORMERLY_SIZES),
         rank=fields.added("rank", read_rank, limits.RANK_BYTES),
-        placed=_read_placed(fields),
+        placed=read_time(fields, "placed"),
         source=_read_added(fields, "source", lambda size: size == HANDLE_BYTES),
         joined=fields.rest.get("joined") is True and fields.flag("joined"),
         writers=fields.added("writers", Fields.authors, limits.WRITERS) or (),
         draft=_read_added(fields, "draft", lambda size: size in limits.DRAFT_SIZES),
+        cleaned=read_time(fields, "cleaned"),
+        ended=read_ended(fields),
     )
     if item.sketch is not None and item.lang is None:
         raise BadField("lang: obligatory beside a sketch")
@@ -131,11 +134,15 @@ def read_owner(fields: Fields) -> AuthorId | None:
     return None if key is None else AuthorId(key)
 
 
-def _read_placed(fields: Fields) -> int | None:
-    value = fields.rest.get("placed")
+def read_ended(fields: Fields) -> str | None:
+    return fields.text("ended", limits.NAME_BYTES) if fields.rest.get("ended") in ENDINGS else None
+
+
+def read_time(fields: Fields, name: str) -> int | None:
+    value = fields.rest.get(name)
     if type(value) is not int or not 0 <= value <= limits.TIME_MOST:
         return None
-    fields.take("placed")
+    fields.take(name)
     return value
 
 
@@ -189,6 +196,8 @@ def _write_item(body: Body) -> dict[str, Value]:
         "joined": body.joined or None,
         "writers": list(body.writers) or None,
         "draft": body.draft,
+        "cleaned": body.cleaned,
+        "ended": body.ended,
         "url": body.url,
         "name": body.name,
         "vectors": {vector.model: vector.data for vector in body.vectors} or None,

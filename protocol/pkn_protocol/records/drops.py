@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from itertools import zip_longest
 
-from pkn_protocol.records.bodies import read_owner
+from pkn_protocol.records.bodies import read_ended, read_owner, read_time
 from pkn_protocol.records.cbor import CidLink, Value
 from pkn_protocol.records.fields import Fields
 from pkn_protocol.records.hidden import about_of
@@ -28,6 +28,8 @@ class Drop:
     about: Cid | None
     over: tuple[Cid, ...]
     owner: AuthorId | None
+    cleaned: int | None = None
+    ended: str | None = None
 
     @property
     def claimed_owner(self) -> AuthorId | None:
@@ -39,7 +41,14 @@ def read_drop(record: Record) -> Drop:
     """Read a record of this kind. A malformed field counts as absent."""
     fields = Fields(dict(record.extra))
     over = fields.added("over", Fields.records, REPLACES)
-    return Drop(record, about_of(record), over or (), read_owner(fields))
+    return Drop(
+        record,
+        about_of(record),
+        over or (),
+        read_owner(fields),
+        read_time(fields, "cleaned"),
+        read_ended(fields),
+    )
 
 
 def drop_fields(

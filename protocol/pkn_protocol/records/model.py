@@ -12,6 +12,8 @@ from pkn_protocol.values import value_class
 
 VERSION = 1
 ITEM_KINDS = frozenset({"note", "page", "bookmark", "question", "file"})
+ENDINGS = ENDED_ERASED, ENDED_MOVED = "erased", "moved"
+"""The values of the field `ended`."""
 ABOUT_KINDS = frozenset({"comment", "rating", "tagging", "share"})
 STANDING_KINDS = frozenset({"profile", "device", "vouch", "retraction"})
 """Few a person, needed before anything else, never forgotten: period 0 (SPEC, Sync)."""
@@ -85,6 +87,10 @@ class Item:
     """The people who typed in the shared draft that this version publishes, beside its author."""
     draft: bytes | None = None
     """The key of that draft and the batches that it had; see `pkn_protocol.live.batches`."""
+    cleaned: int | None = None
+    """The level of the last erasure of words that its text has gone through."""
+    ended: str | None = None
+    """One of `ENDINGS`, in the placeholder that stays of an item."""
 
 
 @value_class

@@ -47,6 +47,8 @@ class Forger:
             was=pick([(), (), *_EARLIER_ITEMS]),
             editors=pick([None, None, "one", "other"]),
             owner=pick(PEOPLE).author if self._is_rare() else pick([None, self.owner.author]),
+            cleaned=pick([1, 2, 2**48]) if self._is_rare() else None,
+            ended="moved" if self._is_rare() and pick([True, False]) else None,
         )
         extra: dict[str, Value] = {name: True for name in ("moved", "attached", "!new") if self._is_rare()}
         replaces = self._versions(latest=self.random.random() < 0.7) if number else ()
@@ -58,6 +60,8 @@ class Forger:
             extra["over"] = [CidLink(cid) for cid in self._versions()]
         if self.random.random() < 0.6:
             extra["owner"] = (self.random.choice(PEOPLE) if self._is_rare() else self.owner).author
+        if self.random.random() < 0.3:
+            extra |= {"ended": "erased"} if self._is_rare() else {"cleaned": self.random.randint(1, 3)}
         return self._signed(author, "drop", Unknown(), self._audience(), self._versions()[:2], extra)
 
     def place(self, author: Person) -> Record:

@@ -101,4 +101,4 @@ def test_a_member_without_right_changes_no_note_or_file(histories: int) -> None:
             forger.records.append(forger.any_record(random.choice(others)))
         after, _ = item_state(first.id, held + forger.records[6:], known)
         # Any member may restore.
-        assert after._replace(trash=before.trash) == before and not after.is_trashed
+        assert after._replace(trash=before.trash) == before and after.is_trashed == before.is_trashed

@@ -74,6 +74,9 @@ def test_records_give_their_state(vector: dict[str, Any]) -> None:
         "path": state.path,
         "rank": state.position.rank,
         "trashed": state.is_trashed,
+        "level": state.level,
+        "late": list(map(cid_text, state.late)),
+        "ended": state.ended,
     }
     assert found == {name: vector[name] for name in found}
 

@@ -15,7 +15,6 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.places import Placement
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.library.deleting.plans import ERASED_TITLE
 from pknd.library.publishing.typed_folders import checked_folder
 from pknd.social.circles.membership import find_own_circle
 from pknd.social.trust.audiences import find_audience
@@ -101,9 +100,9 @@ def trashed_below(db: sqlite3.Connection, folder: CircleFolder) -> int:
     key = folder_key(folder.path)
     query = (
         "SELECT count(*) FROM item_state WHERE circle = ? AND trashed NOT NULL"
-        " AND folder >= ? AND folder < ? AND NOT attached AND title <> ?"
+        " AND folder >= ? AND folder < ? AND NOT attached"
     )
-    return int(db.execute(query, (folder.source, key, key[:-1] + "0", ERASED_TITLE)).fetchone()[0])
+    return int(db.execute(query, (folder.source, key, key[:-1] + "0")).fetchone()[0])
 
 
 def _items_below(db: sqlite3.Connection, circle: str, path: str) -> list[ItemState]:

@@ -19,7 +19,7 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import CaptureError, ItemKind
 from pknd.formats.capture.files.reading import capture_file, shown
 from pknd.library.audience_changes.circle_folders import CircleFolder
-from pknd.library.deleting.plans import is_erased, is_joint
+from pknd.library.deleting.plans import is_joint
 from pknd.library.editing.copies import body_of, loses_readers
 from pknd.library.links.tables import targets_in
 from pknd.library.links.titles import name_in_link, names_file
@@ -224,7 +224,7 @@ def _erased(db: sqlite3.Connection, item: ReplacedItem) -> tuple[Cid, ...]:
         return ()
     orphans = orphaned_attachments(db, [one.record for one in versions(db, item.id)])
     # An interrupted move may have erased some.
-    left = (one for one in orphans if not is_erased(one))
+    left = (one for one in orphans if not one.ended)
     return (*(one.item for one in left if is_only_attached(db, one)), item.id)
 
 

@@ -6,6 +6,7 @@ import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 
 from pkn_protocol.amounts import count, short_list
+from pkn_protocol.pages.erasures import PLACEHOLDER_TITLE
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import TOP
@@ -15,7 +16,6 @@ from pknd.library.audience_changes.circle_folders import CircleFolder, trashed_b
 from pknd.library.audience_changes.plan import AudienceChangePlan, Ending
 from pknd.library.deleting.kept_history import past_of
 from pknd.library.deleting.plans import (
-    ERASED_TITLE,
     NOT_ERASED,
     described,
     erase_item,
@@ -154,7 +154,7 @@ def _erasure(
         yield f"these members can no longer read it: {_names(people, losing)}"
     if older := older_members(db, people, circle):
         yield (
-            f'members with a pkn older than 0.4 see "{ERASED_TITLE}" in place of a page,'
+            f'members with a pkn older than 0.4 see "{PLACEHOLDER_TITLE}" in place of a page,'
             " but keep the versions and notes of others, and old links may not lead on for them;"
             f" that may be {_names(people, older)}"
         )

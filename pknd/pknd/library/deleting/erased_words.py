@@ -23,7 +23,6 @@ from pkn_protocol.records.quotes import THREAD_MARKS, own_words
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, HEADING, patch_of
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.matching import TooDifferent
-from pknd.library.deleting.plans import ERASED_TITLE
 from pknd.library.versions.item_text import current_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
@@ -149,8 +148,7 @@ class ErasedWords:
 
         The title must not reveal other people's erased words. Return None if no title is safe.
         """
-        live = [one.wording.title for one in self._states if self._is_complete]
-        live = [one for one in live if one != ERASED_TITLE]
+        live = [one.wording.title for one in self._states if self._is_complete and not one.ended]
         own = [self.own_field(one, body_of(one).title) for one in reversed(self._versions)]
         titles = (body_of(one).title for one in reversed(self._history.versions.values()))
         return next(filter(None, (*live, *own, *(one for one in titles if one in kept_text))), None)

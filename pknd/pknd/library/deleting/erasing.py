@@ -9,14 +9,15 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 
+from pkn_protocol.pages.erasures import next_level, plan_drops
 from pkn_protocol.records.drops import KIND as DROP
-from pkn_protocol.records.drops import drop_fields, in_drops
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.records.places import Placement
-from pknd.library.deleting.plans import Act, Erasure, erase_item
+from pknd.library.deleting.plans import Erasure, erase_item
 from pknd.library.editing.placing import place_draft
 from pknd.library.publishing.publisher import Made, Publisher, RecordDraft
 from pknd.storage.environment import Environment
@@ -27,11 +28,13 @@ from pknd.storage.store.sources.source_files import forget_sources
 class Erasing:
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._store = env.store
+        self._now = env.now
         self._publisher = publisher
 
     async def item(self, item: Cid) -> Record:
-        """Erase all versions and remarks of an item, as an admin. Attached files are not erased."""
-        written = await self.write(await self._store.read(lambda db: erase_item(db, state_of(db, item))))
+        """End an item that an admin has moved to another circle. Attached files are not erased."""
+        plan = await self._store.read(lambda db: erase_item(db, state_of(db, item)))
+        written = await self.write(replace(plan, ended=ENDED_MOVED))
         await self._store.erase_traces()
         return written
 
@@ -43,35 +46,34 @@ class Erasing:
         `along` is a callback for further database changes, which runs in the same transaction.
         """
         publisher, made = self._publisher, list[Made]()
+        cleaned = next_level(plan.state, self._now()) if plan.raises_level else None
         if plan.version is not None:
             draft = await asyncio.to_thread(plan.version, self._store)
+            draft = replace(draft, cleaned=cleaned, ended=plan.ended)
             epochs = (
                 {} if plan.state.audience is None else {draft.audience: await publisher.epoch(draft.audience)}
             )
             made = await asyncio.to_thread(publisher.make_all, [draft], epochs)
-        drafts = await self._store.read(partial(_drafts, plan=plan, new=made[0].record if made else None))
+        drafts = await self._store.read(
+            partial(_drafts, plan=plan, new=made[0].record if made else None, cleaned=cleaned)
+        )
         records = await publisher.sign(drafts)
 
         def finish(db: sqlite3.Connection) -> None:
             if along is not None:
                 along(db)
-            if plan.act is Act.ERASED and plan.is_whole:
+            if plan.is_whole:
                 forget_sources(db, plan.state.item)
 
         await publisher.write(made, records=records, along=finish)
         return records[-1].cited if records else made[0].record
 
 
-def _drafts(db: sqlite3.Connection, plan: Erasure, new: Record | None) -> list[RecordDraft]:
+def _drafts(
+    db: sqlite3.Connection, plan: Erasure, new: Record | None, cleaned: int | None
+) -> list[RecordDraft]:
     state, about = plan.state, plan.about if new is None else new.id
-    owner = state.owner if state.circle else None
-    if about is not None:
-        fields = drop_fields(plan.dropped, about, owner)
-    else:
-        fields = [
-            (ids, {} if owner is None else {"owner": owner})
-            for ids in in_drops([one.id for one in plan.dropped])
-        ]
+    fields = plan_drops(state, plan.dropped, about, cleaned=cleaned, ended=plan.ended)
     drafts = [RecordDraft(DROP, state.audience, state.item, named, extra) for named, extra in fields]
     # A new version would take the item out of the trash.
     if plan.trashes or (state.is_trashed and new is not None):

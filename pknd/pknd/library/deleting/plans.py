@@ -10,13 +10,13 @@ from enum import StrEnum
 from pkn_protocol.amounts import count
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, RetractOptions
+from pkn_protocol.pages.erasures import PLACEHOLDER_TEXT, PLACEHOLDER_TITLE
 from pkn_protocol.pages.history import History, authors_of, body_of
 from pkn_protocol.pages.state import PAGE, ItemState
 from pkn_protocol.records.drops import KIND as DROP
-from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import REPLACES
-from pkn_protocol.records.model import ABOUT_KINDS, Comment, Record
+from pkn_protocol.records.model import ABOUT_KINDS, ENDED_ERASED, Comment, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ItemKind
@@ -29,7 +29,7 @@ from pknd.social.circles.read_only import check_writer
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.distinct import distinct_records
-from pknd.storage.store.records.drops import dropped_versions
+from pknd.storage.store.records.drops import dropped_versions, drops_of
 from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
 from pknd.storage.store.records.remarks import REMARKS, name_of
 from pknd.storage.store.records.states import state_of
@@ -37,11 +37,9 @@ from pknd.storage.store.records.version_list import distinct_versions
 from pknd.storage.store.records.versions import records_of
 from pknd.storage.store.store import Store
 
-ERASED_TITLE = "Erased"
 NOT_ERASED = (
     "these, and comments that it lacks, are not erased; wait until they arrive, or ask an admin who has them"
 )
-_ERASED_TEXT = "An admin erased this item, with its history and comments.\n"
 
 
 class Act(StrEnum):
@@ -65,8 +63,18 @@ class Erasure:
     version: Callable[[Store], Draft] | None = None
     about: Cid | None = None
     trashes: bool = False
-    is_whole: bool = False
+    ended: str | None = None
     notes: tuple[str, ...] = ()
+
+    @property
+    def is_whole(self) -> bool:
+        return self.ended is not None
+
+    @property
+    def raises_level(self) -> bool:
+        """Whether it erases words from the history, so that the edits which miss it are late."""
+        versions = (record.id for record in self.dropped if record.is_item)
+        return self.act is Act.CLEANED and not set(self.state.late).issuperset(versions)
 
     @property
     def lost(self) -> list[Record]:
@@ -77,11 +85,6 @@ class Erasure:
     @property
     def versions(self) -> int:
         return sum(one.is_item for one in self.dropped)
-
-
-def is_erased(state: ItemState) -> bool:
-    """Tell whether an admin has erased an item, so that only the "Erased" placeholder is left."""
-    return state.is_trashed and state.wording.title == ERASED_TITLE
 
 
 def is_joint(db: sqlite3.Connection, view: PeopleView, state: ItemState) -> bool:
@@ -139,7 +142,9 @@ def erase_item(db: sqlite3.Connection, state: ItemState, view: PeopleView | None
     versions, remarks = _versions(db, state), remarks_in(db, state)
     kind = ItemKind.PAGE if state.kind == PAGE else ItemKind.NOTE
     captured = replace(
-        capture_markdown(_ERASED_TEXT, fallback_title=ERASED_TITLE), kind=kind, title=ERASED_TITLE
+        capture_markdown(PLACEHOLDER_TEXT, fallback_title=PLACEHOLDER_TITLE),
+        kind=kind,
+        title=PLACEHOLDER_TITLE,
     )
     replaces = (state.heads or tuple(one.id for one in reversed(versions)))[:REPLACES]
     draft = Draft(captured, state.audience or PUBLIC, state.item, replaces)
@@ -149,7 +154,13 @@ def erase_item(db: sqlite3.Connection, state: ItemState, view: PeopleView | None
         if lacks_versions(db, state.item):
             notes += (f"this machine lacks earlier versions; {NOT_ERASED}",)
     return Erasure(
-        state, Act.ERASED, (*versions, *remarks), lambda _: draft, trashes=True, is_whole=True, notes=notes
+        state,
+        Act.ERASED,
+        (*versions, *remarks),
+        lambda _: draft,
+        trashes=True,
+        ended=ENDED_ERASED,
+        notes=notes,
     )
 
 
@@ -225,8 +236,7 @@ def writers(records: Iterable[Record], view: PeopleView) -> str:
 
 
 def history_of(db: sqlite3.Connection, state: ItemState) -> History:
-    drops = [read_drop(one.record) for one in records_of(db, state.item) if one.record.kind == DROP]
-    return History(_versions(db, state), drops)
+    return History(_versions(db, state), drops_of(db, state.item))
 
 
 def _versions(db: sqlite3.Connection, state: ItemState) -> list[Record]:

@@ -124,7 +124,9 @@ def _check(
 
 def _said(held: Held) -> Item:
     """Return a version's body without bookkeeping fields, such as the owner, to compare content."""
-    return replace(body_of(held.record), owner=None, formerly=None, placed=None, writers=(), draft=None)
+    return replace(
+        body_of(held.record), owner=None, formerly=None, placed=None, writers=(), draft=None, cleaned=None
+    )
 
 
 def _rebased(

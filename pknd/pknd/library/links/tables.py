@@ -278,7 +278,7 @@ def current_items(db: sqlite3.Connection, ids: Iterable[Cid]) -> dict[Cid, Item]
 
 
 def is_trashed(db: sqlite3.Connection, item: Cid) -> bool:
-    query = "SELECT 1 FROM item_state WHERE item = ? AND trashed NOT NULL"
+    query = "SELECT 1 FROM item_state WHERE item = ? AND coalesce(trashed, ended) NOT NULL"
     return db.execute(query, (item,)).fetchone() is not None
 
 

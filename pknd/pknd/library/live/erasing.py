@@ -14,7 +14,6 @@ from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pknd.base import log
 from pknd.library.deleting.kept_drafts import kept_typing
-from pknd.library.deleting.plans import ERASED_TITLE
 from pknd.library.live.page import Page, remaining_text
 from pknd.library.live.stored import load_drafts
 from pknd.library.live.typed import typed_text
@@ -52,8 +51,8 @@ def _plan(
     query = "SELECT block FROM record WHERE item = ? AND kind IN (?, 'retraction') ORDER BY time DESC LIMIT 1"
     order = next((decoded(block) for (block,) in db.execute(query, (item, DROP)).fetchall()), None)
     present: list[Cid] = [*later_items(db, item), item]
-    titles = [one.wording.title for one in map(partial(state_of, db), present) if one.heads]
-    title = next((one for one in titles if one != ERASED_TITLE), None)
+    titles = [one.wording.title for one in map(partial(state_of, db), present) if one.heads and not one.ended]
+    title = next(iter(titles), None)
     # Who erases a whole page here means its draft too.
     if title is None and order is not None and order.by == env.keys.device:
         return [], me

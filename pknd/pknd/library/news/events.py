@@ -19,16 +19,16 @@ from pkn_protocol.control.news import (
 )
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.drops import KIND as DROP
-from pkn_protocol.records.drops import Drop, read_drop
+from pkn_protocol.records.drops import Drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ITEM_KINDS, Record
 from pkn_protocol.records.places import KIND as PLACE
-from pknd.library.deleting.plans import ERASED_TITLE
 from pknd.library.versions.item_text import held_versions, whole_history
 from pknd.storage.store.news.arrivals import Came
 from pknd.storage.store.records.audience_changes import new_item_of
+from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.kept_copies import copy_of
-from pknd.storage.store.records.lookup import decoded, get_row
+from pknd.storage.store.records.lookup import get_row
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import number_of
 
@@ -71,7 +71,7 @@ def as_it_is_now(db: sqlite3.Connection, event: str, state: ItemState) -> tuple[
     """
     if event in (ERASED, TRASHED) and (new := new_item_of(db, state.item)) is not None:
         return MOVED, new
-    return PARTLY_ERASED if event == ERASED and state.wording.title != ERASED_TITLE else event, state.item
+    return PARTLY_ERASED if event == ERASED and not state.ended else event, state.item
 
 
 def _is_late(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
@@ -79,8 +79,7 @@ def _is_late(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
 
     An edit that also follows the cleaned version does not count.
     """
-    query = "SELECT block FROM record WHERE item = ? AND kind = ? AND +author = ? AND understood"
-    drops = [read_drop(decoded(block)) for (block,) in db.execute(query, (version.item_id, DROP, me))]
+    drops = [drop for drop in drops_of(db, version.item_id) if drop.record.author == me]
     if not drops:
         return False
     history = whole_history(db, version.item_id)

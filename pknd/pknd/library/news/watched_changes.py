@@ -14,7 +14,6 @@ from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
-from pknd.library.deleting.plans import ERASED_TITLE
 from pknd.library.news.folder_moves import FolderMove, moves_since
 from pknd.library.versions.item_text import held_versions
 from pknd.storage.store.news.arrivals import Came
@@ -162,8 +161,7 @@ def has_items(db: sqlite3.Connection, folder: Target, *, also_trashed: bool = Fa
     values = (tree, key, key[:-1] + "0")
     if db.execute(query + "live", values).fetchone():
         return True
-    trashed = query + "trashed NOT NULL AND title <> ?"
-    return also_trashed and db.execute(trashed, (*values, ERASED_TITLE)).fetchone() is not None
+    return also_trashed and db.execute(query + "trashed NOT NULL", values).fetchone() is not None
 
 
 def _since(db: sqlite3.Connection, version: Held) -> int:

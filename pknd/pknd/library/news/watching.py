@@ -14,7 +14,6 @@ from pkn_protocol.records.ids import cid_text, did_key, parse_cid, parse_did_key
 from pkn_protocol.records.paths import TOP, trail
 from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
-from pknd.library.deleting.plans import is_erased
 from pknd.library.editing.moves import no_folder
 from pknd.library.news.watched_changes import folder_targets, has_items, page_targets
 from pknd.library.publishing.typed_folders import checked_folder
@@ -225,11 +224,7 @@ def _shown(db: sqlite3.Connection, view: PeopleView, row: WatchedRow, now: int) 
     target = row.target
     if target.item is not None:
         state = state_of(db, present_id(db, target.item))
-        if (
-            not state.heads
-            or is_erased(state)
-            or (state.circle is not None and state.circle not in view.circles)
-        ):
+        if not state.heads or state.ended or (state.circle is not None and state.circle not in view.circles):
             return None
         circle = state.circle and audience_label(view, state.circle)
         title, item = state.wording.title, cid_text(state.item)

@@ -65,6 +65,7 @@ from pknd.storage.store.records.batch import Arrival, ingest_many
 from pknd.storage.store.records.ingest import Outcome, Status, ingest
 from pknd.storage.store.records.refusals import DEVICE_REMOVED
 from pknd.storage.store.records.states import owner_of, state_of
+from pknd.storage.store.records.versions import level_of
 from pknd.storage.store.sources.source_files import Source, SourceFile, move_source, path_of, put_sources
 from pknd.storage.store.sources.web_pages import put_web_page
 
@@ -117,6 +118,9 @@ class Draft:
     """The record's `draft` field. Like `writers`, it is set only for a text typed in a shared draft."""
     hides_as_before: bool = False
     """Whether a passage that an earlier release hid from the item's readers stays hidden."""
+    cleaned: int | None = None
+    """The new level, if the version erases words. Any other version repeats the level of its bases."""
+    ended: str | None = None
 
     def parted(self) -> tuple[Captured, Sequence[Insertion]]:
         """Split the content into the part for readers and the private comments in it, such as `<!-- -->`."""
@@ -450,6 +454,7 @@ class Publisher:
             joined=draft.is_join,
             writers=draft.writers,
             draft=draft.shared_draft,
+            ended=draft.ended,
         )
         is_resolved = bool(draft.targets) and NOWHERE not in (draft.targets or {}).values()
 
@@ -465,6 +470,7 @@ class Publisher:
             state = state_of(db, item)
             time = version_time(db, state, draft.replaces, now)
             new = with_lasting(self._opened(body, draft, state.kind), state, time)
+            new = replace(new, cleaned=draft.cleaned or level_of(db, state, draft.replaces) or None)
             if not draft.web_page_text and new.url is not None and draft.replaces:
                 new = with_web_page_of(db, new, draft.replaces[0])
             new, text = linked(db, replace(new, handle=handle_of(db, item)))

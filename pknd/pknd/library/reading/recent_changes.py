@@ -15,7 +15,6 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import read_placement
 from pknd.library.contents.document_excerpts import excerpt_here
-from pknd.library.deleting.plans import is_erased
 from pknd.library.versions.history import named
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
@@ -93,7 +92,7 @@ def changes_in(
 
 
 def _change(db: sqlite3.Connection, view: PeopleView, state: ItemState, since: int | None) -> Change | None:
-    if not state.heads or is_erased(state):
+    if not state.heads or state.ended:
         return None
     if since is not None:
         new = [one for one in _records(db, state.item, "received > ?", since) if one.author != view.me]

@@ -8,8 +8,6 @@ from dataclasses import replace
 
 from pkn_protocol.control.summaries import Contributor, ItemList
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.drops import KIND as DROP
-from pknd.library.deleting.plans import ERASED_TITLE
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.versions.history import named
 from pknd.social.trust.view import PeopleView
@@ -35,11 +33,8 @@ def list_trash(
     rows = db.execute(
         f"SELECT {COLUMNS} FROM item_state CROSS JOIN record ON record.rowid = item_state.record"  # noqa: S608
         f" WHERE trashed IS NOT NULL AND circle IN ({','.join('?' * len(circles))})"
-        # An erased item has nothing to bring back.
-        " AND NOT (item_state.title = ? AND EXISTS"
-        " (SELECT 1 FROM record AS other WHERE other.item = item_state.item AND +other.kind = ?))"
         " AND (trashed, record.rowid) < (?, ?) ORDER BY trashed DESC, record.rowid DESC LIMIT ?",
-        (*circles, ERASED_TITLE, DROP, *(before or (2**62, 0)), limit + 1),
+        (*circles, *(before or (2**62, 0)), limit + 1),
     ).fetchall()
     items, cursor = [], None
     for held in map(held_of_row, rows[:limit]):

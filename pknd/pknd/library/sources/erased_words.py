@@ -10,14 +10,12 @@ import sqlite3
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.drops import KIND as DROP
-from pkn_protocol.records.drops import read_drop
 from pknd.library.sources.carry_over import stored_text
 from pknd.library.sources.files import digest_of_content
 from pknd.library.sources.returned_items import may_forget_files
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.admins import has_admin_right
-from pknd.storage.store.records.lookup import decoded, get
+from pknd.storage.store.records.drops import drops_of
+from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import Source
 
 ERASED = Notice("an admin erased text that the file may still have", code=NoticeCode.ERASED_WORDS)
@@ -30,10 +28,7 @@ def may_have_erased_words(
     """Tell whether a file may still contain text from a version that an admin has erased."""
     if state.circle is None:
         return False
-    rows = db.execute(
-        "SELECT block FROM record WHERE item = ? AND kind = ? AND understood", (state.item, DROP)
-    )
-    drops = [read_drop(one) for (block,) in rows.fetchall() if has_admin_right(db, one := decoded(block))]
+    drops = drops_of(db, state.item, by_admins=True)
     # Other drops name only remarks.
     times = [one.record.time for one in drops if one.over or state.item in one.record.replaces]
     if not times:

@@ -7,8 +7,6 @@ from collections.abc import Collection, Sequence
 
 from pkn_protocol.pages.history import History, merged_type, wording_of
 from pkn_protocol.pages.state import Wording
-from pkn_protocol.records.drops import KIND as DROP
-from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.text.ancestry import run_merge, versions_in
 from pkn_protocol.text.matching import TooDifferent
@@ -17,6 +15,7 @@ from pkn_protocol.values import value_class
 from pknd.library.contents.hidden_comments import own_text, with_earlier_comments
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import has_drops, recent_history
@@ -113,9 +112,7 @@ def _history(db: sqlite3.Connection, item: Cid, versions: Collection[Cid]) -> Hi
 
 
 def whole_history(db: sqlite3.Connection, item: Cid) -> History:
-    records = [one.record for one in records_of(db, item)]
-    drops = [read_drop(one) for one in records if one.kind == DROP and one.understood]
-    return History([one for one in records if one.is_item], drops)
+    return History([held.record for held in records_of(db, item) if held.record.is_item], drops_of(db, item))
 
 
 def held_versions(db: sqlite3.Connection, ids: Collection[Cid]) -> list[Held]:

@@ -68,7 +68,7 @@ _CHANGED = (
 _OF_TRASH = (TRASHED, RESTORED, REVIVED, OWN_REVIVED)
 _OF_MOVES = (MOVED_IN, MOVED_OUT, REFILED)
 _HAS_STATE = "EXISTS (SELECT 1 FROM item_state WHERE item_state.item = record.item AND ({}))"
-_IS_THERE = _HAS_STATE.format("live OR trashed IS NOT NULL")
+_IS_THERE = _HAS_STATE.format("live OR trashed NOT NULL OR ended NOT NULL")
 _IS_ERASED = (
     "EXISTS (SELECT 1 FROM news AS too"  # noqa: S608
     f" WHERE too.about = record.item AND too.event = '{ERASED}' AND too.actor = record.author)"

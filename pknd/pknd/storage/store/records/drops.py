@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import sqlite3
 
+from pkn_protocol.pages.erasures import is_deleted_by_end
 from pkn_protocol.records.drops import KIND as DROP
-from pkn_protocol.records.drops import read_drop
+from pkn_protocol.records.drops import Drop, read_drop
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.hidden import about_of
 from pkn_protocol.records.ids import Cid
@@ -14,7 +15,7 @@ from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.hidden import hidden_records
 from pknd.storage.store.records.kept import save_before_drop
-from pknd.storage.store.records.lookup import BY_KNOWN, OWNER, decoded, get
+from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, OWNER, Held, decoded, get, held_of_row
 from pknd.storage.store.records.owners import DROPS
 from pknd.storage.store.records.remarks import REMARKS
 from pknd.storage.store.records.removal import Removal, remove_records
@@ -23,10 +24,19 @@ from pknd.storage.store.records.versions import refresh_item
 from pknd.storage.store.settings import get_setting
 
 
+def drops_of(db: sqlite3.Connection, item: Cid, *, by_admins: bool = False) -> list[Drop]:
+    """Read an item's drops that have effect, oldest first. `by_admins` keeps those with admin right."""
+    query = "SELECT block FROM record WHERE item = ? AND kind = ? AND understood ORDER BY +time, +id"
+    records = (decoded(block) for (block,) in db.execute(query, (item, DROP)).fetchall())
+    return [read_drop(record) for record in records if not by_admins or has_admin_right(db, record)]
+
+
 def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
     """Delete the records that a stored `drop` names, as far as it may."""
     item, said = drop.item_id, read_drop(drop)
     named = [held for cid in drop.replaces if (held := get(db, cid)) and _may_delete(db, drop, held.record)]
+    if said.ended and has_admin_right(db, drop):
+        named = list({held.rowid: held for held in (*named, *_ended_records(db, drop))}.values())
     gone = {held.record.id: held for held in named if held.record.is_item}
     rows = [held.rowid for held in named]
     is_own = get_setting(db, OWNER) == drop.author
@@ -39,7 +49,7 @@ def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
     if is_own or (item in gone and gone[item].record.author == said.claimed_owner):
         db.execute("UPDATE record SET shown = 1 WHERE id = ?", (drop.id,))
     if is_own:
-        rows += [one.rowid for cid in drop.replaces for one in hidden_records(db, item, cid)]
+        rows += [one.rowid for cid in {*drop.replaces, *gone} for one in hidden_records(db, item, cid)]
         note_erased(db, drop, rows)
     if said.about is not None:
         # Otherwise the file would come again as a new item.
@@ -68,6 +78,9 @@ def drop_against(db: sqlite3.Connection, record: Record) -> Cid | None:
         (*ids, record.item_id),
     )
     drops = [one for (block,) in rows.fetchall() if _may_delete(db, one := decoded(block), record)]
+    if not drops and record.audience is not None and is_deleted_by_end(record):
+        endings = (drop.record for drop in drops_of(db, record.item_id) if drop.ended)
+        drops = [drop for drop in endings if drop.audience == record.audience and has_admin_right(db, drop)]
     for drop in drops:
         if record.item is None and read_drop(drop).claimed_owner == record.author:
             db.execute("UPDATE record SET shown = 1 WHERE id = ?", (drop.id,))
@@ -82,6 +95,12 @@ def _may_delete(db: sqlite3.Connection, drop: Record, record: Record) -> bool:
         return True
     is_work = record.is_item or record.kind in ABOUT_KINDS
     return is_work and record.audience == drop.audience and has_admin_right(db, drop)
+
+
+def _ended_records(db: sqlite3.Connection, drop: Record) -> list[Held]:
+    query = f"SELECT {COLUMNS} FROM record WHERE item = ? AND +audience = ? AND +kind <> ?"  # noqa: S608
+    found = map(held_of_row, db.execute(query, (drop.item_id, drop.audience, DROP)))
+    return [held for held in found if is_deleted_by_end(held.record)]
 
 
 def _later_remarks(db: sqlite3.Connection, drop: Record) -> list[int]:

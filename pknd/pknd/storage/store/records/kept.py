@@ -131,7 +131,7 @@ def _cowritten(db: sqlite3.Connection, item: Cid, me: bytes | None) -> list[Held
     """List others' versions that name the user as a co-writer, or inherited the user's lines."""
     rows = db.execute(
         f"SELECT {COLUMNS}, rowid IN (SELECT record FROM borrowed_lines) AS is_heir"  # noqa: S608
-        " FROM record WHERE item = ?1 AND +shown AND +author <> ?2"
+        " FROM record WHERE item = ?1 AND +understood AND +author <> ?2"
         " AND (is_heir OR +kind = 'page' AND instr(block, ?2) AND instr(block, CAST('gwriters' AS BLOB)))",
         (item, me),
     )

@@ -156,7 +156,7 @@ def _row(row: int, state: ItemState, item: Item) -> tuple[object, ...]:
         _has_type(item, "image/"),
         # The web pages of an imported site all link to each other.
         state.is_attached and not _has_type(item, "text/html"),
-        state.trash.time if state.is_trashed else None,
+        state.trash.time if state.is_trashed and not state.ended else None,
     )
 
 

@@ -21,6 +21,7 @@ from pkn_protocol.pages.rules import (
     after_texts_of_fork,
     after_version,
     item_state,
+    level_after,
 )
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -187,6 +188,13 @@ def records_of(db: sqlite3.Connection, item: Cid) -> list[Held]:
         one if has_effect else replace(one, record=replace(one.record, understood=False))
         for one, has_effect in found
     ]
+
+
+def level_of(db: sqlite3.Connection, state: ItemState, bases: Collection[Cid]) -> int:
+    """Find the level of a version that is written from `bases`."""
+    if not state.cleaned or not set(state.heads).isdisjoint(bases):
+        return state.level
+    return level_after(bases, (held.record for held in records_of(db, state.item)), knowledge(db, state.item))
 
 
 def knowledge(db: sqlite3.Connection, item: Cid, near: Collection[AuthorId] = ()) -> Knowledge:

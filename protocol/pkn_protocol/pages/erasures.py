@@ -1,0 +1,97 @@
+"""Rules that make an admin's erasure last (SPEC, Pages, Levels and Ended items)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+
+from pkn_protocol.pages.history import History, body_of
+from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.cbor import CidLink, Value
+from pkn_protocol.records.drops import Drop, drop_fields, in_drops
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.limits import TIME_MOST
+from pkn_protocol.records.model import ABOUT_KINDS, Item, Record
+from pkn_protocol.records.targets import former_name, name_key
+
+PLACEHOLDER_TITLE = "Erased"
+PLACEHOLDER_TEXT = "An admin erased this item, with its history and comments.\n"
+_LEVEL_AHEAD_MS = 365 * 86_400_000
+"""Limit on a version's `cleaned` beyond its time. Any writer states it, and an admin needs room above."""
+
+
+def stated_level(version: Record) -> int:
+    cleaned = body_of(version).cleaned if version.item is not None else None
+    return min(cleaned or 0, version.time + _LEVEL_AHEAD_MS)
+
+
+def stated_levels(versions: Iterable[Record], admin_drops: Iterable[Drop]) -> dict[Cid, int]:
+    """Map versions to the greatest `cleaned` that they, or the drops about them, state."""
+    stated = {version.id: stated_level(version) for version in versions if body_of(version).cleaned}
+    for drop in admin_drops:
+        if drop.about is not None and drop.cleaned:
+            stated[drop.about] = max(stated.get(drop.about, 0), drop.cleaned)
+    return stated
+
+
+def inherit_levels(history: History, stated: Mapping[Cid, int]) -> dict[Cid, int]:
+    """Give each version the greatest level that it, or any version before it, has in `stated`."""
+    levels = dict(stated)
+    for cid in history.oldest_first() if stated else ():
+        levels[cid] = max(levels.get(version, 0) for version in (cid, *history.parents[cid]))
+    return levels
+
+
+def find_late(history: History, counting: Collection[Cid], levels: Mapping[Cid, int]) -> tuple[Cid, ...]:
+    """List the versions that none of the greatest level is or follows, newest first."""
+    if not (highest := max((levels.get(cid, 0) for cid in counting), default=0)):
+        return ()
+    followed = history.upto(cid for cid in counting if levels[cid] == highest)
+    return tuple(sorted(set(counting) - followed, key=history.age, reverse=True))
+
+
+def next_level(state: ItemState, now: int) -> int:
+    """Choose `cleaned` for an erasure of words."""
+    return min(max(now, state.cleaned + 1), TIME_MOST)
+
+
+def plan_drops(
+    state: ItemState,
+    named: Sequence[Record],
+    about: Cid | None,
+    *,
+    cleaned: int | None = None,
+    ended: str | None = None,
+) -> list[tuple[tuple[Cid, ...], dict[str, Value]]]:
+    """Make `replaces` and the other fields of the drops that delete `named`. The version `about` stays."""
+    owner = state.owner if state.circle else None
+    # A link from `about` to a late version would put the late ones before it into the history.
+    unlinked = dict.fromkeys(record.id for record in named if about is None or record.id in state.late)
+    linked = [record for record in named if record.id not in unlinked]
+    marks: dict[str, Value] = {"ended": ended} if ended else {"cleaned": cleaned} if cleaned else {}
+    drops = [(ids, fields | marks) for ids, fields in drop_fields(linked, about, owner)] if about else []
+    if drops and cleaned:
+        # The admin has searched these too, and found nothing.
+        spared = sorted(set(state.wording.beside).difference(record.id for record in named))
+        drops += [((), {"about": CidLink(cid)} | marks) for cid in spared]
+    return drops + [(ids, {"owner": owner} if owner else {}) for ids in in_drops(list(unlinked))]
+
+
+def is_deleted_by_end(record: Record) -> bool:
+    """Tell whether the end of its item deletes a record. A placeholder's right may become known later."""
+    return record.kind in ABOUT_KINDS or (isinstance(record.body, Item) and record.body.ended is None)
+
+
+def is_old_placeholder(state: ItemState, head: Record, admin_drops: Iterable[Drop]) -> bool:
+    """Recognise a whole erasure by release 0.4, which wrote no `ended`. `head` must have admin right."""
+    is_sole = state.is_trashed and state.heads == (head.id,)
+    return is_sole and resembles_placeholder(head) and any(drop.about == head.id for drop in admin_drops)
+
+
+def may_be_old_placeholder(state: ItemState) -> bool:
+    """Tell whether the trash could make `is_old_placeholder` true. The names begin with the head's title."""
+    return state.names[:1] == (former_name(name_key(PLACEHOLDER_TITLE)),)
+
+
+def resembles_placeholder(version: Record) -> bool:
+    body = body_of(version)
+    return (body.title, body.payload and body.payload.size) == (PLACEHOLDER_TITLE, len(PLACEHOLDER_TEXT))
