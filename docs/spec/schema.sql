@@ -404,7 +404,8 @@ CREATE TABLE item_state (
     picture INTEGER NOT NULL,
     attached INTEGER NOT NULL,
     trashed INTEGER,
-    state BLOB
+    state BLOB,
+    ended TEXT
 );
 CREATE INDEX state_attached ON item_state(owner, circle) WHERE attached;
 CREATE INDEX state_circle ON item_state(circle, folder, position)
@@ -444,6 +445,13 @@ CREATE TABLE kept_record (
     borrowed TEXT
 );
 CREATE INDEX kept_record_item ON kept_record(item);
+
+CREATE TABLE late_version (
+    record INTEGER PRIMARY KEY REFERENCES record ON DELETE CASCADE,
+    item BLOB NOT NULL,
+    drafted INTEGER NOT NULL DEFAULT 0
+) STRICT;
+CREATE INDEX late_version_item ON late_version(item);
 
 CREATE TABLE link (
     target BLOB NOT NULL,

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from dataclasses import replace
 from functools import partial
 
@@ -17,9 +17,11 @@ from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.records.places import Placement
-from pknd.library.deleting.plans import Erasure, erase_item
+from pknd.library.deleting.plans import Act, Erasure, erase_item
 from pknd.library.editing.placing import place_draft
 from pknd.library.publishing.publisher import Made, Publisher, RecordDraft
+from pknd.library.versions.editors import may_edit
+from pknd.library.versions.item_text import held_versions
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import forget_sources
@@ -37,6 +39,17 @@ class Erasing:
         written = await self.write(replace(plan, ended=ENDED_MOVED))
         await self._store.erase_traces()
         return written
+
+    async def take_back(self, item: Cid, versions: Collection[Cid]) -> None:
+        """Delete those of the user's `versions` that are still late, for all members."""
+        view = self._publisher.people
+        state, held = await self._store.read(lambda db: (state_of(db, item), held_versions(db, versions)))
+        own = tuple(
+            one.record for one in held if one.record.id in state.late and one.record.author == view.me
+        )
+        if own and may_edit(state, view):
+            await self.write(Erasure(state, Act.TAKEN_BACK, own))
+            await self._store.erase_traces()
 
     async def write(
         self, plan: Erasure, along: Callable[[sqlite3.Connection], object] | None = None

@@ -38,13 +38,15 @@ _NAMESAKES = (
     "SELECT record.item, author, coalesce(audience, 'public'), is_file, item_name.folder,"  # noqa: S608
     " iif(filed, item_state.folder, NULL),"
     " item_name.name = :name AND (head OR record.rowid = item_state.record),"
-    f" live, trashed NOT NULL FROM {NAMED} LEFT JOIN item_state ON item_state.item = record.item"
+    f" live, coalesce(trashed, ended) NOT NULL FROM {NAMED}"
+    " LEFT JOIN item_state ON item_state.item = record.item"
     f" WHERE item_name.name IN (:name, :hash) AND shown AND {NO_FEED_ENTRY}"
     # Only an item with later records can have moved. `_fits` checks its folder.
     " AND (instr(coalesce(item_name.folder, '/'), :above) OR state NOT NULL AND filed"
     " AND item_name.folder IS NOT lower(replace(replace(item_state.folder, '-', ' '), '_', ' ')))"
     " AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
-    " AND (live OR trashed NOT NULL OR EXISTS (SELECT 1 FROM moved WHERE old = record.item))"
+    " AND (live OR coalesce(trashed, ended) NOT NULL"
+    " OR EXISTS (SELECT 1 FROM moved WHERE old = record.item))"
     " AND (author IN (:author, :owner) OR audience = :circle"
     " OR audience IN (SELECT circle FROM circle_member WHERE person = :author AND present)"
     " OR :friends AND (author IN (SELECT author FROM person WHERE trust = 'trusted')"

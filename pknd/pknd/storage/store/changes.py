@@ -83,6 +83,7 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
     Topic.KEPT: (
         "INSERT ON kept_record",
         "UPDATE ON kept_record",
+        "INSERT ON late_version",
         "INSERT ON record WHEN new.audience = 'private' AND new.item = new.id"
         " AND EXISTS (SELECT 1 FROM kept_copy)",
     ),

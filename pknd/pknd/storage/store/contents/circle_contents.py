@@ -12,6 +12,7 @@ from pkn_protocol.records.copies import KIND, read_copies
 from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, cid_digest
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import is_text
+from pknd.storage.store.records.late_versions import IS_LATE
 from pknd.storage.store.records.lookup import decoded
 
 Copies: TypeAlias = dict[tuple[AuthorId, DeviceId], int]
@@ -84,7 +85,7 @@ def _contents(
     found = db.execute(
         "SELECT record.rowid, id, author, audience, head, cid, size, complete,"  # noqa: S608
         f" CASE kind WHEN 'file' THEN block END FROM {rows}"
-        f" AND audience IN ({','.join('?' * len(circles))}) AND +shown",
+        f" AND audience IN ({','.join('?' * len(circles))}) AND (+shown OR {IS_LATE})",
         (*values, *circles),
     )
     return [Content(*row) for *row, block in found if _is_file(block) == files]

@@ -29,9 +29,9 @@ _NUMBER = re.compile(r"[0-9]+")
 _UNORDERED = re.compile("[\x00-\x1f\u0300-\u036f]")
 _INSERT = (
     "INSERT INTO item_state (record, item, owner, circle, live, folder, position, title, name, filed,"
-    " picture, attached, trashed, state)"
+    " picture, attached, trashed, ended, state)"
 )
-_WIDTH = 14
+_WIDTH = 15
 
 
 @value_class
@@ -157,6 +157,7 @@ def _row(row: int, state: ItemState, item: Item) -> tuple[object, ...]:
         # The web pages of an imported site all link to each other.
         state.is_attached and not _has_type(item, "text/html"),
         state.trash.time if state.is_trashed and not state.ended else None,
+        state.ended,
     )
 
 

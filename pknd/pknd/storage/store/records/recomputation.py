@@ -180,6 +180,11 @@ RECOMPUTATIONS = {
     "drops": Recomputation(
         f"{_RECORDS} kind = 'drop' AND understood", _each(lambda db, held: apply_drop(db, held.record))
     ),
+    "endings": Recomputation(
+        f"{_RECORDS} kind = 'drop' AND understood"
+        " AND item IN (SELECT item FROM item_state WHERE ended NOT NULL)",
+        _each(lambda db, held: apply_drop(db, held.record)),
+    ),
     "relayed_remarks": Recomputation(
         "SELECT max(rowid) FROM record WHERE kind = 'relayed' AND inner IS NULL GROUP BY item",
         _each(lambda db, held: take_waiting(db, held.record.item_id, now=held.received)),

@@ -31,6 +31,7 @@ from pkn_protocol.text.sketch import Sketch
 from pknd.storage.store.index.index import add_document, remove_document
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.audience_changes import hand_over_files
+from pknd.storage.store.records.late_versions import put_late_versions
 from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, OWNER, Held, get, held_of_row
 from pknd.storage.store.records.owners import proven_owner
 from pknd.storage.store.records.places import put_state
@@ -78,6 +79,8 @@ def refresh_item(
     )
     current = {*state.heads, *([] if lead is None else [lead.record.id])}
     list_versions(db, item, [one for one in held if one.record.is_item], counting, current)
+    late = set(state.late)
+    put_late_versions(db, item, {one.rowid for one in held if one.record.id in late})
     _put(db, state, lead)
 
 

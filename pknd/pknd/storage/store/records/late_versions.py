@@ -1,0 +1,48 @@
+"""Index of the versions that missed an erasure of words (SPEC, Pages, Levels)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection
+
+from pkn_protocol.pages.history import authors_of
+from pkn_protocol.records.ids import Cid
+from pknd.storage.store.records.lookup import COLUMNS, OWNER, Held, held_of_row
+from pknd.storage.store.settings import get_setting
+
+IS_LATE = "record.rowid IN (SELECT record FROM late_version)"
+_LATE = "late_version CROSS JOIN record ON record.rowid = late_version.record"
+
+
+def put_late_versions(db: sqlite3.Connection, item: Cid, rows: set[int]) -> None:
+    known = {row for (row,) in db.execute("SELECT record FROM late_version WHERE item = ?", (item,))}
+    for row in known - rows:
+        db.execute("DELETE FROM late_version WHERE record = ?", (row,))
+    for row in rows - known:
+        db.execute("INSERT INTO late_version (record, item) VALUES (?, ?)", (row, item))
+        # The version may have been stored before the erasure arrived.
+        db.execute("INSERT INTO arrival (record) VALUES (?)", (row,))
+
+
+def late_versions(db: sqlite3.Connection, *, undrafted: bool = False) -> list[Held]:
+    """List the late versions of all items. `undrafted` leaves out those that `note_drafted` has marked."""
+    query = f"SELECT {COLUMNS} FROM {_LATE} WHERE NOT (drafted AND ?)"  # noqa: S608
+    return [held_of_row(row) for row in db.execute(query, (undrafted,))]
+
+
+def note_drafted(db: sqlite3.Connection, versions: Collection[Cid]) -> None:
+    query = "UPDATE late_version SET drafted = 1 WHERE record = (SELECT rowid FROM record WHERE id = ?)"
+    db.executemany(query, [(version,) for version in versions])
+
+
+def is_late(db: sqlite3.Connection, held: Held) -> bool:
+    query = "SELECT 1 FROM late_version WHERE record = ?"
+    return not held.shown and db.execute(query, (held.rowid,)).fetchone() is not None
+
+
+def is_concealed(db: sqlite3.Connection, held: Held) -> bool:
+    """Tell whether a version is late, and the user is neither one of its writers nor an admin."""
+    if not is_late(db, held) or (me := get_setting(db, OWNER)) in authors_of(held.record):
+        return False
+    query = "SELECT 1 FROM admin WHERE circle = ? AND author = ? AND lists IS NULL"
+    return db.execute(query, (held.record.audience, me)).fetchone() is None
