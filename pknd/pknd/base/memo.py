@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import threading
-from collections import OrderedDict
 from collections.abc import Callable, Hashable
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from pknd.base.wakeup import Wakeup
+from cachetools import LRUCache
+
+from pkn_protocol.caches import register
 
 T = TypeVar("T")
 _ENTRY_CHARS = 500
@@ -21,51 +22,34 @@ class _Entry(NamedTuple):
 
 
 class Memo:
-    """Results by key, for any thread. The least recently used ones go first. Sizes are in characters."""
+    """Results by key, for any thread, until the next erasure.
 
-    def __init__(self, most_chars: int) -> None:
-        self.on_clear: list[Callable[[], object]] = []
-        self._most = most_chars
-        self._entries: OrderedDict[Hashable, _Entry] = OrderedDict()
-        self._size = 0
+    The least recently used results go first. `most` counts characters if `keep` gets them, or else entries.
+    """
+
+    def __init__(self, most: int) -> None:
+        self._entries: LRUCache[Hashable, _Entry] = LRUCache(most, lambda entry: entry.size)
         self._lock = threading.Lock()
-        self.clears = 0
+        self._clears = 0
+        register(self)
 
-    def slot(self, key: Hashable, *, since: int, stamp: Hashable = None) -> Slot[Any]:
-        """Look up a result. One that was kept with another `stamp` is out of date.
-
-        `since` is `clears` from before the result's sources were read: they may have been erased meanwhile.
-        """
+    def slot(self, key: Hashable, *, stamp: Hashable = None) -> Slot[Any]:
+        """Look up a result. One that was kept with another `stamp` is out of date."""
         with self._lock:
-            entry = self._entries.get(key)
-            if entry is not None:
-                self._entries.move_to_end(key)
-        value = entry.value if entry is not None and entry.stamp == stamp else None
-        return Slot(value, lambda made, size: self._put(key, _Entry(stamp, made, size + _ENTRY_CHARS), since))
+            entry, clears = self._entries.get(key), self._clears
 
-    def _put(self, key: Hashable, entry: _Entry, since: int) -> None:
-        with self._lock:
-            if (old := self._entries.pop(key, None)) is not None:
-                self._size -= old.size
-            if since == self.clears and entry.size <= self._most:
-                self._entries[key] = entry
-                self._size += entry.size
-            while self._size > self._most:
-                self._size -= self._entries.popitem(last=False)[1].size
+        def put(value: object, size: int) -> None:
+            with self._lock:
+                # The result's sources may have been erased while it was computed.
+                if clears == self._clears and size <= self._entries.maxsize:
+                    self._entries[key] = _Entry(stamp, value, size)
 
-    def clear(self) -> None:
+        return Slot(entry.value if entry is not None and entry.stamp == stamp else None, put)
+
+    def cache_clear(self) -> None:
         with self._lock:
             self._entries.clear()
-            self._size = 0
-            self.clears += 1
-        for forget in self.on_clear:
-            forget()
-
-    async def clear_after(self, removals: Wakeup) -> None:
-        """Forget everything after each wake-up, for ever."""
-        while True:
-            await removals.wait()
-            self.clear()
+            self._clears += 1
 
     def __len__(self) -> int:
         return len(self._entries)
@@ -78,6 +62,6 @@ class Slot(Generic[T]):
         self.value = value
         self._put = put
 
-    def keep(self, value: T, chars: int) -> T:
-        self._put(value, chars)
+    def keep(self, value: T, chars: int | None = None) -> T:
+        self._put(value, 1 if chars is None else chars + _ENTRY_CHARS)
         return value

@@ -18,9 +18,12 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import IO, cast
 
+from pkn_protocol.caches import forget_words, register
 from pkn_system import system
 
 ASK, DONE = b"A", b"D"
+_FORGET = b"!"
+"""Tells a child to empty its caches of words. It has no reply."""
 MOST_REPLY_BYTES = 32 * 1024 * 1024
 _HEAD = struct.Struct(">cI")
 
@@ -48,7 +51,12 @@ class Pipes:
         """Answer the daemon's requests until it is gone."""
         with suppress(BrokenPipeError):
             while True:
-                self.send(DONE, answer(self.receive()[1]))
+                letter, request = self.receive()
+                if letter == _FORGET:
+                    forget_words()
+                else:
+                    self.send(DONE, answer(request))
+                del request
 
     def send(self, letter: bytes, data: bytes) -> None:
         self._target.write(_HEAD.pack(letter, len(data)) + data)
@@ -101,6 +109,8 @@ class Worker:
         self._lock = threading.Lock()
         self._child: _Child | None = None
         self.closed = False
+        self._must_forget = False
+        register(self)
 
     @property
     def pid(self) -> int | None:
@@ -141,6 +151,18 @@ class Worker:
                     # The rest of this reply would be taken for the next one.
                     self._end()
                     raise
+
+    def cache_clear(self) -> None:
+        """Pass an erasure on to the child, after its present request. This alone does not block."""
+        if self._child is not None and not self._must_forget:
+            self._must_forget = True
+            threading.Thread(target=self._send_forget, name="pkn-forget", daemon=True).start()
+
+    def _send_forget(self) -> None:
+        with self._lock, suppress(OSError):  # A child that has ended holds no words.
+            self._must_forget = False
+            if self._child is not None:
+                self._child.pipes.send(_FORGET, b"")
 
     def close(self) -> None:
         """End the child. Waiting and later requests fail."""

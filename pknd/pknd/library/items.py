@@ -383,7 +383,6 @@ class Items:
         page: int = 1,
     ) -> ItemDetail:
         view, holders, files, now = self._people.view, self._holders(), self._env.store.files, self._env.now()
-        slot_of = partial(self.memo.slot, since=self.memo.clears)
         connections = Connections(self.memo, self._env.store.changes, view)
 
         def work(db: sqlite3.Connection) -> ItemDetail:
@@ -395,10 +394,10 @@ class Items:
                 with_joined(db, detail, joined),
                 view.me,
                 in_text=hidden,
-                slot_of=slot_of,
+                slot_of=self.memo.slot,
             )
             text = detail.text or ""
-            counted: Slot[int] = slot_of(("conflicts", text))
+            counted: Slot[int] = self.memo.slot(("conflicts", text))
             conflicts = (
                 counted.keep(count_conflicts(text), len(text)) if counted.value is None else counted.value
             )

@@ -46,8 +46,6 @@ from pknd.network.wiring import NetworkWing
 from pknd.social.people.identity import Identity
 from pknd.social.wiring import SocialWing
 from pknd.storage.config.settings import Config
-from pknd.storage.store.changes import Topic
-from pknd.storage.store.records.lookup import decoded
 from pknd.storage.wiring import StorageWing
 
 _QUOTE_FETCH_SECONDS = 5.0
@@ -105,7 +103,6 @@ class LibraryWing:
             related=discovering.related_to,
             clock_warning=network.clocks.warning,
         )
-        items.memo.on_clear.extend((decoded.cache_clear, quotes.forget))
         self.editing = Editing(env, config, people, publisher, items)
         colleagues = Colleagues(env, people, channel, partial(reach_device, network.reach.meetings))
         self.live = Live(env, people, colleagues, publisher, items)
@@ -132,7 +129,6 @@ class LibraryWing:
             "news": gatherer.run,
             "watching": self.watching.run,
             "shelf": self.shelf.run,
-            "memo": partial(items.memo.clear_after, env.store.changes.wakeup(Topic.REMOVALS)),
         }
 
     async def close(self) -> None:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from functools import lru_cache
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.records import limits
 
 TOP = "/"
@@ -29,7 +29,7 @@ def names_in(path: str) -> list[str]:
 
 
 # Each decoded record asks, and many share a folder.
-@lru_cache(maxsize=256)
+@word_cache(maxsize=256)
 def path_problem(path: str) -> str | None:
     """Say why a text is no path; None if it is one."""
     names = names_in(path)

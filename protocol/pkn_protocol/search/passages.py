@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator, Sequence
-from functools import lru_cache
 from itertools import accumulate, pairwise
 from math import fsum
 from typing import TypeAlias
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.search.phrases import has_phrases as has_phrases
 from pkn_protocol.search.query import Query
 from pkn_protocol.text.analysis import Word
@@ -92,7 +92,7 @@ def _hits(text: str, lang: str, query: Query, matching: Collection[str]) -> list
     ]
 
 
-@lru_cache(maxsize=64)
+@word_cache(maxsize=64)
 def _words_in(token: str, lang: str, wanted: frozenset[int]) -> tuple[Word, ...]:
     return tuple(whole_words(token, lang, wanted))
 

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property, lru_cache
+from functools import cached_property
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import analyse, normal_words, stem_hash
 from pkn_protocol.text.asked import AskedWord, asked_words, plain_words
@@ -103,7 +104,7 @@ class Query:
         return tuple(term for term in self.quoted if primary(lang) not in stop_languages(term.word))
 
 
-@lru_cache(maxsize=64)
+@word_cache(maxsize=64)
 def stop_languages(word: str) -> frozenset[str]:
     """Return the languages (primary subtags) whose sketches omit a normal word."""
     return frozenset(lang for lang, words in STOP_WORDS.items() if word in words)

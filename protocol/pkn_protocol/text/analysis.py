@@ -8,10 +8,10 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Iterator
-from functools import lru_cache
 from hashlib import sha256
 from unicodedata import category
 
+from pkn_protocol.caches import WordDict, word_cache
 from pkn_protocol.text.languages import LANGUAGES, STEMMERS, STOP_WORDS, UNSTEMMED, analysed_as
 from pkn_protocol.text.normal import normal_form, normal_form_with_places, without_accents
 from pkn_protocol.text.snowball import stemmer
@@ -104,7 +104,7 @@ def is_single_unspaced(word: str) -> bool:
     return len(word) == 1 and UNSPACED.fullmatch(word) is not None
 
 
-@lru_cache(maxsize=_CACHE_HASHES)
+@word_cache(maxsize=_CACHE_HASHES)
 def stem_hash(stem: str) -> int:
     """The 24-bit hash of a stem: the first three bytes of the SHA-256 of its UTF-8, big-endian.
 
@@ -166,7 +166,7 @@ class Analyser:
 
 # Tokens to their stems, a language each. Threads may share them: single operations of a dict are atomic, and
 # all threads would store the same.
-_KNOWN: dict[str, dict[str, tuple[int, ...]]] = {language: {} for language in (*LANGUAGES, UNSTEMMED)}
+_KNOWN: dict[str, dict[str, tuple[int, ...]]] = {language: WordDict() for language in (*LANGUAGES, UNSTEMMED)}
 
 
 def pieces(normal: str) -> Iterator[tuple[int, int, bool]]:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from functools import lru_cache
 from typing import NamedTuple
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.text.analysis import UNSPACED, WORD_CHARS
 from pkn_protocol.text.forms import (
     ALIASES,
@@ -80,7 +80,7 @@ def _token_words(token: str) -> tuple[str, ...]:
     return tuple(map(_cut, read_pieces(normal)))
 
 
-_known_words = lru_cache(maxsize=8192)(_token_words)
+_known_words = word_cache(maxsize=8192)(_token_words)
 
 
 def _asked(token: str) -> Iterator[AskedWord]:

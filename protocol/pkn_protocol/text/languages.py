@@ -9,6 +9,7 @@ from functools import lru_cache
 from itertools import repeat
 from struct import Struct
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.text.letters import LATIN_LANGUAGES, lane, table, triples
 from pkn_protocol.text.stop_words import STOP_WORDS as STOP_WORDS
 from pkn_protocol.text.telltales import told_language
@@ -158,7 +159,7 @@ def _by_words(text: str, default: str) -> str | None:
     return LATIN_LANGUAGES[values.index(most)] if most - second >= _LEAST_LEAD else None
 
 
-@lru_cache(maxsize=16_384)
+@word_cache(maxsize=16_384)
 def _said_by(word: str) -> int:
     """What a word says for each language, in lanes."""
     return _frequent_words().get(word, 0) + sum(map(table().get, triples(word), repeat(0)))

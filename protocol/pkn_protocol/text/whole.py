@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence, Set
 from itertools import filterfalse
 from typing import NamedTuple, TypeAlias
 
+from pkn_protocol.caches import WordDict
 from pkn_protocol.text.analysis import Analyser, Word, stem_hash
 from pkn_protocol.text.forms import (
     ALIASES,
@@ -195,7 +196,7 @@ def _words(normal: str) -> Iterator[Piece]:
 
 
 _KNOWN: dict[str, dict[str, tuple[_Stems, _Stems]]] = {
-    language: {} for language in (*LANGUAGES, *LOCAL_STEMMERS, UNSTEMMED)
+    language: WordDict() for language in (*LANGUAGES, *LOCAL_STEMMERS, UNSTEMMED)
 }
 _NAMES_OF: dict[int, _Stems] = {
     stem_hash(word): tuple(

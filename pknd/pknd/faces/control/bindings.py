@@ -8,6 +8,7 @@ from collections.abc import Awaitable
 from dataclasses import replace
 
 from aiohttp import web
+from cachetools import FIFOCache
 
 from pkn_protocol.control import (
     bookmarks,
@@ -54,15 +55,13 @@ class EditBases:
     """
 
     def __init__(self) -> None:
-        self._shown: dict[str, tuple[str, ...]] = {}
+        self._shown: FIFOCache[str, tuple[str, ...]] = FIFOCache(_MOST_KEPT)
 
     def note(self, detail: ItemDetail) -> None:
         self._shown.pop(detail.id, None)
         # A newer version may have come while an editor was open on this one.
         if len(detail.shown) > 1 and detail.shown[0] == detail.id:
             self._shown[detail.id] = detail.shown
-        if len(self._shown) > _MOST_KEPT:
-            del self._shown[next(iter(self._shown))]
 
     def completed(self, request: EditRequest) -> EditRequest:
         return replace(request, shown=request.shown or self._shown.get(request.base or "", ()))
@@ -122,7 +121,6 @@ def _items(router: Router, to: Services) -> None:
     bases = EditBases()
 
     async def show(ref: str, asked: items.ShowOptions) -> items.ItemDetail:
-        since = to.remarks.quotes.memo.clears
         detail = await to.items.show(
             ref,
             fetch=asked.fetch,
@@ -132,7 +130,7 @@ def _items(router: Router, to: Services) -> None:
             page=asked.page,
         )
         bases.note(detail)
-        detail = await to.remarks.quotes.placed(detail, since)
+        detail = await to.remarks.quotes.placed(detail)
         if asked.hidden:
             return detail
         comments = (replace(one, text=without_comments(one.text)) for one in detail.comments)

@@ -176,7 +176,6 @@ class Face:
         self.changes = changes
         self.port = 0
         self.renderer = Renderer()
-        services.items.memo.on_clear.append(self.renderer.forget)
         # No text can know the mark, so an embedded note cannot tick the tasks around it.
         self.task_mark = random_bytes(8).hex()
         self.pending = PendingFiles(random_bytes)

@@ -7,6 +7,8 @@ from base64 import urlsafe_b64encode
 from collections.abc import Callable
 from hashlib import blake2b
 
+from cachetools import FIFOCache
+
 HOST = "127.0.0.1"
 SECRET_BYTES = 32
 INVITATION_SECONDS = 600.0
@@ -28,13 +30,11 @@ class Gate:
         self._secret = secret
         self._random = random_bytes
         self._monotonic = monotonic
-        self._invitations: dict[str, float] = {}
+        self._invitations: FIFOCache[str, float] = FIFOCache(_MOST_INVITATIONS)
 
     def invite(self) -> str:
         """Make an invitation: the last part of an address that opens once."""
         token = _text(self._random(_TOKEN_BYTES))
-        while len(self._invitations) >= _MOST_INVITATIONS:
-            del self._invitations[next(iter(self._invitations))]
         self._invitations[token] = self._monotonic() + INVITATION_SECONDS
         return token
 

@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable
 
 from aiohttp import web
 from aiohttp.typedefs import Middleware
+from cachetools import LRUCache
 
 from pkn_protocol.control.errors import http_status
 from pkn_protocol.control.items import MOST_COPIED_BYTES
@@ -112,8 +113,7 @@ def assembled(face: Face, acts: Acts, guard: Middleware, routes: list[web.RouteD
     """Put routes and the static files behind a guard."""
     middlewares = [guard, sidebar.with_sidebar, _errors_as_views, inbox.counted]
     made = web.Application(middlewares=middlewares, client_max_size=_FORM_BYTES)
-    made[FACE], made[sidebar.OPEN] = face, {}
-    face.services.items.memo.on_clear.append(sidebar.forget_rows)
+    made[FACE], made[sidebar.OPEN] = face, LRUCache(sidebar.MOST_BROWSERS)
     made.on_response_prepare.append(_with_headers)
     made.router.add_get("/static/{name:.+}", static_files.send)
     for route in routes:

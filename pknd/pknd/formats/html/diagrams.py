@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import html
+import math
 import re
 import secrets  # noqa: TID251 - a mark for this process, which no text can know
 import time
 from base64 import b64encode
-from collections import OrderedDict
 from importlib.util import find_spec
 
+from pknd.base.memo import Memo, Slot
 from pknd.base.worker import Worker, WorkerFailed
 
 UNDRAWN = '<pre class="mermaid">'
@@ -40,41 +41,35 @@ class Diagrams:
             idle_seconds=_IDLE_SECONDS,
         )
         self._seconds = seconds
-        self._cache: OrderedDict[str, str] = OrderedDict()
-        self._failed: dict[str, float] = {}
+        self._drawn = Memo(_MOST_CHARS)
 
     def drawn_in(self, rendered: str) -> str:
         """Replace the diagrams of a text by their pictures. Any other keeps its source, below the reason."""
         seconds, room = self._seconds, _MOST_CHARS
-        for old in [one for one, at in self._failed.items() if time.perf_counter() - at > _RETRY_SECONDS]:
-            del self._failed[old]
-            self._cache.pop(old, None)
 
         def replaced(block: re.Match[str]) -> str:
             nonlocal seconds, room
             source = html.unescape(block[1])
-            if room <= 0 or (seconds <= 0 and source not in self._cache):
+            slot: Slot[tuple[str, float]] = self._drawn.slot(source)
+            drawn = slot.value[0] if slot.value and time.perf_counter() < slot.value[1] else None
+            if room <= 0 or (seconds <= 0 and drawn is None):
                 return _undrawn(source, "the text has too many to draw at once")
-            if source not in self._cache:
+            if drawn is None:
                 if not self._start():
                     seconds = 0 if find_spec("mmdr") else seconds
                     return _undrawn(source, "pkn cannot draw diagrams on this machine")
                 began = time.perf_counter()
-                self._cache[source] = self._draw(source)
+                try:
+                    drawn, until = self._draw(source), math.inf
+                except WorkerFailed:
+                    drawn = _undrawn(source, "it takes too much time or memory")
+                    until = time.perf_counter() + _RETRY_SECONDS
+                slot.keep((drawn, until), len(drawn))
                 seconds -= time.perf_counter() - began
-            self._cache.move_to_end(source)
-            room -= len(self._cache[source])
-            return self._cache[source]
+            room -= len(drawn)
+            return drawn
 
-        drawn = _BLOCK.sub(replaced, rendered)
-        size = sum(map(len, self._cache.values()))
-        while size > _MOST_CHARS:
-            size -= len(self._cache.popitem(last=False)[1])
-        return drawn
-
-    def forget(self) -> None:
-        self._cache.clear()
-        self._failed.clear()
+        return _BLOCK.sub(replaced, rendered)
 
     def close(self) -> None:
         self._worker.close()
@@ -89,11 +84,7 @@ class Diagrams:
     def _draw(self, source: str) -> str:
         if len(source) > _MOST_SOURCE_CHARS:
             return _undrawn(source, "it is too large")
-        try:
-            reply = self._worker.ask(source.encode(errors="replace"))
-        except WorkerFailed:
-            self._failed[source] = time.perf_counter()
-            return _undrawn(source, "it takes too much time or memory")
+        reply = self._worker.ask(source.encode(errors="replace"))
         if reply.startswith(b"!"):
             return _undrawn(source, _PARSER.sub("", reply[1:_REASON_CHARS].decode(errors="replace")))
         words = f"Diagram: {html.escape(title[1])}" if (title := _TITLE.search(source)) else "Diagram"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import json
 import math
 from concurrent.futures import ThreadPoolExecutor
@@ -78,11 +77,6 @@ class Renderer:
         patience = min(max(len(text) / _USUAL_CHARS, 1), _MOST_PATIENCE)
         reply = self._worker.ask(json.dumps([text, title, tasks]).encode(), patience=patience)
         return self._diagrams.drawn_in(reply.decode())
-
-    def forget(self) -> None:
-        """Forget the diagrams that were drawn."""
-        with contextlib.suppress(RuntimeError):  # The renderer is closed.
-            self._thread.submit(self._diagrams.forget)
 
     async def close(self) -> None:
         await asyncio.to_thread(self._worker.close)

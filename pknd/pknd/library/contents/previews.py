@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import replace
 from typing import TypeVar
@@ -12,10 +11,11 @@ from typing import TypeVar
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.status import Alert
 from pkn_protocol.file_formats import LAID_OUT, suffix_of
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.search.believed import document_of
+from pknd.base.memo import Memo, Slot
 from pknd.base.threads import background_threads
 from pknd.formats.media.facts import PICTURE_TYPES, Facts, Problem
 from pknd.formats.media.reader import MediaReader, Read, is_medium
@@ -47,23 +47,21 @@ class Media:
         self._store = store
         self.reader = reader
         self._thread = background_threads(1, "pkn-media")
-        self._facts: OrderedDict[Cid, Facts | None] = OrderedDict()
-        self._small: OrderedDict[Cid, bytes | None] = OrderedDict()
-        self._layouts: OrderedDict[Cid, Facts] = OrderedDict()
+        self._facts, self._small = Memo(_MOST_REMEMBERED), Memo(_MOST_REMEMBERED)
+        self._layouts = Memo(_MOST_LAYOUTS)
 
     async def layout(self, held: Held, *, retries: bool = True) -> Facts | None:
         """Render a stored document as HTML. Return None if it is unsupported or not downloaded."""
         kind, key = document_of(held.record), held.record.id
         if kind is None or kind.suffixes[0] not in LAID_OUT:
             return None
-        if (found := self._layouts.get(key)) is None or (retries and found.problem is Problem.BUSY):
+        slot: Slot[Facts] = self._layouts.slot(key)
+        if (found := slot.value) is None or (retries and found.problem is Problem.BUSY):
             found = await self._read_now(
                 held, lambda payload, part: self.reader.layout(kind, part, payload.size)
             )
             if found is not None and found.problem is not Problem.READER:
-                self._layouts[key] = found
-            if len(self._layouts) > _MOST_LAYOUTS:
-                self._layouts.popitem(last=False)
+                slot.keep(found)
         return found
 
     async def picture(self, held: Held, number: str) -> tuple[str, bytes] | None:
@@ -137,7 +135,7 @@ class Media:
     async def _read(
         self,
         held: Held,
-        known: OrderedDict[Cid, _Found | None],
+        known: Memo,
         read: Callable[[Payload, Read], _Found | None],
     ) -> _Found | None:
         item = held.record.body
@@ -145,14 +143,12 @@ class Media:
         if payload is None or not is_medium(payload.type):
             return None
         # The id of a record, not of its content: that of a sealed one is another each time anyway.
-        key = held.record.id
-        if key not in known:
+        slot: Slot[tuple[_Found | None]] = known.slot(held.record.id)
+        if (found := slot.value) is None:
             if not await self._store.read(lambda db: is_complete(db, held.rowid)):
                 return None
-            known[key] = await self._read_now(held, read)
-            if len(known) > _MOST_REMEMBERED:
-                known.popitem(last=False)
-        return known[key]
+            found = slot.keep((await self._read_now(held, read),))
+        return found[0]
 
     async def _read_now(self, held: Held, read: Callable[[Payload, Read], _Found | None]) -> _Found | None:
         item = held.record.body

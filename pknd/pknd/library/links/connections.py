@@ -55,12 +55,12 @@ class Connections:
     """
 
     def __init__(self, memo: Memo, changes: Changes, view: PeopleView) -> None:
-        self._memo, self._since, self._view = memo, memo.clears, view
+        self._memo, self._view = memo, view
         self._stamp = changes.count(*_TOPICS)
 
     def scan(self, text: str) -> tuple[str, ...]:
         """List the links in a text, as written. The result is cached by the text alone."""
-        slot: Slot[tuple[str, ...]] = self._memo.slot(("links", text), since=self._since)
+        slot: Slot[tuple[str, ...]] = self._memo.slot(("links", text))
         return slot.keep(links_of(text), 2 * len(text)) if slot.value is None else slot.value
 
     def targets(self, db: sqlite3.Connection, record: Record, text: str | None) -> dict[str, Cid]:
@@ -107,7 +107,7 @@ class Connections:
         return slot.keep(found, _LINK_CHARS * (len(backlinks) + len(cuttings)))
 
     def _slot(self, *key: Hashable) -> Slot[Any]:
-        return self._memo.slot(key, since=self._since, stamp=self._stamp)
+        return self._memo.slot(key, stamp=self._stamp)
 
 
 def origin_of(db: sqlite3.Connection, item: Item, view: PeopleView) -> Cutting | None:

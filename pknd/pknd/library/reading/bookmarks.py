@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from pkn_protocol.caches import WordDict
 from pkn_protocol.control.bookmarks import Bookmark, BookmarkFilter, Bookmarks, Keeper
 from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.records.model import Item, Record
@@ -60,7 +61,7 @@ class BookmarkList:
         return Bookmarks(tuple(self._bookmark(db, group, view, now) for group in batch), len(groups))
 
     def _by_address(self, db: sqlite3.Connection, view: PeopleView, now: int) -> list[list[_Kept]]:
-        people, known = view.neighbours, {}
+        people, known = view.neighbours, WordDict[bytes, tuple[str | None, int]]()
         groups: dict[str, list[_Kept]] = defaultdict(list)
         for row, cid, author in _rows(db, Filter(kind=ItemKind.BOOKMARK, now=now, feeds=False)):
             if author in people:

@@ -9,6 +9,7 @@ from contextlib import aclosing
 from dataclasses import replace
 from functools import cache
 
+from pkn_protocol.caches import WordDict
 from pkn_protocol.control.collections import (
     MoveRequest,
     MoveSummary,
@@ -128,8 +129,8 @@ class Collections:
             except DomainError:
                 return None
 
-        if all(one in known for one in requests):
-            return [known[one] for one in requests]
+        if None not in (cached := [known.get(request) for request in requests]):
+            return cached
         return await self._env.store.read(lambda db: [level(db, one) for one in requests])
 
     async def tree(self, request: TreeRequest) -> Tree:
@@ -270,12 +271,12 @@ class Collections:
         """Return the cache of folder listings, after emptying it if it is stale. Every web page uses it."""
         stamp = self.stamp(), self._env.now() // _KNOWN_MS
         if stamp != self._known[0] or len(self._known[1]) > _MOST_KNOWN:
-            self._known = stamp, {}
+            self._known = stamp, WordDict()
         return self._known[1]
 
     def _level(self, db: sqlite3.Connection, known: _Levels, request: TreeRequest, skip: int = 0) -> Level:
-        if not skip and request in known:
-            return known[request]
+        if not skip and (level := known.get(request)) is not None:
+            return level
         reader, path, limit = self._reader(db, request), checked_folder(request.folder), request.limit
         found = reader.children(path, limit=limit + 1, skip=skip)
         level = Level(path, reader.folder(path).label, found[:limit], len(found) > limit)

@@ -44,10 +44,10 @@ class Quotes:
         Raises:
             DomainError: the passage is not in the text, or occurs several times and none is chosen.
         """
-        since, typed = self.memo.clears, (request.quote or "")[:_MOST_TYPED_CHARS]
+        typed = (request.quote or "")[:_MOST_TYPED_CHARS]
         if not typed.strip():
             raise DomainError(ErrorCode.BAD_REQUEST, "the quote is empty", "give some words of the text")
-        if (text := await self._passages(await self._describe(versions), since)) is None:
+        if (text := await self._passages(await self._describe(versions))) is None:
             raise DomainError(ErrorCode.CONFLICT, "it has no text on this machine", "leave the quote out")
         before, after = request.before[-_MOST_TYPED_CHARS:], request.after[:_MOST_TYPED_CHARS]
 
@@ -67,17 +67,13 @@ class Quotes:
 
         return await asyncio.to_thread(work)
 
-    async def placed(self, item: ItemDetail, since: int) -> ItemDetail:
-        """Return the item with each comment's quote marked as present, changed or gone in its text.
-
-        `since` is how often the cache had been cleared (`memo.clears`) before the item was loaded. It keeps
-        text that was erased meanwhile out of the cache.
-        """
-        if not any(one.quote for one in item.comments) or (text := await self._passages(item, since)) is None:
+    async def placed(self, item: ItemDetail) -> ItemDetail:
+        """Return the item with each comment's quote marked as present, changed or gone in its text."""
+        if not any(one.quote for one in item.comments) or (text := await self._passages(item)) is None:
             return item
 
         def place(quote: Quote) -> Quote:
-            slot: Slot[str] = self.memo.slot(("found", quote), since=since, stamp=text.stamp)
+            slot: Slot[str] = self.memo.slot(("found", quote), stamp=text.stamp)
             if (words := slot.value) is None:
                 span = text.find(in_record(quote))
                 words = slot.keep(text.text[slice(*span)] if span else "", 3 * len(quote.exact))
@@ -89,16 +85,16 @@ class Quotes:
 
         return await asyncio.to_thread(work)
 
-    async def _passages(self, item: ItemDetail, since: int) -> Passages | None:
+    async def _passages(self, item: ItemDetail) -> Passages | None:
         if item.text is None:
             plain = item.document_text or (item.excerpt if item.has_page else "")
             return await asyncio.to_thread(Passages, plain) if plain else None
-        slot: Slot[str] = self.memo.slot(("markup", item.text, item.media_type, item.title), since=since)
+        slot: Slot[str] = self.memo.slot(("markup", item.text, item.media_type, item.title))
         if (markup := slot.value) is None:
             # A client may have asked for the text with the user's hidden comments.
             shared = await asyncio.to_thread(without_comments, item.text, item.media_type)
             markup = await self._renderer.text(shared, item.media_type, item.title, slot=slot)
-        kept: Slot[Passages] = self.memo.slot(("words", markup), since=since)
+        kept: Slot[Passages] = self.memo.slot(("words", markup))
 
         def work() -> Passages:
             from pknd.formats.html.texts import cleaned  # A daemon starts without nh3.
@@ -107,10 +103,6 @@ class Quotes:
             return kept.keep(Passages(words_of(cleaned(markup, lambda _: None))), 10 * len(markup))
 
         return kept.value or await asyncio.to_thread(work)
-
-    def forget(self) -> None:
-        self.memo.clear()
-        self._renderer.forget()
 
     async def close(self) -> None:
         await self._renderer.close()

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections import OrderedDict
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
+
+from cachetools import FIFOCache
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import Cid
@@ -47,7 +48,7 @@ class Forwarder:
         self._people = people
         self._network = network
         self._seen = SeenQueries()
-        self._passed_on: OrderedDict[Cid, tuple[bytes, bytes]] = OrderedDict()
+        self._passed_on: FIFOCache[Cid, tuple[bytes, bytes]] = FIFOCache(MOST_PASSED_ON)
 
     def passed_on(self, cid: Cid) -> tuple[bytes, bytes] | None:
         """Return a hit of a recently forwarded query, for the asker to fetch, or None if it is not cached.
@@ -131,8 +132,6 @@ class Forwarder:
     def _keep(self, found: PeerHit) -> None:
         if found.device_block:
             self._passed_on[found.record.id] = (found.record.block, found.device_block)
-            while len(self._passed_on) > MOST_PASSED_ON:
-                self._passed_on.popitem(last=False)
 
 
 def _scored(db: sqlite3.Connection, heard: Sequence[PeerHit], ask: m.Ask) -> list[tuple[PeerHit, float]]:

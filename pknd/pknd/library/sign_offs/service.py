@@ -40,6 +40,7 @@ from pkn_protocol.sign_offs.marks import MOST_ANSWERS, WORDS, Request, calendar_
 from pkn_protocol.text.differences import unified_diff
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
+from pknd.base.memo import Memo, Slot
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.contents.reader import ContentReader
 from pknd.library.editing.restating import restated
@@ -93,19 +94,17 @@ class SignOffs:
         self._publisher = publisher
         self._contents = contents
         self._clock_warning = clock_warning
-        self._to_read = -1, ToRead()
+        self._to_read = Memo(1)
         # A double click must find the first click's record.
         self._writing = asyncio.Lock()
 
     async def to_read(self) -> ToRead:
         """List the read requests for the inbox. The list is cached, because every view shows its count."""
         store = self._env.store
-        if self._to_read[0] != (count := store.changes.count(*_CAUSES)):
-            self._to_read = (
-                count,
-                await store.read(partial(to_read, files=store.files, view=self._publisher.people)),
-            )
-        return self._to_read[1]
+        slot: Slot[ToRead] = self._to_read.slot(None, stamp=store.changes.count(*_CAUSES))
+        return slot.value or slot.keep(
+            await store.read(partial(to_read, files=store.files, view=self._publisher.people))
+        )
 
     async def members(self, ref: str) -> tuple[Contributor, ...]:
         """List the people who can be asked to read an item."""

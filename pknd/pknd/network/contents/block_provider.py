@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections import OrderedDict
 from collections.abc import Callable
 from itertools import accumulate
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.records.ids import Cid
 from pknd.base import log
+from pknd.base.memo import Memo, Slot
 from pknd.base.threads import background_threads
 from pknd.network.channel.connection import Connection
 from pknd.storage.environment import Environment
@@ -32,7 +32,7 @@ class BlockProvider:
         self._env = env
         self._may_see = may_see
         self._threads = background_threads(_READ_AT_ONCE, "pkn-give")
-        self._cache: OrderedDict[Cid, bytes] = OrderedDict()
+        self._cache = Memo(_MOST_CACHED)
         self._scopes: list[bytes] = []
         """Scopes of the blocks that were given last."""
 
@@ -52,6 +52,7 @@ class BlockProvider:
         For others it counts as missing. It is not even read, so the time of the answer tells nothing.
         """
         files = self._env.store.files
+        slot: Slot[bytes] = self._cache.slot(cid)
         # Most blocks belong to the scopes of the last ones. Then one call in a thread does all.
         open_scopes = frozenset(scope for scope in self._scopes if self._may_see(connection, scope))
 
@@ -59,7 +60,7 @@ class BlockProvider:
             scopes = scopes_using(db, cid)
             if scopes.isdisjoint(open_scopes):
                 return scopes, None
-            return scopes, self._cache.get(cid) or get_block(db, files, cid)
+            return scopes, slot.value or get_block(db, files, cid)
 
         loop = asyncio.get_running_loop()
         try:
@@ -71,13 +72,7 @@ class BlockProvider:
         except OriginalChanged as error:
             log.event("block.original_changed", path=str(error.path))
             return None
-        if block is None:
-            return None
-        self._cache[cid] = block
-        self._cache.move_to_end(cid)
-        if len(self._cache) > _MOST_CACHED:
-            self._cache.popitem(last=False)
-        return block
+        return None if block is None else slot.keep(block)
 
     async def give_small(self, connection: Connection, get: m.Get) -> m.Blocks:
         """Return the small blocks that the peer may have, as many as fit into one reply."""

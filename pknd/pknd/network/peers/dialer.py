@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from collections import OrderedDict
 from collections.abc import Callable, Collection, Iterable
 from typing import Protocol
+
+from cachetools import FIFOCache
 
 from pkn_protocol.channel.errors import ChannelError
 from pkn_protocol.control.status import LogLevel
@@ -69,7 +70,7 @@ class Dialer:
         """Dialled devices that `met` has not heard of yet. They take a place already."""
         self._crowded: set[DeviceId] = set()
         self._guests: dict[DeviceId, float] = {}
-        self._blinded: OrderedDict[str, bytes] = OrderedDict()
+        self._blinded: FIFOCache[str, bytes] = FIFOCache(MOST_FOUND)
         self._awaited: list[Collection[DeviceId]] = []
         self._turn = asyncio.Event()
         self._wake = Wakeup()
@@ -80,8 +81,6 @@ class Dialer:
             return
         is_new = found.instance not in self._blinded
         self._blinded[found.instance] = found.blinded
-        while len(self._blinded) > MOST_FOUND:
-            self._blinded.popitem(last=False)
         addresses = tuple((address, found.port) for address in found.addresses)
         device = self._recognise(found.instance, found.blinded)
         changed = self._plan.instance(found.instance, device, addresses, self._clock())

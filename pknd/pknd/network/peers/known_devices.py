@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterator
 
+from cachetools import FIFOCache
+
 from pkn_protocol.control.people import Trust
 from pkn_protocol.gossip.neighbourhood import NeighbourCandidate
 from pkn_protocol.records.ids import AuthorId, DeviceId
@@ -65,7 +67,7 @@ class NeighbourCandidates:
         self._sync = sync
         self._network = network
         self._devices = KnownDevices(MOST_PEERS, self._is_kept)
-        self._held_by: dict[DeviceId, frozenset[AuthorId]] = {}
+        self._held_by: FIFOCache[DeviceId, frozenset[AuthorId]] = FIFOCache(MOST_HELD_BY)
         """Authors whose records a device keeps, as far as it was a neighbour."""
 
     def devices(self) -> list[DeviceId]:
@@ -100,8 +102,6 @@ class NeighbourCandidates:
             if held:
                 self._held_by[device] = held
             await asyncio.sleep(0)
-        while len(self._held_by) > MOST_HELD_BY:
-            del self._held_by[next(iter(self._held_by))]
 
     def _is_kept(self, device: DeviceId, author: AuthorId | None) -> bool:
         return self._network.is_connected(device) or author in self._people.view.neighbours

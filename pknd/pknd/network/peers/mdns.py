@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from hashlib import blake2b
 
 import ifaddr
+from cachetools import FIFOCache
 from zeroconf import Error as ZeroconfError
 from zeroconf import IPVersion, ServiceInfo, ServiceStateChange, Zeroconf
 from zeroconf.asyncio import AsyncServiceBrowser, AsyncServiceInfo, AsyncZeroconf
@@ -80,7 +81,7 @@ class LocalDiscovery:
         self._state = Announcement.OFF
         self._loopback = False
         self._outer: list[str] = []
-        self._known: dict[str, FoundInstance] = {}
+        self._known: FIFOCache[str, FoundInstance] = FIFOCache(MOST_FOUND)
         self._zeroconf: AsyncZeroconf | None = None
         self._browser: AsyncServiceBrowser | None = None
         self._service: AsyncServiceInfo | None = None
@@ -192,8 +193,6 @@ class LocalDiscovery:
             log.event("mdns.not_understood", LogLevel.DEBUG, instance=name)
         elif self._known.get(name) != found:
             self._known[name] = found
-            while len(self._known) > MOST_FOUND:
-                del self._known[next(iter(self._known))]
             self._found(found)
 
 

@@ -11,7 +11,7 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.route import Way, contact_of
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates
-from pknd.network.reach.memory import Memory, keep_newest
+from pknd.network.reach.memory import Memory
 from pknd.social.trust.view import CurrentView
 from pknd.storage.config.file import ConfigFile
 
@@ -86,7 +86,7 @@ class ColleagueAddresses:
             (connection.remote[1] if connection.outbound else connection.peer.port) or 0,
         )
         if agreed and self.shares_with(connection) and is_beside(listener, connection.address):
-            keep_newest(self._memory.listed, contact_of(connection.peer), listener)
+            self._memory.listed[contact_of(connection.peer)] = listener
         else:
             self._memory.listed.pop(contact_of(connection.peer), None)
 
@@ -121,7 +121,7 @@ class ColleagueAddresses:
             taken = self._taken.setdefault(connection.peer.author, set())
             if named not in taken and len(taken) < _MOST_TAKEN:
                 taken.add(named)
-                keep_newest(self._memory.named, *named)
+                self._memory.named.update([named])
                 self._waiting.append(named)
 
     def _fitting(

@@ -6,6 +6,8 @@ import json
 import sqlite3
 from typing import Any
 
+from cachetools import FIFOCache
+
 from pkn_protocol.channel.messages import Contact, Endpoint
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.storage.environment import Environment
@@ -25,11 +27,11 @@ class Memory:
         """People who joined by an invitation with introducers, the latest last."""
         self.inviters: list[tuple[AuthorId, AuthorId]] = []
         """People whose invitation the user accepted, each with one of its introducers."""
-        self.listed: dict[Contact, Endpoint] = {}
+        self.listed: FIFOCache[Contact, Endpoint] = FIFOCache(_MOST_ENTRIES)
         """Colleagues who let this machine name their address to others."""
-        self.named: dict[Contact, Endpoint] = {}
+        self.named: FIFOCache[Contact, Endpoint] = FIFOCache(_MOST_ENTRIES)
         """Addresses that colleagues have named."""
-        self._unpunchable: dict[DeviceId, int] = {}
+        self._unpunchable: FIFOCache[DeviceId, int] = FIFOCache(_MOST_ENTRIES)
         self._env = env
         self._saved: bytes | None = None
         """None until the facts are loaded. A write before that would erase them."""
@@ -40,10 +42,11 @@ class Memory:
         found: dict[str, Any] = json.loads(self._saved)
         self.guests = [_author(guest) for guest in found.get("guests", ())]
         self.inviters = [(_author(inviter), _author(friend)) for inviter, friend in found.get("inviters", ())]
-        self.listed, self.named = _listeners(found.get("listed", [])), _listeners(found.get("named", []))
-        self._unpunchable = {
-            DeviceId(bytes.fromhex(device)): at for device, at in found.get("unpunchable", ())
-        }
+        self.listed.update(_listeners(found.get("listed", [])))
+        self.named.update(_listeners(found.get("named", [])))
+        self._unpunchable.update(
+            {DeviceId(bytes.fromhex(device)): at for device, at in found.get("unpunchable", ())}
+        )
 
     async def save(self) -> None:
         """Write what has changed."""
@@ -60,8 +63,6 @@ class Memory:
         self._unpunchable.pop(device, None)
         if not worked:
             self._unpunchable[device] = self._env.now()
-        if len(self._unpunchable) > _MOST_ENTRIES:
-            del self._unpunchable[next(iter(self._unpunchable))]
 
     def forget_punches(self) -> None:
         self._unpunchable.clear()
@@ -82,12 +83,6 @@ def note_introducer(db: sqlite3.Connection, inviter: AuthorId, friend: AuthorId)
     facts = json.loads(get_setting(db, _KEY) or "{}")
     facts.setdefault("inviters", []).append((inviter.hex(), friend.hex()))
     put_setting(db, _KEY, json.dumps(facts).encode())
-
-
-def keep_newest(listeners: dict[Contact, Endpoint], contact: Contact, listener: Endpoint) -> None:
-    listeners[contact] = listener
-    if len(listeners) > _MOST_ENTRIES:
-        del listeners[next(iter(listeners))]
 
 
 def _listeners(saved: list[tuple[str, str, str, int]]) -> dict[Contact, Endpoint]:

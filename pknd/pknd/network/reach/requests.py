@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from collections.abc import Callable, Hashable
 from typing import TypeAlias
+
+from cachetools import LRUCache
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.errors import ChannelError, CloseCode
@@ -41,15 +42,12 @@ class RateLimit:
         self._burst = burst
         self._rate = rate
         self._clock = clock
-        self._buckets: OrderedDict[Hashable, Bucket] = OrderedDict()
+        self._buckets: LRUCache[Hashable, Bucket] = LRUCache(_MOST_TRACKED)
 
     def take(self, key: Hashable) -> None:
         """Count one use; raises Declined if it is one too many."""
         now = self._clock()
         bucket = self._buckets.setdefault(key, Bucket(self._burst, self._rate, now))
-        self._buckets.move_to_end(key)
-        if len(self._buckets) > _MOST_TRACKED:
-            self._buckets.popitem(last=False)
         if not bucket.allows(1, now):
             raise Declined(m.ReachState.BUSY)
 

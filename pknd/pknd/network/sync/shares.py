@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import sqlite3
-from collections import OrderedDict
 from collections.abc import Callable, Collection
+
+from cachetools import FIFOCache, LRUCache
 
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.status import Alert, LogLevel
@@ -37,16 +38,13 @@ class StrangersMet:
     """Strangers who share the room for strangers' records. Bounded, since anybody can make new keys."""
 
     def __init__(self) -> None:
-        self._met: OrderedDict[AuthorId, None] = OrderedDict()
+        self._met: LRUCache[AuthorId, None] = LRUCache(MOST_STRANGERS)
 
     def __len__(self) -> int:
         return len(self._met)
 
     def met(self, author: AuthorId) -> None:
         self._met[author] = None
-        self._met.move_to_end(author)
-        while len(self._met) > MOST_STRANGERS:
-            self._met.popitem(last=False)
 
     def forget(self, known: Collection[AuthorId]) -> None:
         """These are strangers no more."""
@@ -66,7 +64,7 @@ class Shares:
         self._people = people
         self._max_disk = max_disk
         self._now = now
-        self._paused: dict[AuthorId, tuple[int, object]] = {}
+        self._paused: FIFOCache[AuthorId, tuple[int, object]] = FIFOCache(MOST_STRANGERS)
         """The start of each pause, and the circumstances whose change ends it."""
 
     def quota(self, author: AuthorId) -> Quota | None:
@@ -111,8 +109,6 @@ class Shares:
         for author in new:
             self._paused[author] = (self._now(), self._circumstances(author))
             log.event("sync.author_paused", LogLevel.WARNING, author=did_key(author))
-        while len(self._paused) > MOST_STRANGERS:
-            del self._paused[next(iter(self._paused))]
         return bool(new)
 
     @property

@@ -9,6 +9,7 @@ from collections.abc import Awaitable, Callable
 from enum import IntEnum, auto
 from weakref import WeakSet
 
+from pkn_protocol.caches import forget_words
 from pkn_protocol.records.model import ITEM_KINDS
 from pknd.base.wakeup import Wakeup
 from pknd.storage.store.records.lookup import OWNER
@@ -26,7 +27,9 @@ class Topic(IntEnum):
     STATES = auto()
     """The state of any item, such as its title or folder."""
     REMOVALS = auto()
-    """A record was deleted, and its words may have to be forgotten."""
+    """A record was deleted."""
+    ERASURES = auto()
+    """Words were deleted. All caches of words are emptied before anybody learns of it."""
     MISSING_CONTENTS = auto()
     FLOORS = auto()
     ARRIVALS = auto()
@@ -70,6 +73,7 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
     Topic.REMARKS: tuple(f"{act} WHEN NOT (new.kind = 'sealed' OR {_IS_ITEM})" for act in _TAKES_EFFECT),
     Topic.STATES: ("INSERT ON item_state", "UPDATE ON item_state", "INSERT ON retracted", "INSERT ON moved"),
     Topic.REMOVALS: ("DELETE ON record",),
+    Topic.ERASURES: ("DELETE ON record WHEN old.item NOT NULL", "INSERT ON erasure WHEN new.cid = x''"),
     Topic.MISSING_CONTENTS: (
         "INSERT ON payload WHEN NOT new.complete",
         "UPDATE OF complete ON payload WHEN NOT new.complete",
@@ -105,6 +109,8 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
     ),
 }
 """The writes that change each topic. Their marks are part of the transaction, so a rollback undoes them."""
+FORGET_AGAIN_SECONDS = 60.0
+"""Work that read words just before their erasure may cache them just after it."""
 
 
 class Changes:
@@ -115,6 +121,7 @@ class Changes:
         self._committed: deque[Topic] = deque()
         self._counts: Counter[Topic] = Counter()
         self._wakeups: dict[Topic, WeakSet[Wakeup]] = {topic: WeakSet() for topic in Topic}
+        self._forgetting: asyncio.TimerHandle | None = None
         connection.execute("CREATE TEMP TABLE topic (number INTEGER PRIMARY KEY, is_changed)")
         for topic, writes in _TRIGGERS.items():
             connection.execute("INSERT INTO topic VALUES (?, 0)", (topic,))
@@ -136,9 +143,17 @@ class Changes:
         return sum(self._counts[topic] for topic in topics)
 
     def tell(self, topic: Topic) -> None:
+        if topic is Topic.ERASURES:
+            forget_words()
+            self.cancel_timer()
+            self._forgetting = asyncio.get_running_loop().call_later(FORGET_AGAIN_SECONDS, forget_words)
         self._counts[topic] += 1
         for wakeup in self._wakeups[topic]:
             wakeup.set()
+
+    def cancel_timer(self) -> None:
+        if self._forgetting is not None:
+            self._forgetting.cancel()
 
     async def until(
         self, is_so: Callable[[], Awaitable[bool] | bool], *topics: Topic, seconds: float, gather: float = 0

@@ -214,6 +214,7 @@ class Store:
             return
         self._closed = True
         await asyncio.to_thread(self._close)
+        self.changes.cancel_timer()
 
     def _close(self) -> None:
         self._writer.close()

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
-from collections import OrderedDict
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
+
+from cachetools import FIFOCache
 
 from pkn_protocol.records.car import Section
 from pkn_protocol.records.ids import Cid
@@ -39,14 +40,12 @@ class AwaitedContents:
 
     def __init__(self, env: Environment) -> None:
         self._env = env
-        self._next: OrderedDict[Cid, list[_Awaited]] = OrderedDict()
+        self._next: FIFOCache[Cid, list[_Awaited]] = FIFOCache(_MOST)
 
     async def expect(self, records: Sequence[Cid]) -> None:
         """Wait for the contents of some records, as far as they are missing."""
         for one in await self._env.store.read(partial(self._missing, records=records)):
             self._await(one)
-        while len(self._next) > _MOST:
-            self._next.popitem(last=False)
 
     async def take(self, sections: Sequence[Section], *, has_room: bool) -> tuple[list[int], int]:
         """Store the blocks that are waited for. Return the rows whose content is complete now, and how many

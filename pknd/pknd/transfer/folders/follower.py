@@ -8,6 +8,8 @@ from contextlib import aclosing
 from functools import partial
 from pathlib import Path
 
+from cachetools import FIFOCache
+
 from pkn_protocol.control.folders import AWAY, PAUSED, SCANNED, STARTING, WATCHED
 from pkn_protocol.control.status import LogLevel
 from pkn_protocol.control.steps import Notice, NoticeCode
@@ -55,7 +57,7 @@ class Follower:
         self.state, self.note = STARTING, ""
         self.missing = Missing()
         self.others: list[FoundFile] = []
-        self.notes: dict[str, str] = {}
+        self.notes: FIFOCache[str, str] = FIFOCache(_MOST_NOTES)
         self._env = env
         self._importer = importer
         self._resting = Resting(folder.rest)
@@ -265,8 +267,6 @@ class Follower:
         for one in (*summary.notes, *summary.cautions, *summary.skipped, *held):
             self.notes.pop(one.path, None)
             self.notes[one.path] = one.note
-        while len(self.notes) > _MOST_NOTES:
-            del self.notes[next(iter(self.notes))]
 
     async def _forget_stale(self, found: Scan) -> None:
         """Forget earlier states of files. A backup or a second renaming brings one back as a change."""

@@ -228,7 +228,7 @@ async def test_a_source_that_lies_is_closed_and_the_others_bring_everything(tmp_
         assert (await fetched(ben, item)).complete
         for start in range(0, SIZE, MB):
             chunk = data[start : start + MB]
-            ben.daemon.network.blocks._cache[raw_cid(chunk)] = bytes(len(chunk))
+            ben.daemon.network.blocks._cache.slot(raw_cid(chunk)).keep(bytes(len(chunk)))
         await meet(cat.daemon, ann.daemon)
         await meet(cat.daemon, ben.daemon)
         link = cat.daemon.network.channel.connections[ben.env.keys.device]

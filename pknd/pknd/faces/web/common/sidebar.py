@@ -5,13 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import lru_cache
 from typing import NamedTuple
 from urllib.parse import quote, urlencode
 
 from aiohttp import web
 from aiohttp.typedefs import Handler
+from cachetools import LRUCache
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.control.collections import TreeRequest
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.paths import TOP
@@ -27,7 +28,7 @@ from pknd.storage.store.records.trees import Child, Folder
 
 _MARK = b"<!--sidebar-->"
 """Its place in base.html."""
-_MOST_OPENED, _MOST_BROWSERS = 8, 32
+_MOST_OPENED, MOST_BROWSERS = 8, 32
 _READ = {"item.html": "item", "collection/folder.html": "front"}
 """The views that count as a look at a page, each with its name for that page."""
 _MOST_ROWS = 1024
@@ -43,7 +44,7 @@ class _Open:
     branch: list[_Place] | None = None
 
 
-OPEN = web.AppKey("open folders", dict[str, _Open])
+OPEN = web.AppKey("open folders", LRUCache[str, _Open])
 
 
 class Row(NamedTuple):
@@ -57,7 +58,7 @@ class Row(NamedTuple):
     is_current: bool
 
 
-@lru_cache(maxsize=_MOST_ROWS)
+@word_cache(maxsize=_MOST_ROWS)
 def _row(root: Root, path: str, child: Child) -> Row:
     key = TreeView.key_of(child)
     if isinstance(child, Folder):
@@ -65,7 +66,7 @@ def _row(root: Root, path: str, child: Child) -> Row:
     return Row(key, child.title or "Untitled", child.kind, f"/items/{key}", path, False)
 
 
-@lru_cache(maxsize=_MOST_ROWS)
+@word_cache(maxsize=_MOST_ROWS)
 def _rendered(macro: Callable[[Root, Row], str], root: Root, row: Row) -> str:
     return macro(root, row)
 
@@ -112,12 +113,6 @@ class Trees:
         below = tree.levels[paths.index(path) + 1]
         is_current = is_folder and below is tree.folder
         return Row(f"{below.path}/", below.label, "folder", root.address(below.path), below.path, is_current)
-
-
-def forget_rows() -> None:
-    """Keep no title of an erased page in memory."""
-    _row.cache_clear()
-    _rendered.cache_clear()
 
 
 def routes() -> list[web.RouteDef]:
@@ -243,8 +238,4 @@ def _online(face: Face) -> dict[str, int]:
 
 
 def _open_in(request: web.Request) -> _Open:
-    browsers = request.app[OPEN]
-    browsers[request[COOKIE]] = opened = browsers.pop(request[COOKIE], None) or _Open()
-    if len(browsers) > _MOST_BROWSERS:
-        del browsers[next(iter(browsers))]
-    return opened
+    return request.app[OPEN].setdefault(request[COOKIE], _Open())

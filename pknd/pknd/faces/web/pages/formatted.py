@@ -39,22 +39,21 @@ class Formatted:
 
 
 async def formatted(
-    face: Face, item: ItemDetail, *, has_byline: bool = False, buttons: bool = True, since: int | None = None
+    face: Face, item: ItemDetail, *, has_byline: bool = False, buttons: bool = True
 ) -> Formatted:
-    """Render an item's text. `since` is as in `Memo`; `buttons` are those of tasks and conflicts."""
+    """Render an item's text. `buttons` are those of tasks and conflicts."""
     if (written := item.text) is None or written.strip() == item.title:
         return Formatted()
     memo = face.services.items.memo
-    since = memo.clears if since is None else since
     mark = face.task_mark if buttons and may_tick(item) else ""
-    markup = await markup_of(face, item, item.media_type, tasks=mark, since=since)
+    markup = await markup_of(face, item, item.media_type, tasks=mark)
     markup = markup if has_byline else with_remark(markup, unshown_in(item))
     text, notes = Text(item.item, item.title, markup, links_of_item(item)), list[ItemDetail]()
-    text = await with_embeds(face, text, item.audience, since=since, notes=notes)
+    text = await with_embeds(face, text, item.audience, notes=notes)
     notes.append(item)
     versions = await _versions(face, item) if mark and item.conflicts else ()
     key = ("formatted", written, mark, buttons, versions, item.mentions, _key(text), *map(links_key, notes))
-    slot: Slot[Formatted] = memo.slot(key, since=since)
+    slot: Slot[Formatted] = memo.slot(key)
     if slot.value is not None:
         return slot.value
 

@@ -97,21 +97,19 @@ def _missing_picture(picture: re.Match[str]) -> str:
     return f'<span class="missing-picture">Picture not available{words and ": "}{words}</span>'
 
 
-async def markup_of(
-    face: Face, item: ItemDetail, media_type: str | None, *, tasks: str = "", since: int | None = None
-) -> str:
-    """Render an item's text as HTML that is not clean yet, and keep that. `since` is as in `Memo`."""
+async def markup_of(face: Face, item: ItemDetail, media_type: str | None, *, tasks: str = "") -> str:
+    """Render an item's text as HTML that is not clean yet, and keep that."""
     text, memo = item.text or "", face.services.items.memo
-    slot = memo.slot(("markup", text, item.title, tasks), since=memo.clears if since is None else since)
+    slot = memo.slot(("markup", text, item.title, tasks))
     return await face.renderer.text(text, media_type, item.title, tasks=tasks, slot=slot)
 
 
 async def with_embeds(
-    face: Face, text: Text, audience: str, *, since: int | None = None, notes: list[ItemDetail] | None = None
+    face: Face, text: Text, audience: str, *, notes: list[ItemDetail] | None = None
 ) -> Text:
     """Add the embedded notes to a text for `audience`. Each reader sees only those on their own machine.
 
-    `since` is as in `Memo`. The list `notes` gets the notes that were read.
+    The list `notes` gets the notes that were read.
     """
     loop = asyncio.get_running_loop()
     deadline = loop.time() + _FETCH_SECONDS
@@ -128,7 +126,7 @@ async def with_embeds(
         if notes is not None:
             notes.append(note)
         media_type = note.media_type if note.media_type == "text/markdown" else None
-        markup = await markup_of(face, note, media_type, since=since) if note.text else ""
+        markup = await markup_of(face, note, media_type) if note.text else ""
         remark = _REMARKS.get(note.text_state) or unshown_in(note)
         if audience != PRIVATE and note.audience not in (PUBLIC, audience):
             readers = {PRIVATE: "you", "me": "you", TRUSTED: "trusted people"}.get(

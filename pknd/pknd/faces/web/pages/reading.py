@@ -53,7 +53,7 @@ def routes() -> list[web.RouteDef]:
 async def _item(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     items, ref = face.services.items, request.match_info["item"]
-    since, page = items.memo.clears, await _comments_page(request)
+    page = await _comments_page(request)
     try:
         detail = await items.show(ref, fetch=True, timeout_s=_FETCH_SECONDS, page=page)
     except DomainError as error:
@@ -72,7 +72,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
     await read_entries(request, detail.item)
     has_changed = await note_read(request, detail)
     document = await documents.document_of(face, detail)
-    text = document.text or await formatted(face, detail, has_byline=True, since=since)
+    text = document.text or await formatted(face, detail, has_byline=True)
     digests = _digests(detail)
     suggests = any(one.suggestion for one in detail.comments)
     return face.render(
@@ -95,7 +95,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
         if detail.from_feed or (detail.audience == "public" and not by.own)
         else (),
         usual=await usual_readers(request) if detail.from_feed or detail.audience == "public" else None,
-        threads=await threads(face, detail, near, text.html, since=since),
+        threads=await threads(face, detail, near, text.html),
         paging=Paging(page, detail.comment_count),
         suggested=await asyncio.to_thread(suggested_places, detail.comments) if suggests else {},
         with_links=await CommentLinks.of(face, detail),

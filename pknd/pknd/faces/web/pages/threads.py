@@ -41,20 +41,18 @@ class Threads:
     text: Sequence[Markup | tuple[str, ...]]
 
 
-async def threads(face: Face, item: ItemDetail, near: Near, html: Markup | None, *, since: int) -> Threads:
+async def threads(face: Face, item: ItemDetail, near: Near, html: Markup | None) -> Threads:
     """Order comments: the threads of near people first, and answers below what they answer."""
     quotes = face.services.remarks.quotes
     if html is None:
-        item = await quotes.placed(item, quotes.memo.clears)
+        item = await quotes.placed(item)
     said = _ordered(item, near)
     visible = unfolded([one.comment for one in said]) | {one.answer for one in item.verdicts}
     resolved = {one.first for one in said if one.comment.resolved and one.first in visible}
     wanted = {one.first for one in said if one.comment.quote and one.first in visible} - resolved
     marked = Highlighted(() if html is None else (html,), {})
     if html is not None and wanted:
-        marked = await _highlighted(
-            face, html, [one.comment for one in said if one.comment.id in wanted], since
-        )
+        marked = await _highlighted(face, html, [one.comment for one in said if one.comment.id in wanted])
     shown, folded, done = list[Said](), list[Said](), list[Said]()
     beside = {name: list[Said]() for name in marked.words}
     for one in said:
@@ -76,10 +74,10 @@ def _ordered(item: ItemDetail, near: Near) -> list[Said]:
     return said
 
 
-async def _highlighted(face: Face, html: Markup, comments: Sequence[Comment], since: int) -> Highlighted:
+async def _highlighted(face: Face, html: Markup, comments: Sequence[Comment]) -> Highlighted:
     quotes = {one.id: in_record(one.quote) for one in comments if one.quote}
     slot: Slot[Highlighted] = face.services.items.memo.slot(
-        ("highlighted", html), since=since, stamp=tuple(quotes.items())
+        ("highlighted", html), stamp=tuple(quotes.items())
     )
     size = 2 * len(html) + 3 * sum(len(one.exact) for one in quotes.values())
     return slot.value or slot.keep(await asyncio.to_thread(highlighted, html, quotes), size)

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Iterator, Sequence
-from functools import lru_cache
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.control.steps import Notice, NoticeCode
 from pkn_protocol.values import value_class
 from pknd.formats.capture.fields.parsing import Field, Value, flat, joined
@@ -171,7 +171,7 @@ def _within(value: dict[str, Value]) -> Iterator[tuple[str, Value]]:
             yield key, one
 
 
-@lru_cache(maxsize=1024)
+@word_cache(maxsize=1024)
 def _bare(name: str) -> str:
     """Normalize a field name: `dg-publish` becomes `publish`, and `isPublished` becomes `published`."""
     bare = joined(name)

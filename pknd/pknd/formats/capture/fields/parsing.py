@@ -11,10 +11,11 @@ import re
 import tomllib
 import unicodedata
 from collections.abc import Iterator, Sequence
-from functools import lru_cache
 from typing import NamedTuple, TypeAlias
 
 import yaml
+
+from pkn_protocol.caches import word_cache
 
 Value: TypeAlias = "str | list[Value] | dict[str, Value] | None"
 KEY = re.compile(
@@ -230,7 +231,7 @@ def flat(value: Value) -> Iterator[str]:
 _END = "\0end"
 
 
-@lru_cache(maxsize=1024)
+@word_cache(maxsize=1024)
 def joined(name: str) -> str:
     """Remove the separators from a lower-case field name, so `created_at` equals `createdat`."""
     return _JOINERS.sub("", name)

@@ -10,9 +10,9 @@ import json
 import os
 from collections.abc import Mapping
 from dataclasses import field, replace
-from functools import lru_cache
 from pathlib import Path
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.control.codec import BadShape, from_json, to_json
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import Captured, ItemKind
@@ -69,7 +69,7 @@ def read_note(folder: Path) -> ExportNote:
     return _read(path, about.st_mtime_ns, about.st_size)
 
 
-@lru_cache(maxsize=4)
+@word_cache(maxsize=4)
 def _read(path: Path, mtime_ns: int, size: int) -> ExportNote:
     if size > _MOST_BYTES:
         return ExportNote()

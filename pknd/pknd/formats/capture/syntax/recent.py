@@ -16,7 +16,7 @@ _ENTRY_BYTES = 130
 def scanned(scan: Callable[..., list[T]], text: str, *options: Hashable) -> list[T]:
     """Scan a text, unless that was done lately. A scan returns offsets and no words, which may be erased."""
     digest = blake2b(text.encode("utf-8", "surrogatepass"), digest_size=16).digest()
-    slot: Slot[list[T]] = _RECENT.slot((scan, digest, options), since=_RECENT.clears)
+    slot: Slot[list[T]] = _RECENT.slot((scan, digest, options))
     if (found := slot.value) is None:
         found = scan(text, *options)
         slot.keep(found, _ENTRY_BYTES * len(found))

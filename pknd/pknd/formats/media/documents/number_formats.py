@@ -11,7 +11,8 @@ import re
 from datetime import datetime, timedelta
 from decimal import ROUND_HALF_UP, Context, Decimal
 from fractions import Fraction
-from functools import lru_cache
+
+from pkn_protocol.caches import word_cache
 
 BUILT_IN = {
     1: "0", 2: "0.00", 3: "#,##0", 4: "#,##0.00", 5: "#,##0;(#,##0)", 6: "#,##0;(#,##0)",
@@ -66,7 +67,7 @@ def shown_text(text: str, code: str) -> str:
     return "".join(text if one == "@" or one.lower() == "general" else _literal(one) for one in sections[-1])
 
 
-@lru_cache(maxsize=1024)
+@word_cache(maxsize=1024)
 def _sections(code: str) -> tuple[_Tokens, ...]:
     sections: list[list[str]] = [[]]
     for token in _TOKEN.findall(code[:_CODE_CHARS] or "General"):
@@ -77,7 +78,7 @@ def _sections(code: str) -> tuple[_Tokens, ...]:
     return tuple(map(tuple, sections))
 
 
-@lru_cache(maxsize=1024)
+@word_cache(maxsize=1024)
 def _is_time(tokens: _Tokens) -> bool:
     """Tell a time from a number with unquoted letters, such as `0.00 CHF`. Only seconds have decimals."""
     code = "".join(one.strip("[]") if _TIME.fullmatch(one) else one[0] for one in tokens)

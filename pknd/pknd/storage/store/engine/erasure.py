@@ -49,7 +49,8 @@ _FREE_PAGES = 1024
 
 def erasure_needed(db: sqlite3.Connection) -> None:
     """Schedule erasure, within the transaction that deletes retracted data."""
-    db.executemany("INSERT OR IGNORE INTO erasure (cid) VALUES (?)", [(PAGES,), (STRAYS,)])
+    # REPLACE announces `Topic.ERASURES` also while an earlier erasure is pending.
+    db.executemany("REPLACE INTO erasure (cid) VALUES (?)", [(PAGES,), (STRAYS,)])
 
 
 def file_unneeded(db: sqlite3.Connection, cid: bytes) -> None:

@@ -9,7 +9,6 @@ from __future__ import annotations
 import contextlib
 import sqlite3
 from collections.abc import Sequence
-from operator import methodcaller
 from pathlib import Path
 
 MIGRATIONS = sorted((Path(__file__).parents[1] / "migrations").glob("[0-9]*.sql"))
@@ -36,7 +35,7 @@ def migrate(connection: sqlite3.Connection, files: Sequence[Path] = MIGRATIONS) 
 
     steps = Migrations("pkn")
     for file in files:
-        steps(name=file.stem)(methodcaller("executescript", file.read_text("utf-8")))
+        steps(name=file.stem)(lambda db, file=file: db.executescript(file.read_text("utf-8")))
     database = Database(connection, execute_plugins=False)
     # A new database takes all steps with one sync, and has nothing to recompute.
     with contextlib.nullcontext() if applied else database.atomic():

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection, Iterator, Sequence
-from functools import lru_cache
 from typing import NamedTuple, TypeAlias
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid, ShortId, short_id, short_id_range
@@ -69,7 +69,7 @@ COLUMNS = "record.rowid, record.block, record.received, record.head, record.show
 Row: TypeAlias = tuple[int, bytes, int, int, int, bytes]
 
 
-@lru_cache(maxsize=1024)
+@word_cache(maxsize=1024)
 def decoded(block: bytes) -> Record:
     """Decode a stored record, which is already verified."""
     return decode_record(block)

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Sequence
-from functools import lru_cache
 
+from pkn_protocol.caches import word_cache
 from pkn_protocol.records.circles import circle_of_one
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.limits import INNER_BYTES
@@ -37,7 +37,7 @@ PASSED_ON_BY_NEAR = (
 """SQL for remarks that people within the horizon pass on. Their writers may be strangers to the user."""
 
 
-@lru_cache(maxsize=1024)
+@word_cache(maxsize=1024)
 def opened(block: bytes) -> Relayed | None:
     """Open a `relayed` record.
 
