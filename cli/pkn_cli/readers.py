@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import click
+
 from pkn_cli.asking import confirm
 from pkn_cli.client import read
 from pkn_cli.context import App
@@ -41,6 +43,10 @@ def change_readers(app: App, item: str, request: ReadersRequest, circle: str | N
             "Erase this for good, and go on? (--keep makes a copy instead.)" if planned.erases else "Go on?"
         )
         confirm(question, otherwise="nothing was changed")
+        if planned.new_readers and not request.signatures:
+            names = harmless(", ".join(planned.new_readers))
+            question = f"Show the signatures, signed texts and comments to {names} too?"
+            request = replace(request, signatures=click.confirm(question, err=True))
     # A copy erases nothing, but `others` decides which attachments it gets.
     others = planned.erases or (request.keep and request.others)
     with StatusLine("publishing", enabled=not app.json):

@@ -67,6 +67,9 @@ from pkn_protocol.control.references import split_version
 @click.option(
     "--others", is_flag=True, help="With --to, as an admin: erase other people's work in the old team."
 )
+@click.option(
+    "--signatures", is_flag=True, help="With --to a section: show signatures and comments to new readers too."
+)
 @options.yes("With --to: do it without asking, also for more readers.")
 def edit(
     app: App,
@@ -87,6 +90,7 @@ def edit(
     audience: str | None,
     keep: bool,
     others: bool,
+    signatures: bool,
     yes: bool,
 ) -> None:
     """Edit an item, a comment or a folder.
@@ -118,13 +122,15 @@ def edit(
         raise click.UsageError("give only one of --before, --after and --first")
     if circle is not None and not item.endswith("/"):
         raise click.UsageError("--team needs a folder, with a slash at its end: hr/")
-    if (keep or others) and audience is None:
-        raise click.UsageError(f"--{'keep' if keep else 'others'} needs --to")
+    if (keep or others or signatures) and audience is None:
+        raise click.UsageError(f"--{'keep' if keep else 'others' if others else 'signatures'} needs --to")
     if audience is not None:
         if source or title or tags or no_tags or lang or suggest or message or positions:
             raise click.UsageError("--to goes only with --kind and --folder: edit the item first")
         new_kind = None if kind is None else Kind(kind)
-        request = ReadersRequest(audience, new_kind, folder, keep, confirmed=yes, others=others)
+        request = ReadersRequest(
+            audience, new_kind, folder, keep, confirmed=yes, others=others, signatures=signatures
+        )
         change_readers(app, item, request, circle)
         return
     if message and not suggest:

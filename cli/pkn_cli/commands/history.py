@@ -102,8 +102,8 @@ def history(
 def _drop_old(app: App, item: str, *, ask: bool) -> None:
     if ask:
         title = title_of(app.client.call(HISTORY.of(item), HistoryOptions(1)).versions[0].title)
-        standing = app.client.call(ITEM.of(item), ShowOptions(fetch=False, page=1)).sign_offs
-        if standing is not None and standing.is_on_record:
+        shown = app.client.call(ITEM.of(item), ShowOptions(fetch=False, page=1))
+        if shown.admin and shown.sign_offs is not None and shown.sign_offs.is_on_record:
             export = typed("export signatures ITEM@N FILE")
             app.note(f"signatures on these versions can no longer be proven; to keep the proof: {export}")
         confirm(f"Delete your old versions of {title} for everybody?", otherwise="nothing was dropped")

@@ -190,7 +190,7 @@ def _confirmed(app: App, request: RetractRequest, *, is_one: bool) -> RetractReq
     acts = {one.act for one in planned.items}
     if is_one and acts == {RETRACTED}:
         first = planned.items[0]
-        lines = [*attachment_lines(planned.attachments), *map(harmless, planned.warnings)]
+        lines = [*attachment_lines(planned.attachments), *map(harmless, (*first.notes, *planned.warnings))]
         comment = comment_named(app, first.id)
         question = (
             f"Retract {item_ref(first.id)} {title_of(first.title)!r} ({count(first.versions, 'version')})"

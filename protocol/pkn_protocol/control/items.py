@@ -8,6 +8,7 @@ from enum import StrEnum
 from pkn_protocol.control.comments import Comment as Comment
 from pkn_protocol.control.comments import Mention
 from pkn_protocol.control.kinds import Kind, Trust
+from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.sign_offs import Standing
 from pkn_protocol.control.summaries import Contributor as Contributor
@@ -123,6 +124,7 @@ class Retracted:
     notes: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
     """Those of the `notes` that do not just describe the act."""
+    losses: Losses | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -363,6 +365,8 @@ class ItemDetail:
     """The backlinks of all pages."""
     sign_offs: Standing | None = None
     """Requests to read it, the user's signature, and its approval."""
+    annexes: tuple[Reference, ...] = ()
+    """The files that hold its signatures and comments from before it moved."""
 
     def for_editor(self) -> ItemDetail:
         if (waiting := self.waiting) is None:

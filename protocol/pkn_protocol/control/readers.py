@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.items import Published
 from pkn_protocol.control.kinds import Kind
+from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.routes import Route
 
 
@@ -26,6 +27,8 @@ class ReadersRequest:
     """An admin who moves other people's work into another circle agrees to erase it in the old one."""
     circle: str | None = None
     """With it, the reference is the path of a folder in this circle."""
+    signatures: bool = False
+    """Signatures and comments go into a section, even if some of its members could not read them before."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +43,10 @@ class ReadersChanged:
     """The new items of a folder."""
     left: tuple[UnmovedItem, ...] = ()
     """The items of a folder that stay where they were."""
+    losses: Losses | None = None
+    """The losses in the old place."""
+    new_readers: tuple[str, ...] = ()
+    """Names of the members who could not read the signatures and comments, and need `signatures`."""
 
 
 CHANGE_READERS = Route(

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from pkn_protocol.control.losses import Losses, WordHit, WordsLeft
 from pkn_protocol.control.routes import Request, Result, Stream
 from pkn_protocol.control.stream import StreamEvent
 
@@ -239,6 +240,10 @@ class RetractRequest:
     circle: str | None = None
     anyway: bool = False
     """Erase also so much that members with an older release cannot sync until they update."""
+    inside_words: bool = False
+    """Erase `words` of letters alone also inside longer words."""
+    sections: bool = False
+    """Erase `words` also in the sections of `circle` of which the user is an admin."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -267,7 +272,9 @@ class RetractedItem:
     act: str = RETRACTED
     """`retracted`, `trashed`, `taken-back` (own versions), `erased` or `cleaned` (of some words)."""
     notes: tuple[str, ...] = ()
-    """Sentences that say what goes and what stays, unless it is retracted."""
+    """Sentences that say what goes and what stays."""
+    losses: Losses | None = None
+    hits: tuple[WordHit, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -295,6 +302,10 @@ class RetractSummary:
     """The people who may keep a copy, and the places that could not be cleaned."""
     needs_anyway: bool = False
     """The request is refused without `anyway`, and `warnings` say why."""
+    losses: Losses | None = None
+    """The sum over all items, with the attachments."""
+    left: tuple[WordsLeft, ...] = ()
+    """The pages in which a second search found erased words; in a dry run, those that would keep them."""
 
 
 @dataclass(frozen=True, slots=True)

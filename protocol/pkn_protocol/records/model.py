@@ -91,6 +91,8 @@ class Item:
     """The level of the last erasure of words that its text has gone through."""
     ended: str | None = None
     """One of `ENDINGS`, in the placeholder that stays of an item."""
+    annex: Cid | None = None
+    """The page whose earlier signatures or comments this attached file holds."""
 
 
 @value_class

@@ -19,6 +19,8 @@ from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import CaptureError, ItemKind
 from pknd.formats.capture.files.reading import capture_file, shown
 from pknd.library.audience_changes.circle_folders import CircleFolder
+from pknd.library.audience_changes.signatures import AnnexPlan, plan_annexes
+from pknd.library.deleting.losses import protected_versions
 from pknd.library.deleting.plans import is_joint
 from pknd.library.editing.copies import body_of, loses_readers
 from pknd.library.links.tables import targets_in
@@ -91,6 +93,7 @@ class AudienceChangePlan:
     retracted: list[Cid]  # items to delete, including those left by earlier audience changes
     rank: str | None = None
     erased: tuple[Cid, ...] = ()  # items that an admin erases: attachments first, and the item itself last
+    annexes: AnnexPlan | None = None
 
 
 def changeable_item(db: sqlite3.Connection, ref: str, people: PeopleView) -> Held:
@@ -146,6 +149,9 @@ def plan_audience_change(
     item = _replaced_item(db, held, now, Ending.STAYS if asked.keep else ending)
     if item.ending is not Ending.STAYS:
         _check_file(db, old, now, people)
+        if (now, kind) != (had, held.record.kind) and protected_versions(db, state, people):
+            problem = "others have signed, approved or asked to read it, so only an admin can move it"
+            raise DomainError(ErrorCode.NOT_YOURS, problem, "ask one, or share a copy")
     # `text` is the item's text without the comments that are hidden from readers.
     linked = {
         href: cid for one in reversed(item.heads) for href, cid in targets_in(db, one.record, text).items()
@@ -181,8 +187,20 @@ def plan_audience_change(
     )
     rank = state.position.rank if folder is not None or path == state.path else None
     retracted = [cid for one in (item, *attachments) for cid in _retracted(db, one, now, people)]
+    is_deleted = item.ending in (Ending.RETRACTED, Ending.ERASED)
+    annexes = plan_annexes(db, state, now, people, is_agreed=asked.signatures) if is_deleted else None
     return AudienceChangePlan(
-        item, now, kind, path, attachments, targets, list(unreadable.values()), retracted, rank, erased
+        item,
+        now,
+        kind,
+        path,
+        attachments,
+        targets,
+        list(unreadable.values()),
+        retracted,
+        rank,
+        erased,
+        annexes,
     )
 
 
@@ -287,6 +305,7 @@ def _retracted(db: sqlite3.Connection, one: ReplacedItem, now: str, people: Peop
         for held in found[one.ending is Ending.ERASED :]
         if is_own(state_of(db, held.record.item_id), people.me)
         and _ending(db, held, now, people) is Ending.RETRACTED
+        and not protected_versions(db, state_of(db, held.record.item_id), people)
     ]
 
 

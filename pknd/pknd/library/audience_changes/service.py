@@ -31,8 +31,16 @@ from pknd.library.audience_changes.plan import (
     changeable_item,
     plan_audience_change,
 )
-from pknd.library.audience_changes.wording import erased_records, folder_sentences, past_in_words, sentences
+from pknd.library.audience_changes.signatures import AnnexPlan
+from pknd.library.audience_changes.wording import (
+    erased_records,
+    folder_sentences,
+    past_in_words,
+    sentences,
+    summary_of,
+)
 from pknd.library.contents.secret_check import check_secret
+from pknd.library.deleting.annexes import annex_drafts, annexes_of, signed_texts
 from pknd.library.deleting.kept_history import history_drafts
 from pknd.library.deleting.service import Deleting
 from pknd.library.editing.copies import body_of, new_item_draft, notice_draft, stored, with_ids
@@ -80,11 +88,12 @@ class ItemReaders:
                 return ReadersChanged(said, await self._items.told(plan.item.held.record, (), unchanged=True))
             await store.read(lambda db: _check_refusals(db, [plan], people))
             lines = await store.read(lambda db: tuple(sentences(db, plan, people, now)))
+            told = await store.read(lambda db: summary_of(db, self._env, [plan], people, lines))
             if request.dry_run:
-                return ReadersChanged(lines, erases=bool(plan.erased))
+                return told
             if not request.confirmed:
                 await self._check_harmless(plan)
-            return ReadersChanged(lines, await self._published(plan, captured), bool(plan.erased))
+            return replace(told, published=await self._published(plan, captured))
 
     async def _change_folder(self, path: str, request: ReadersRequest) -> ReadersChanged:
         """Move a folder to another circle, item by item. Items that cannot move stay and are reported."""
@@ -107,6 +116,8 @@ class ItemReaders:
         await store.read(lambda db: _check_refusals(db, plans, people))
         lines = await store.read(lambda db: tuple(folder_sentences(db, folder, plans, people, now)))
         lines += tuple(f'"{one.title}" stays: {one.reason}' for one in left)
+        told = await store.read(lambda db: summary_of(db, self._env, plans, people, lines))
+        lines = told.plan
         if not request.dry_run and plans:
             what = f"the folder {folder.path!r}"
             check_widening(people, what, folder.source, folder.target, confirmed=request.confirmed)
@@ -120,8 +131,7 @@ class ItemReaders:
                     moved.append(
                         await self._published(*await self._planned(cid_text(item.id), request, folder))
                     )
-        erases = any(plan.erased for plan in plans)
-        return ReadersChanged(lines, erases=erases, moved=tuple(moved), left=tuple(left))
+        return replace(told, plan=lines, moved=tuple(moved), left=tuple(left))
 
     async def _planned(
         self, ref: str, request: ReadersRequest, folder: CircleFolder | None = None
@@ -142,6 +152,15 @@ class ItemReaders:
             await self._need(one.held)
             if widens(one.audience, plan.audience, people) and (one is not plan.item or not text):
                 await store.read(partial(self._check_file, item=body_of(one.held)))
+        if plan.annexes is not None:
+            signed = await store.read(
+                lambda db: [one for text, _ in signed_texts(db, plan.item.id) for one in text]
+            )
+            for version in signed:
+                if body_of(version).payload is not None:
+                    await self._items.contents.bring(version, _FETCH_SECONDS)
+            for annex in plan.annexes.carried:
+                await self._need(annex)
         return plan, captured
 
     async def _published(self, plan: AudienceChangePlan, captured: Captured) -> Published:
@@ -177,6 +196,8 @@ class ItemReaders:
                     lambda db: [notice_draft(db, one.heads, new[one.id]) for one in ended]
                 )
             )
+        if plan.annexes is not None:
+            await self._write_annexes(plan.annexes, plan.item.id, record.item_id)
         if plan.erased:
             await self._erase(plan)
         if plan.retracted:
@@ -186,6 +207,22 @@ class ItemReaders:
                     names = ", ".join(one.name for one in step.former_readers)
                     notes.append(f"former readers may still have the old copy: {names}")
         return record, notes
+
+    async def _write_annexes(self, plan: AnnexPlan, old: Cid, new: Cid) -> None:
+        """Publish the signatures and comments beside the new page, before the old one ends."""
+        store, people = self._env.store, self._publisher.people
+        drafts, written = await store.read(
+            lambda db: (annex_drafts(db, self._env, people, old, new, plan.audience), annexes_of(db, new))
+        )
+        for held in plan.carried:
+            if not any(held.record.item_id in body_of(one).was for one in written):
+                draft = await asyncio.to_thread(new_item_draft, store, held, plan.audience, people)
+                drafts.append(replace(draft, annex=new, is_attached=True))
+        if drafts:
+            await self._publisher.publish(drafts)
+        if ids := tuple(cid_text(one.record.item_id) for one in plan.carried):
+            async for _ in self._items.retract_all(RetractRequest(ids, others=True)):
+                pass
 
     async def _erase(self, plan: AudienceChangePlan) -> None:
         """Erase the original of an item that an admin moved to another circle, and files only it embeds.

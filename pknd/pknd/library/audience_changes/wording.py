@@ -6,33 +6,37 @@ import sqlite3
 from collections.abc import Iterable, Iterator, Sequence
 
 from pkn_protocol.amounts import count, short_list
+from pkn_protocol.control.losses import Losses
+from pkn_protocol.control.readers import ReadersChanged
 from pkn_protocol.pages.erasures import PLACEHOLDER_TITLE
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import TOP
+from pkn_protocol.teams.sections import followed_team
+from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.files.reading import shown
 from pknd.library.audience_changes.circle_folders import CircleFolder, trashed_below
 from pknd.library.audience_changes.plan import AudienceChangePlan, Ending
+from pknd.library.deleting.annexes import shared_remarks, signed_texts
 from pknd.library.deleting.kept_history import past_of
-from pknd.library.deleting.plans import (
-    NOT_ERASED,
-    described,
-    erase_item,
-    is_joint,
-    lacks_versions,
-)
+from pknd.library.deleting.losses import all_remarks, described, losses_of
+from pknd.library.deleting.plans import NOT_ERASED, erase_item, is_joint, lacks_versions
 from pknd.library.editing.copies import body_of
 from pknd.library.publishing.attachments import attachments_of
+from pknd.library.remarks.signature_files import signature_file
 from pknd.library.sources.files import file_of
 from pknd.library.versions.suggestions import waiting_suggestions
 from pknd.social.circles.older_members import older_members
 from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
 from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.lookup import Held, notices_before, versions
+from pknd.storage.store.records.sign_offs import sign_offs_on
 from pknd.storage.store.records.states import current_version, state_of
+from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.sources.source_files import came_of_file
 
 _MOST_NAMED = 10
@@ -51,6 +55,10 @@ def sentences(
         yield f"{title} stays with {had}{why}, and a separate copy is for {whom}"
     else:
         yield f"{title} will be for {whom}, and links to it keep working"
+    if plan.audience == PUBLIC:
+        yield "it is public: strangers who use pkn can read it and keep a copy, not only people you know"
+        if item.audience in people.circles and not is_copy:
+            yield f"it leaves the pages of {had}"
     if plan.kind is ItemKind.PAGE and (plan.audience in (PUBLIC, TRUSTED) or plan.audience in people.circles):
         yield "its readers can edit it"
     elif plan.kind is ItemKind.PAGE or plan.kind != item.held.record.kind or item.ending is Ending.ERASED:
@@ -122,6 +130,66 @@ def folder_sentences(
         yield f"the new readers see links to {_titles(unreadable.values())}, but cannot open them"
 
 
+def summary_of(
+    db: sqlite3.Connection,
+    env: Environment,
+    plans: Sequence[AudienceChangePlan],
+    people: PeopleView,
+    lines: Sequence[str],
+) -> ReadersChanged:
+    """Complete the description of a page's or a folder's move with its losses, annexes and warnings."""
+    pages = {plan.item.id for plan in plans}
+    deleted = {cid for plan in plans for cid in (*plan.retracted, *plan.erased)}
+    files = {cid for cid in deleted - pages if state_of(db, cid).is_attached}
+    records = [one.record for cid in deleted - files for one in versions(db, cid)]
+    records += (one for cid in deleted - files for one in all_remarks(db, cid))
+    new = {one for plan in plans if plan.annexes for one in plan.annexes.new_readers}
+    return ReadersChanged(
+        (*lines[:1], *_lone_machine(db, plans, people), *_annexes(db, env, plans, people), *lines[1:]),
+        erases=any(plan.erased for plan in plans),
+        losses=losses_of(db, records) + Losses(files=len(files)),
+        new_readers=tuple(sorted(people.name(one)[0] for one in new)),
+    )
+
+
+def _lone_machine(
+    db: sqlite3.Connection, plans: Sequence[AudienceChangePlan], people: PeopleView
+) -> Iterator[str]:
+    section = next((plan.audience for plan in plans if plan.item.ending is not Ending.STAYS), "")
+    if followed_team(people.circles.get(section)) is None or people.readers(section):
+        return
+    if len(devices_of(db, people.me)) < 2:
+        yield (
+            f"{readers_in_words(people, section)} has only one machine, so this one will hold the only copy;"
+            " make a new backup afterwards, or add a member or a second machine"
+        )
+
+
+def _annexes(
+    db: sqlite3.Connection, env: Environment, plans: Sequence[AudienceChangePlan], people: PeopleView
+) -> Iterator[str]:
+    found = [(plan.item, plan.annexes) for plan in plans if plan.annexes]
+    if not found:
+        return
+    first = found[0][1]
+    remarks = [one for item, _ in found for one in shared_remarks(db, state_of(db, item.id), env.now())]
+    losses = losses_of(db, remarks) + Losses(files=sum(len(one.carried) for _, one in found))
+    if (what := losses.words()) and first.audience != PRIVATE:
+        yield f"{readers_in_words(people, first.audience)} gets a copy of {what}, listed below the page"
+    elif what and (first.new_readers or losses != Losses(comments=losses.comments)):
+        yield f"you keep a private copy of {what}"
+    if first.new_readers:
+        yield f"{_names(people, first.new_readers)} could not read the signatures and comments so far"
+    if left := [held for _, one in found for held in one.left]:
+        yield f"these files stay with {readers_in_words(people, found[0][0].audience)}: {_titles(left)}"
+    for item, _ in found:
+        for held, said in signed_texts(db, item.id):
+            try:
+                signature_file(db, env, people, [one.record for one in held], said)
+            except DomainError as error:
+                yield f"signatures on {_titles([item.held])} are listed without proof: {error.message}"
+
+
 def erased_records(db: sqlite3.Connection, plans: Iterable[AudienceChangePlan]) -> list[Record]:
     """List the versions and remarks that are erased when an admin moves items to another circle."""
     items = dict.fromkeys(cid for plan in plans for cid in plan.erased)
@@ -136,7 +204,7 @@ def _erasure(
     circle, titles = erasing[0].item.audience, _titles(plan.item.held for plan in erasing)
     records = [one for plan in erasing for one in erase_item(db, state_of(db, plan.item.id)).dropped]
     whom = _with_members(people, circle)
-    yield f"this erases {titles} for good, for all of {whom}: {described(records, people)}"
+    yield f"this erases {titles} for good, for all of {whom}: {described(db, records, people)}"
     if partly := [plan.item.held for plan in erasing if lacks_versions(db, plan.item.id)]:
         yield f"this machine lacks earlier versions of {_titles(partly)}; {NOT_ERASED}"
     shown = {one.id for plan in erasing for one in plan.attachments}
@@ -147,7 +215,8 @@ def _erasure(
         yield f"attachments of old versions that are erased without a copy: {_titles(lost)}"
     if shown and len(plans) > 1:
         yield "attachments that only the erased pages show are erased with them"
-    if past := past_in_words(db, [plan.item.id for plan in erasing], now):
+    kept = [one.record for plan in erasing for part in past_of(db, plan.item.id, now) for one in part]
+    if past := losses_of(db, kept).words("old version"):
         yield f"you keep the wording of {past} privately"
     yield "writers keep a private copy of their own erased words"
     if losing := people.readers(circle) - people.readers(erasing[0].audience):
@@ -193,10 +262,12 @@ def _names(people: PeopleView, keys: Iterable[AuthorId]) -> str:
 
 
 def past_in_words(db: sqlite3.Connection, items: Iterable[Cid], now: int) -> str:
-    """Describe how many old versions and comments some items have. Return "" if there are none."""
-    found = [past_of(db, item, now) for item in items]
-    numbers = {"old version": sum(len(one[0]) for one in found), "comment": sum(len(one[1]) for one in found)}
-    return " and ".join(count(number, name) for name, number in numbers.items() if number)
+    """Describe the old versions, comments and sign-offs of some items. Return "" if there are none."""
+    records = list[Record]()
+    for item in items:
+        records += (one.record for part in past_of(db, item, now) for one in part)
+        records += (one.record for one in sign_offs_on(db, item))
+    return losses_of(db, records).words("old version")
 
 
 def _past(db: sqlite3.Connection, plan: AudienceChangePlan, people: PeopleView, now: int) -> Iterator[str]:

@@ -21,6 +21,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Comment, Record, Share
 from pkn_protocol.records.quotes import THREAD_MARKS, own_words
 from pkn_protocol.records.suggestions import ACCEPTED, DECLINED, HEADING, patch_of
+from pkn_protocol.sign_offs.marks import sign_off_of
 from pkn_protocol.text.ancestry import run_merge
 from pkn_protocol.text.matching import TooDifferent
 from pknd.library.versions.item_text import current_text
@@ -115,7 +116,7 @@ class ErasedWords:
 
     def comments(self) -> list[str]:
         current = (one for one in self.lost if not one.is_item and self._saved[one.id].is_current)
-        return [text for one in current if (text := self._said(one))]
+        return [text for one in current if not sign_off_of(one) and (text := self._said(one))]
 
     def hidden_comments(self) -> list[str]:
         """List the user's `<!-- -->` comments that were in deleted versions and are in no remaining one."""

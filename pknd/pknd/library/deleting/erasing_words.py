@@ -22,16 +22,8 @@ from pkn_protocol.search.believed import is_text
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.library.deleting.erasing_quotes import quoting
-from pknd.library.deleting.plans import (
-    Act,
-    Erasure,
-    described,
-    history_of,
-    remarks_in,
-    rewritten,
-    with_survivor,
-    writers,
-)
+from pknd.library.deleting.losses import described, writers
+from pknd.library.deleting.plans import Act, Erasure, history_of, remarks_in, rewritten, with_survivor
 from pknd.library.links.tables import targets_in
 from pknd.library.publishing.publisher import Draft
 from pknd.library.publishing.uploads import with_ids
@@ -141,7 +133,7 @@ def find_words(
         return Finding(problem="the words are in its content, which pkn cannot edit; erase it as a whole")
     if not dropped:
         return Finding(problem=problem)
-    plan = Erasure(state, Act.CLEANED, dropped, notes=(f"erases {described(dropped, view)}",))
+    plan = Erasure(state, Act.CLEANED, dropped, notes=(f"erases {described(db, dropped, view)}",))
     if not current:
         return Finding(with_survivor(db, plan, view) if versions else plan, problem)
     beside = {one.id: texts[one.id] or "" for one in current if one.id in state.wording.beside}

@@ -47,7 +47,7 @@ def history_drafts(
     if new is None or not (old or comments):
         return []
     sections = [
-        _section("Comment", one.record, one.record.body.text + _diff_in(one.record), people)
+        comment_section(one.record, one.record.body.text, people.name(one.record.author)[0])
         for one in comments
         if isinstance(one.record.body, Comment)
     ]
@@ -57,7 +57,11 @@ def history_drafts(
         if one.shown and not is_notice(one.record):
             captured = stored_text(db, files, one.record)
             text = "(no text on this machine)" if captured is None else captured.text or ""
-            sections.append(_section(f"Version {numbers[one.record.id]}", one.record, text, people))
+            sections.append(
+                _section(
+                    f"Version {numbers[one.record.id]}", one.record, text, people.name(one.record.author)[0]
+                )
+            )
     start = f"From the time before [it](pkn:{cid_text(new.record.item_id)}) got other readers.\n"
     texts = [start]
     for section in sections:
@@ -75,18 +79,16 @@ def history_drafts(
     return [Draft(one, PRIVATE) for one in captured_texts if one.text not in saved]
 
 
-def _diff_in(comment: Record) -> str:
-    """Return the diff of a comment that suggests an edit, or "" for any other comment.
-
-    The comment's text is not enough, because it describes only the first changes.
-    """
-    return f"\n\n{patch.diff}" if (patch := patch_of(comment)) else ""
+def comment_section(comment: Record, text: str, name: str) -> str:
+    # The text of a suggestion describes only its first changes.
+    diff = f"\n\n{patch.diff}" if (patch := patch_of(comment)) else ""
+    return _section("Comment", comment, text + diff, name)
 
 
-def _section(what: str, record: Record, text: str, people: PeopleView) -> str:
+def _section(what: str, record: Record, text: str, name: str) -> str:
     """Format one old version or comment as a section of a Markdown note."""
     day = datetime.fromtimestamp(record.time / 1000, UTC).date()
-    name = re.sub(r"[^\w .-]", "", people.name(record.author)[0])
+    name = re.sub(r"[^\w .-]", "", name)
     # Quoted as code, so that its links and tags do not count as the user's.
     fence = "`" * max([3, *(len(run) + 1 for run in re.findall("`+", text))])
     return f"\n## {what} by {name}, {day}\n\n{fence}\n{text.rstrip()}\n{fence}\n"

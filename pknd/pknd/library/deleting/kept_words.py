@@ -16,6 +16,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Retraction
 from pkn_protocol.values import value_class
 from pknd.base import log
+from pknd.library.deleting.annexes import kept_signatures
 from pknd.library.deleting.erased_words import ErasedWords
 from pknd.library.deleting.kept_drafts import kept_drafts
 from pknd.library.publishing.publisher import Draft, Made, Publisher
@@ -121,10 +122,12 @@ class KeptWords:
         keys, saved = self._env.keys, saved_records(db, item)
         words = ErasedWords(db, self._env.store.files, saved, keys.author, keys.device)
         drafts = kept_drafts(words, self._publisher.people)
+        drafts += kept_signatures(db, self._env, self._publisher.people, saved)
+        causes = (one.record for one in reversed(saved) if one.record.kind in (DROP, "retraction"))
         found = [(one, first_copy(db, one.handle or b"", one.captured.title)) for one in drafts]
         return _Plan(
             saved,
-            words.cause_of(words.lost[-1]).author if words.lost else keys.author,
+            words.cause_of(words.lost[-1]).author if words.lost else next(causes, saved[0].record).author,
             [draft for draft, copy in found if copy is None],
             [(draft, copy) for draft, copy in found if copy is not None],
             words.borrowed(),

@@ -21,15 +21,11 @@ from pkn_protocol.records.targets import former_names
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.comments import HTML, MARKDOWN, comment_spans
+from pknd.library.deleting.losses import unsigned
 from pknd.library.deleting.plans import Act, Erasure, rewritten
 from pknd.library.deleting.service import Deleting
 from pknd.library.publishing.publisher import Publisher
-from pknd.library.references import (
-    check_certain,
-    find_item,
-    find_record,
-    is_old_id,
-)
+from pknd.library.references import check_certain, find_item, find_record, is_old_id
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.reading import read_text
@@ -67,25 +63,30 @@ class OldVersions:
         if await store.read(partial(is_old_id, typed=ref)):
             # There is no undo, so an old id means the old item.
             notice = await store.read(partial(find_record, typed=ref, follow=False))
-            old = await self._drop_before(notice)
+            old, signed = await self._drop_before(notice)
             await store.erase_traces()
             is_shared = bool(old) and notice.record.audience != PRIVATE
             quoted = await store.read(partial(self._quoted, items=[notice]))
-            return Dropped(cid_text(notice.record.item_id), len(old), (_COPIES, *quoted) if is_shared else ())
+            return Dropped(
+                cid_text(notice.record.item_id),
+                len(old),
+                (_COPIES, *quoted, *signed) if is_shared else signed,
+            )
         plan, head, others = await store.read(partial(self._plan, ref=ref))
-        item, old = cid_text(plan.state.item), plan.dropped
+        item, old, signed = cid_text(plan.state.item), plan.dropped, plan.warnings
         attached = await self._deleting.after_drop(plan.lost)
         if old or plan.version is not None:
             await self._deleting.erasing.write(plan)
         notices = await store.read(lambda db: notices_before(db, head.record.item_id))
         for notice in notices:
-            old += await self._drop_before(notice)
+            more, warnings = await self._drop_before(notice)
+            old, signed = old + more, signed + warnings
         await store.erase_traces()
         notes = [_COPIES] if old and head.record.audience != PRIVATE else []
         if names := sorted({self._publisher.people.name(one.record.author)[0] for one in others}):
             notes.append(f"the versions by {', '.join(names)} stay: each author drops their own")
         notes += await store.read(partial(self._quoted, items=[head, *notices]))
-        return Dropped(item, len(old), (*notes, *attached))
+        return Dropped(item, len(old), (*dict.fromkeys(signed), *notes, *attached))
 
     def _quoted(self, db: sqlite3.Connection, items: list[Held]) -> list[str]:
         """Warn that suggestions and comments still quote lines of the deleted versions."""
@@ -102,17 +103,21 @@ class OldVersions:
             for what, who in names.items()
         ]
 
-    async def _drop_before(self, notice: Held) -> tuple[Record, ...]:
+    async def _drop_before(self, notice: Held) -> tuple[tuple[Record, ...], tuple[str, ...]]:
         """Delete and return the user's versions that remain under an item's old id after an audience change.
 
         `notice` is the "This has moved" version that points to the new id. It is kept.
+        Warnings about signatures are returned too.
         """
         item, me = notice.record.item_id, self._env.keys.author
         found, state = await self._env.store.read(lambda db: (versions(db, item), state_of(db, item)))
-        own = tuple(one.record for one in reversed(found) if one.record.author == me and one != notice)
+        mine = [one.record for one in reversed(found) if one.record.author == me and one != notice]
+        own, warnings = await self._env.store.read(
+            lambda db: unsigned(db, state, self._publisher.people, mine)
+        )
         if own:
             await self._deleting.erasing.write(Erasure(state, Act.TAKEN_BACK, own, about=notice.record.id))
-        return own
+        return own, warnings
 
     async def alerts(self) -> list[Alert]:
         """Warn about items that an older pkn release shared with their hidden `<!-- -->` comments left in."""
@@ -149,16 +154,14 @@ class OldVersions:
         head = next(one for one in found if one.record.id == state.lead)
         body, is_own = body_of(head.record), head.record.author == view.me
         own = [one.record for one in reversed(found) if one.record.author == view.me]
-        old = [one for one in own if one.id != head.record.id]
+        old, warnings = unsigned(db, state, view, [one for one in own if one.id != head.record.id])
         keeps_names = set(state.names[:FORMER_NAMES]) <= {*names_of(body), *former_names(body.formerly)}
         # Readers who do not see the author of the current version would be left without a text.
         if self._shares_comments(db, head) or (old and not keeps_names) if is_own else old:
-            return (
-                Erasure(state, Act.TAKEN_BACK, tuple(own), rewritten(db, state, view, EditRequest())),
-                head,
-                others,
-            )
-        return Erasure(state, Act.TAKEN_BACK, tuple(old), about=head.record.id), head, others
+            old, warnings = unsigned(db, state, view, own)
+            version = rewritten(db, state, view, EditRequest())
+            return Erasure(state, Act.TAKEN_BACK, old, version, warnings=warnings), head, others
+        return Erasure(state, Act.TAKEN_BACK, old, about=head.record.id, warnings=warnings), head, others
 
     def _with_comments(self, db: sqlite3.Connection, rows: list[int]) -> dict[Cid, str]:
         return {

@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import sqlite3
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from enum import StrEnum
 
-from pkn_protocol.amounts import count
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest, RetractOptions
 from pkn_protocol.pages.erasures import PLACEHOLDER_TEXT, PLACEHOLDER_TITLE
-from pkn_protocol.pages.history import History, authors_of, body_of
+from pkn_protocol.pages.history import History, body_of
 from pkn_protocol.pages.state import PAGE, ItemState
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid
@@ -21,6 +20,15 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ItemKind
 from pknd.formats.capture.notes.markdown import capture_markdown
+from pknd.library.deleting.losses import (
+    SIGNED_STAYS,
+    all_remarks,
+    described,
+    losses_of,
+    protected_versions,
+    unsigned,
+    writers,
+)
 from pknd.library.editing.edit import edited
 from pknd.library.editing.plan import plan_edit
 from pknd.library.publishing.publisher import Draft
@@ -30,8 +38,8 @@ from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.distinct import distinct_records
 from pknd.storage.store.records.drops import dropped_versions, drops_of
-from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
-from pknd.storage.store.records.remarks import REMARKS, name_of
+from pknd.storage.store.records.lookup import Held, get
+from pknd.storage.store.records.remarks import name_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import distinct_versions
 from pknd.storage.store.records.versions import records_of
@@ -65,6 +73,7 @@ class Erasure:
     trashes: bool = False
     ended: str | None = None
     notes: tuple[str, ...] = ()
+    warnings: tuple[str, ...] = ()
 
     @property
     def is_whole(self) -> bool:
@@ -127,7 +136,12 @@ def plan_deletion(
     if how.trash:
         return _trash(state, view)
     if not in_circle or (is_own(state, view.me) and not is_joint(db, view, state)):
-        return None
+        if not protected_versions(db, state, view):
+            return None
+        if not state.heads:
+            raise DomainError(ErrorCode.NOT_YOURS, SIGNED_STAYS)
+        plan = _trash(state, view)
+        return replace(plan, warnings=(SIGNED_STAYS,))
     if erases_others and not how.archive:
         return erase_item(db, state, view)
     if is_own(state, view.me) and how.archive:
@@ -150,7 +164,7 @@ def erase_item(db: sqlite3.Connection, state: ItemState, view: PeopleView | None
     draft = Draft(captured, state.audience or PUBLIC, state.item, replaces)
     notes: tuple[str, ...] = ()
     if view is not None:
-        notes = (f"erases {described((*versions, *remarks), view)}, for all members",)
+        notes = (f"erases {described(db, (*versions, *remarks), view)}, for all members",)
         if lacks_versions(db, state.item):
             notes += (f"this machine lacks earlier versions; {NOT_ERASED}",)
     return Erasure(
@@ -170,7 +184,7 @@ def erase_version(db: sqlite3.Connection, version: Record, state: ItemState, vie
         raise DomainError(ErrorCode.NOT_YOURS, "only an admin of its team can erase one version", "ask one")
     if state.is_current(version.id):
         raise DomainError(ErrorCode.CONFLICT, "this version is the current text", "edit it first")
-    note = f"erases {described([version], view)}, for all members; the other versions stay"
+    note = f"erases {described(db, [version], view)}, for all members; the other versions stay"
     notes = (note, *_note_on_quotes(db, state, view))
     return with_survivor(db, Erasure(state, Act.ERASED, (version,), notes=notes), view)
 
@@ -207,6 +221,7 @@ def rewritten(
             same_as=plan.held.record if is_same else None,
             derived_from=body_of(plan.held.record).derived_from,
             is_attached=state.is_attached,
+            annex=body_of(plan.held.record).annex,
             is_by_others=True,
         )
 
@@ -215,24 +230,7 @@ def rewritten(
 
 def remarks_in(db: sqlite3.Connection, state: ItemState) -> list[Record]:
     """List the remarks on an item that were shared with the item's circle, including their old versions."""
-    query = f"SELECT {COLUMNS} FROM record WHERE item = ? AND {REMARKS} AND +audience = ?"  # noqa: S608
-    return [held_of_row(row).record for row in db.execute(query, (state.item, state.circle))]
-
-
-def described(records: Sequence[Record], view: PeopleView) -> str:
-    """Describe records for the user, as in "2 versions and 1 comment by Anna"."""
-    versions, comments = sum(one.is_item for one in records), sum(one.kind == "comment" for one in records)
-    counts = (
-        (versions, "version"),
-        (comments, "comment"),
-        (len(records) - versions - comments, "other remark"),
-    )
-    return f"{' and '.join(count(*one) for one in counts if one[0])} by {writers(records, view)}"
-
-
-def writers(records: Iterable[Record], view: PeopleView) -> str:
-    people = {person for one in records for person in authors_of(one)}
-    return ", ".join(filter(None, ("you" if view.me in people else "", view.listed(people - {view.me}))))
+    return [one for one in all_remarks(db, state.item) if state.circle and one.audience == state.circle]
 
 
 def history_of(db: sqlite3.Connection, state: ItemState) -> History:
@@ -265,16 +263,18 @@ def _trash_and_drop(db: sqlite3.Connection, state: ItemState, view: PeopleView) 
     """Plan to trash an item and erase the user's own old versions, which is all that a non-admin may do."""
     versions, merged = _versions(db, state), state.wording.merged
     past = history_of(db, state).upto(merged).difference(merged if len(merged) == 1 else ())
-    own = tuple(one for one in versions if one.author == view.me and one.id in past)
+    own, spared = unsigned(
+        db, state, view, [one for one in versions if one.author == view.me and one.id in past]
+    )
     others = view.listed({one.author for one in versions} - {view.me})
-    loss = f", and loses {count(len(own), 'old version')} of yours" if own else ""
+    loss = f", and loses {losses_of(db, own).words('old version')} of yours" if own else ""
     notes = (
         f"goes into the trash for all members{loss}",
         f"the current text, the comments{f' and the versions by {others}' if others else ''} stay;"
         " only an admin can erase these",
         *(_note_on_quotes(db, state, view) if own else ()),
     )
-    plan = replace(_trash(state, view), dropped=own, notes=notes)
+    plan = replace(_trash(state, view), dropped=own, notes=notes, warnings=spared)
     return with_survivor(db, plan, view) if own else plan
 
 
@@ -288,11 +288,14 @@ def _take_back(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Er
     if own and len(own) == len(versions) and dropped_versions(db, state.item):
         # The other versions were erased, so the user's own hold all that is left of their writers' text.
         return _trash(state, view)
-    notes = [f"takes back only your {count(len(own), 'version')}, for all members; the rest stays"]
+    own, spared = unsigned(db, state, view, own)
+    if spared and not own:
+        raise DomainError(ErrorCode.NOT_YOURS, SIGNED_STAYS)
+    notes = [f"takes back only your {losses_of(db, own).words()}, for all members; the rest stays"]
     if any(one.id in state.readable for one in own):
         notes.append("its text goes back to an earlier version, with any words that you took out")
     notes += _note_on_quotes(db, state, view)
-    return Erasure(state, Act.TAKEN_BACK, own, notes=tuple(notes)) if own else None
+    return Erasure(state, Act.TAKEN_BACK, own, notes=tuple(notes), warnings=spared) if own else None
 
 
 def _note_on_quotes(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> list[str]:

@@ -10,6 +10,7 @@ from functools import partial
 from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.steps import NextStep, Step
 from pkn_protocol.control.work import (
@@ -29,21 +30,23 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import shown
 from pknd.library.contents.fingerprints import fingerprint
+from pknd.library.deleting.annexes import annex_drafts
 from pknd.library.deleting.kept_history import history_drafts
+from pknd.library.deleting.losses import all_remarks, losses_of, protected_versions
 from pknd.library.deleting.narrowing import narrow
 from pknd.library.deleting.plans import is_joint
 from pknd.library.editing.copies import restored_draft
 from pknd.library.publishing.attachments import Attachment, attachments_of
-from pknd.library.publishing.publisher import Publisher
+from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.sources.carry_over import stored_text
 from pknd.library.versions.editors import is_admin
 from pknd.social.trust.audiences import audience_label, readers_in_words
 from pknd.social.trust.former_readers import former_readers
-from pknd.social.trust.own_circles import PUBLIC
+from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.records.audience_changes import is_private_now, return_files
+from pknd.storage.store.records.audience_changes import is_private_now, later_items, return_files
 from pknd.storage.store.records.lookup import Held, get, notices_before, versions
 from pknd.storage.store.records.remarks import name_of, remarks_named
 from pknd.storage.store.records.seen import seen_fields
@@ -71,6 +74,7 @@ class _Planned:
     title: str
     audience: str | None  # None if it is public.
     versions: int
+    losses: Losses
 
 
 class Retracting:
@@ -101,10 +105,7 @@ class Retracting:
         former = await self._former_readers(planned)
         readers = len(self._people.view.trusted)
         if request.dry_run:
-            told = (
-                RetractedItem(cid_text(one.item), one.title, self._readers(one), one.versions)
-                for one in planned
-            )
+            told = (self._told(one) for one in planned)
             yield RetractSummary(
                 tuple(told),
                 readers,
@@ -147,12 +148,19 @@ class Retracting:
                 if notice.record.author == view.me
                 and notice.record.item_id not in named
                 and not is_joint(db, view, state_of(db, notice.record.item_id))
+                and not protected_versions(db, state_of(db, notice.record.item_id), view)
             ]
         )
 
     async def _keep_history(self, item: Cid) -> None:
         store, view, now = self._env.store, self._people.view, self._env.now()
-        if drafts := await store.read(lambda db: history_drafts(db, store.files, item, view, now)):
+
+        def kept(db: sqlite3.Connection) -> list[Draft]:
+            later = later_items(db, item)
+            annexes = annex_drafts(db, self._env, view, item, later[0], PRIVATE) if later else []
+            return history_drafts(db, store.files, item, view, now) + annexes
+
+        if drafts := await store.read(kept):
             await self._publisher.publish(drafts)
 
     async def _undo_audience_change(self, item: Cid) -> None:
@@ -224,12 +232,13 @@ class Retracting:
             along=remember,
             extra={**seen, MOVED: True} if is_kept else seen,
         )
-        return RetractedItem(
-            cid_text(one.item), one.title, self._readers(one), outcome.removed, cid_text(record.id)
-        )
+        return replace(self._told(one), versions=outcome.removed, retraction=cid_text(record.id))
 
-    def _readers(self, one: _Planned) -> str:
-        return audience_label(self._people.view, one.audience or PUBLIC)
+    def _told(self, one: _Planned) -> RetractedItem:
+        readers, losses = audience_label(self._people.view, one.audience or PUBLIC), one.losses
+        has_remarks = losses.versions and losses != Losses(losses.versions)
+        notes = (f"deletes {losses.words()}, for all readers",) if has_remarks else ()
+        return RetractedItem(cid_text(one.item), one.title, readers, one.versions, notes=notes, losses=losses)
 
     def _plan(self, db: sqlite3.Connection, named: Sequence[Held], request: RetractRequest) -> list[_Planned]:
         me, held = self._env.keys.author, dict[Cid, Held]()
@@ -334,14 +343,21 @@ def _planned(db: sqlite3.Connection, held: Held) -> _Planned:
     if held.record.kind in ABOUT_KINDS:
         name = name_of(held.record)
         title = held.record.body.text if isinstance(held.record.body, Comment) else held.record.kind
-        return _Planned(name, title, held.record.audience, len(remarks_named(db, name, held.record.author)))
+        return _Planned(
+            name,
+            title,
+            held.record.audience,
+            len(remarks_named(db, name, held.record.author)),
+            losses_of(db, [held.record]),
+        )
     title = held.record.body.title if isinstance(held.record.body, Item) else ""
     item, found = held.record.item_id, versions(db, held.record.item_id)
     # On a page of somebody else it is the user's own versions that are taken back.
     authors = {one.record.id: one.record.author for one in found}
     is_whole = authors.get(item) == held.record.author
-    number = sum(is_whole or author == held.record.author for author in authors.values())
-    return _Planned(item, title, held.record.audience, number)
+    records = (*(one.record for one in found), *all_remarks(db, item))
+    losses = losses_of(db, [one for one in records if is_whole or one.author == held.record.author])
+    return _Planned(item, title, held.record.audience, losses.versions, losses)
 
 
 def _own_version(db: sqlite3.Connection, held: Held, view: PeopleView) -> Held:

@@ -15,6 +15,7 @@ from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Retracted, RetractOptions
+from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.work import (
     RETRACTED,
@@ -30,16 +31,11 @@ from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
+from pknd.library.deleting.annexes import annexes_of
 from pknd.library.deleting.erasing import Erasing
 from pknd.library.deleting.erasing_words import Words, circle_items, find_words, note_on_folders
-from pknd.library.deleting.plans import (
-    Act,
-    Erasure,
-    erase_item,
-    erase_version,
-    is_joint,
-    plan_deletion,
-)
+from pknd.library.deleting.losses import losses_of, protected_versions
+from pknd.library.deleting.plans import Act, Erasure, erase_item, erase_version, is_joint, plan_deletion
 from pknd.library.deleting.retract import Retracting, check_whole, items_from_files
 from pknd.library.publishing.attachments import is_only_attached, orphaned_attachments
 from pknd.library.publishing.publisher import Publisher
@@ -61,7 +57,7 @@ _SEARCHED_AT_ONCE = 50
 _TOO_MANY = "after erasing so much, members with a pkn older than 0.4 cannot sync until they update"
 _CHANGE_IT = "copies that members saved, and their backups, stay; if this was a password or a key, change it"
 
-_EARLIER_STAYS = "the versions from before it moved stay in pkn:{}, because others wrote there"
+_EARLIER_STAYS = "the versions from before it moved stay in pkn:{}, because others wrote or signed there"
 
 
 @value_class
@@ -101,6 +97,7 @@ class Deleting:
             first.act,
             (*first.notes, *done.warnings),
             done.warnings,
+            done.losses,
         )
 
     async def several(
@@ -127,6 +124,10 @@ class Deleting:
             )
         dropped = [one for each in deletions for one in each.plan.lost]
         orphans = await store.read(partial(self._orphans, dropped=dropped, erases_others=_erases(request)))
+        if not request.moved:
+            ended = [one.plan.state.item for one in deletions if one.plan.is_whole]
+            ended += [one.record.item_id for one in retracted if one.record.is_item]
+            orphans += await store.read(partial(self._annexes, pages=ended, erases_others=_erases(request)))
         plans = [one.plan for one in deletions] + [plan for _, plan in orphans if isinstance(plan, Erasure)]
         warnings, too_many = await store.read(
             lambda db: (_warnings(db, view, plans), _too_many(db, view, plans))
@@ -152,10 +153,13 @@ class Deleting:
             done.append(await self._carry_out(one, dry_run=request.dry_run))
         if any(one.dropped for one in plans) and not request.dry_run:
             await store.erase_traces()
+        told, files = (*reversed(done), *summary.items), (*summary.attachments, *attachments)
+        lost_files = Losses(files=sum(one.outcome == RETRACTED for one in files))
         yield replace(
             summary,
-            items=(*reversed(done), *summary.items),
-            attachments=(*summary.attachments, *attachments),
+            items=told,
+            attachments=files,
+            losses=sum((one.losses for one in told if one.losses), lost_files),
             warnings=(*problems, *warnings, *[_TOO_MANY] * too_many),
             needs_anyway=too_many,
         )
@@ -171,6 +175,7 @@ class Deleting:
 
     async def _carry_out(self, one: _Deletion, *, dry_run: bool) -> RetractedItem:
         plan, written = one.plan, None
+        losses = await self._store.read(lambda db: losses_of(db, plan.dropped))
         if not dry_run:
             remember = await self._retracting.remembering(plan.state.item) if plan.is_whole else None
             written = await self.erasing.write(plan, remember)
@@ -183,6 +188,7 @@ class Deleting:
             archived=plan.act is Act.TRASHED,
             act=plan.act.value,
             notes=plan.notes,
+            losses=losses,
         )
 
     def _plan(
@@ -231,6 +237,7 @@ class Deleting:
             for notice in notices_before(db, item):
                 state = state_of(db, notice.record.item_id)
                 is_alone = notice.record.author == view.me and not is_joint(db, view, state)
+                is_alone = is_alone and not protected_versions(db, state, view)
                 if item in erased and (is_alone or is_admin(state, view)):
                     add(notice)
                 elif not is_alone:
@@ -276,6 +283,24 @@ class Deleting:
 
         return [decide(state) for state in orphaned_attachments(db, [one for one in dropped if one.is_item])]
 
+    def _annexes(
+        self, db: sqlite3.Connection, pages: Sequence[Cid], *, erases_others: bool
+    ) -> list[tuple[AttachmentOutcome, Erasure | Held | None]]:
+        """Decide on the files with the earlier signatures and comments of pages that are deleted whole."""
+        view, found = self._publisher.people, list[tuple[AttachmentOutcome, Erasure | Held | None]]()
+        for held in (one for page in pages for one in annexes_of(db, page)):
+            state = state_of(db, held.record.item_id)
+            told = partial(AttachmentOutcome, cid_text(state.item), state.wording.title)
+            is_proof = held.record.kind == "file"
+            if erases_others and is_admin(state, view):
+                found.append((told(RETRACTED, "is erased with its page"), erase_item(db, state)))
+            elif state.circle and is_own(state, view.me) and (is_admin(state, view) or not is_proof):
+                found.append((told(RETRACTED, "is deleted with its page"), held))
+            else:
+                why = "an admin can erase it" if state.circle else "it is your private copy"
+                found.append((told("kept", f"stays; {why}"), None))
+        return found
+
     async def _delete_orphans(
         self, orphans: Sequence[tuple[AttachmentOutcome, Erasure | Held | None]]
     ) -> None:
@@ -318,7 +343,7 @@ def _too_many(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]
 
 def _warnings(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]) -> list[str]:
     """Build the warnings for a deletion, such as that former members may keep a copy of the text."""
-    said = []
+    said = list(dict.fromkeys(warning for one in plans for warning in one.warnings))
     for circle in sorted({one.state.circle or "" for one in plans}):
         mine = [one for one in plans if one.state.circle == circle]
         others = [one for plan in mine for one in plan.dropped if one.author != view.me]

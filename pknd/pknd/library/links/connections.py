@@ -17,6 +17,7 @@ from pknd.library.links.tables import missing_in, targets_in
 from pknd.library.links.titles import linking_by_name
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.changes import Changes, Topic
+from pknd.storage.store.records.audience_changes import present_id
 from pknd.storage.store.records.links import linked_ids
 from pknd.storage.store.records.lookup import get, get_row
 from pknd.storage.store.records.overview import linking_rows, names_version
@@ -46,6 +47,7 @@ class Incoming:
     backlinks: tuple[Reference, ...]
     count: int
     cuttings: tuple[Cutting, ...]
+    annexes: tuple[Reference, ...]
 
 
 class Connections:
@@ -86,9 +88,13 @@ class Connections:
         if slot.value is not None:
             return slot.value
         view, rows = self._view, linking_rows(db, item)
-        cuttings = []
+        cuttings, annexes = [], []
         for record, body in _items(db, list(rows.values())[:PAGE_LENGTH]):
-            if _is_cut_from(db, body, item) and view.distance(record.author, record.audience) is not None:
+            is_near = record.audience in view.circles or record.author == view.me
+            if body.annex and is_near and present_id(db, body.annex) == item:
+                annexes.append(Reference(cid_text(record.item_id), body.title, author=did_key(record.author)))
+                del rows[record.item_id]
+            elif _is_cut_from(db, body, item) and view.distance(record.author, record.audience) is not None:
                 cuttings.append(_cutting(record.item_id, body.title, record.author, view))
                 del rows[record.item_id]
         cut = {one.id for one in cuttings}
@@ -103,7 +109,7 @@ class Connections:
             )
             for record, body in _items(db, list(rows.values())[(page - 1) * PAGE_LENGTH :][:PAGE_LENGTH])
         )
-        found = Incoming(backlinks, len(rows), tuple(cuttings))
+        found = Incoming(backlinks, len(rows), tuple(cuttings), tuple(annexes))
         return slot.keep(found, _LINK_CHARS * (len(backlinks) + len(cuttings)))
 
     def _slot(self, *key: Hashable) -> Slot[Any]:

@@ -35,13 +35,7 @@ from pknd.library.contents.media_texts import described, keep_text
 from pknd.library.contents.payloads import FileReference, PlannedPayload, plan_payload, same_payload
 from pknd.library.links.mentions import with_known_mentions, with_mentions
 from pknd.library.links.reused_titles import renew_links
-from pknd.library.links.tables import (
-    Targets,
-    handle_of,
-    next_targets,
-    with_targets,
-    with_titles,
-)
+from pknd.library.links.tables import Targets, handle_of, next_targets, with_targets, with_titles
 from pknd.library.links.targets import hrefs_of
 from pknd.library.links.titles import Origin
 from pknd.library.publishing.analysis import Analysed, analyse_items
@@ -100,6 +94,7 @@ class Draft:
     """The file that relative links start from, if that is not the item's source file."""
     is_attached: bool = False
     """Whether it is a new item, published only because a note embeds it."""
+    annex: Cid | None = None  # the page whose earlier signatures or comments it holds
     path: str | None = None
     """The item's folder. If `path`, `rank`, `was` or `editors` is unset, the item keeps its current value."""
     rank: str | None = None
@@ -456,6 +451,8 @@ class Publisher:
             draft=draft.shared_draft,
             ended=draft.ended,
         )
+        if page := draft.annex:
+            body = replace(body, annex=page, links=tuple(dict.fromkeys((page, *body.links))))
         is_resolved = bool(draft.targets) and NOWHERE not in (draft.targets or {}).values()
 
         def linked(db: sqlite3.Connection, body: Item) -> tuple[Item, str | None]:

@@ -124,6 +124,7 @@ def detail_of(
         from_feed=is_feed_entry(db, held),
         enclosures=len(enclosures_of(db, record.item_id)),
         cuttings=incoming.cuttings,
+        annexes=incoming.annexes,
         moved_to=cid_text(new) if (new := new_item_of(db, record.item_id)) else None,
         earlier=tuple(cid_text(one.record.id) for one in notices_before(db, record.item_id)),
         joint=item_state.owner == view.me and is_joint(db, view, item_state),

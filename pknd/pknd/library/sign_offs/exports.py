@@ -9,7 +9,6 @@ from datetime import UTC, datetime, timedelta
 from functools import cache
 from unicodedata import category
 
-from pkn_protocol.amounts import size
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.sign_offs import (
     FILE_REVEALS,
@@ -23,24 +22,19 @@ from pkn_protocol.control.sign_offs import (
     tally,
 )
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
-from pkn_protocol.records.model import Item
-from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.sign_offs.marks import age
-from pkn_protocol.sign_offs.proof import MOST_CONTENT_BYTES, SUFFIX, proof_lines, sealed_proof
+from pkn_protocol.sign_offs.proof import SUFFIX
 from pknd.base.errors import DomainError
+from pknd.library.remarks.signature_files import check_size, file_name, signature_file
 from pknd.library.sign_offs.ledger import Ledger
 from pknd.library.versions.item_text import held_versions, wording_for
 from pknd.storage.environment import Environment
-from pknd.storage.store.contents.originals import OriginalChanged
-from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import Held
-from pknd.storage.store.records.sign_offs import device_record
 
 _COLUMNS = (
     *("Name", "State", "Signed (UTC, as the signer claims)", "Reached this machine (UTC)", "Version"),
     *("Page", "Team", "Asked by", "Due", "Key", "Version id", "Signature id"),
 )
-_TITLE_CHARS = 60
 
 
 def table_of(record: SignOffRecord, ledger: Ledger) -> Exported:
@@ -82,7 +76,7 @@ def table_of(record: SignOffRecord, ledger: Ledger) -> Exported:
         table.writerow(row(one.person.author, state + " (has left)" * one.has_left, one.signature))
     table.writerows(row(one.by.author, "approved", one) for one in record.approvals)
     signatures = sum(one.signature is not None for one in record.signers)
-    name = _file_name(record.title, "read by.csv")
+    name = file_name(record.title, "read by.csv")
     return Exported(
         name, "\ufeff" + written.getvalue(), TABLE_REVEALS, signatures, approvals=len(record.approvals)
     )
@@ -104,11 +98,6 @@ def _utc(time_ms: int) -> str:
     return f"{datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=time_ms):%Y-%m-%d %H:%M:%S}"
 
 
-def _file_name(title: str, ending: str) -> str:
-    words = "".join(char if category(char)[0] in "LMN" else " " for char in title).split()
-    return f"{' '.join(words)[:_TITLE_CHARS].strip()} - {ending}"
-
-
 def signed_versions(ledger: Ledger, named: set[str]) -> list[Held]:
     """Choose which signed text of an item to export, and return the versions that it is merged from.
 
@@ -128,35 +117,18 @@ def signed_versions(ledger: Ledger, named: set[str]) -> list[Held]:
             "the signed version was erased, or is not on this machine",
             "export the table",
         )
-    total = sum(payload.size for one in held if (payload := getattr(one.record.body, "payload", None)))
-    if total > MOST_CONTENT_BYTES:
-        message = f"the content has {size(total)}, and a file of signatures holds {size(MOST_CONTENT_BYTES)}"
-        raise DomainError(ErrorCode.TOO_LARGE, message, "export the table")
+    check_size(one.record for one in held)
     return held
 
 
 def proof_of(env: Environment, ledger: Ledger, versions: list[Held]) -> Exported:
     """Build the verifiable file of sign-offs on `versions`. Their contents must be on this machine."""
-    db, keys, base = ledger.db, env.keys, {one.record.id for one in versions}
+    base = {one.record.id for one in versions}
     every = ledger.marks(READ) + ledger.approvals
     signatures = [one for one in every if set(one.base) == base]
     firsts = [one.first for one in ledger.requests if one.first.is_first and set(one.first.base) == base]
-    marks = [one.record for one in sorted(signatures + firsts, key=age)]
-    signing = [(one.author, one.by) for one in (*(one.record for one in versions), *marks)]
-    devices = []
-    for author, device in dict.fromkeys([*signing, (keys.author, keys.device)]):
-        if (joining := device_record(db, author, device)) is None:
-            message = f"this machine lacks the record of a machine of {ledger.view.name(author)[0]}"
-            raise DomainError(ErrorCode.CONFLICT, message, "connect to a colleague, and export again")
-        devices.append(joining)
-    lines = proof_lines(
-        [(one.record, _content(env, ledger, one)) for one in versions],
-        marks,
-        devices,
-        {one.author: ledger.public_name(one.author) for one in marks},
-    )
-    name, text = ledger.public_name(keys.author), ledger.text(base)
-    data = sealed_proof(lines, exporter=keys.author, name=name, key=keys.device_key, time=env.now())
+    data = signature_file(ledger.db, env, ledger.view, [one.record for one in versions], signatures + firsts)
+    text = ledger.text(base)
     others: set[frozenset[Cid]] = {frozenset(one.base) for one in every} - {frozenset(base)}
     left_out = ", ".join(sorted({ledger.text(one).words for one in others}))
     approvals = sum(set(one.base) == base for one in ledger.approvals)
@@ -164,14 +136,5 @@ def proof_of(env: Environment, ledger: Ledger, versions: list[Held]) -> Exported
     missing = tally(len(every) - len(signatures) - elsewhere, elsewhere)
     warning = f"{missing} on other texts, not in this file: {left_out}"
     title = getattr(versions[0].record.body, "title", "")
-    file = _file_name(title, f"signatures on {text.words}{SUFFIX}")
+    file = file_name(title, f"signatures on {text.words}{SUFFIX}")
     return Exported(file, data.decode(), FILE_REVEALS, reads, text, (warning,) if others else (), approvals)
-
-
-def _content(env: Environment, ledger: Ledger, version: Held) -> bytes | None:
-    if not isinstance(item := version.record.body, Item) or item.payload is None:
-        return None
-    try:
-        return read_whole(ledger.db, env.store.files, item.payload)
-    except (LookupError, OriginalChanged, BadManifest, BadChunk):
-        raise DomainError(ErrorCode.NO_PAYLOAD, "the signed content is not on this machine") from None

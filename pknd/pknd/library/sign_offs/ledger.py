@@ -31,6 +31,7 @@ from pkn_protocol.records.model import Comment, Item, Record
 from pkn_protocol.sign_offs.marks import Request, SignOff, age, requests_among, sign_off_of
 from pkn_protocol.teams.team import readers_of
 from pknd.base.errors import DomainError
+from pknd.library.remarks.signature_files import public_name
 from pknd.library.remarks.verdicts import origins_of
 from pknd.library.versions.item_text import held_versions, text_of
 from pknd.social.trust.view import PeopleView
@@ -153,9 +154,7 @@ class Ledger:
         return tuple(sorted(map(self.person, authors), key=lambda one: one.author_name.casefold()))
 
     def public_name(self, author: AuthorId) -> str:
-        """Return a person's name for use in exports and shared texts. A petname is private and never used."""
-        in_circle = None if self.circle is None else self.circle.names.get(author)
-        return in_circle or self.view.names.get(author, "")
+        return public_name(self.view, self.state.circle, author)
 
     def text(self, base: Collection[Cid]) -> SignedText:
         if (key := frozenset(base)) not in self._texts:

@@ -14,7 +14,7 @@ from pkn_protocol.records.model import ABOUT_KINDS, Record
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.hidden import hidden_records
-from pknd.storage.store.records.kept import save_before_drop
+from pknd.storage.store.records.kept import save_before_drop, save_signatures
 from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, OWNER, Held, decoded, get, held_of_row
 from pknd.storage.store.records.owners import DROPS
 from pknd.storage.store.records.remarks import REMARKS
@@ -46,6 +46,7 @@ def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
             db.execute("INSERT INTO arrival (record) SELECT rowid FROM record WHERE id = ?", (drop.id,))
     if rows:
         save_before_drop(db, drop, rows)
+        save_signatures(db, drop, rows)
     if is_own or (item in gone and gone[item].record.author == said.claimed_owner):
         db.execute("UPDATE record SET shown = 1 WHERE id = ?", (drop.id,))
     if is_own:

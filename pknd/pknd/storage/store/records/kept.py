@@ -9,6 +9,7 @@ import json
 import sqlite3
 from collections.abc import Collection, Mapping, Sequence
 
+from pkn_protocol.control.sign_offs import READ
 from pkn_protocol.pages.history import authors_of, body_of, merged_type
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.hidden import KIND as HIDDEN
@@ -18,9 +19,11 @@ from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.storage.store.contents.blocks import is_complete, set_complete
 from pknd.storage.store.engine.erasure import erasure_needed
-from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, OWNER, Held, decoded, held_of_row
+from pknd.storage.store.records.admins import has_admin_right
+from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, OWNER, Held, decoded, get, held_of_row
 from pknd.storage.store.records.removal import drop_unused_blocks
 from pknd.storage.store.records.seen import unseen_versions
+from pknd.storage.store.records.sign_offs import sign_offs_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import refresh_stale
 from pknd.storage.store.settings import get_setting
@@ -56,6 +59,33 @@ def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_
         ]
     if lost:
         _save(db, retraction, lost, with_versions=any(one.record.is_item for one in lost))
+
+
+def save_signatures(db: sqlite3.Connection, cause: Record, rows: Collection[int]) -> None:
+    """Copy the signed texts among `rows` that a writer deletes, if the user asked for or approved any.
+
+    Only the deleting machine spares signed texts, and it may lack the signatures or run an old release.
+    """
+    me, item = get_setting(db, OWNER), cause.item_id
+    if name_in(cause.audience or "") is None or cause.author == me or has_admin_right(db, cause):
+        return
+    said = [one for one in sign_offs_on(db, item) if one.record.audience == cause.audience]
+    if not any(one.mark != READ and one.record.author == me for one in said):
+        return
+    for one in said:
+        base = [held for cid in one.base if (held := get(db, cid)) and held.record.item_id == item]
+        if not any(held.rowid in rows for held in base):
+            continue
+        for record in (cause, one.record, *(held.record for held in base)):
+            db.execute(
+                "INSERT OR IGNORE INTO kept_record (id, item, block, current) VALUES (?, ?, ?, 0)",
+                (record.id, item, record.block),
+            )
+        db.execute("UPDATE kept_record SET current = 1 WHERE id = ?", (one.record.id,))
+        db.executemany(
+            "INSERT OR IGNORE INTO kept_block SELECT cid, ? FROM block_use WHERE record = ?",
+            [(held.record.id, held.rowid) for held in base if is_complete(db, held.rowid)],
+        )
 
 
 def save_before_drop(db: sqlite3.Connection, drop: Record, rows: Collection[int]) -> None:

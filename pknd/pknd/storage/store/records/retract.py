@@ -16,7 +16,7 @@ from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.former_members import waiting_retraction
 from pknd.storage.store.records.hidden import hidden_of_rows
-from pknd.storage.store.records.kept import save_before_retraction
+from pknd.storage.store.records.kept import save_before_retraction, save_signatures
 from pknd.storage.store.records.kept_copies import forget_copy
 from pknd.storage.store.records.lookup import OWNER, get
 from pknd.storage.store.records.owners import proven_owner
@@ -164,6 +164,8 @@ def _delete(db: sqlite3.Connection, item: Cid, author: AuthorId, by: Cid, *, own
         "SELECT rowid, id, kind FROM record WHERE item = ? AND kind <> 'retraction' AND (author = ? OR ?)",
         (item, author, owner),
     ).fetchall()
+    if retraction is not None:
+        save_signatures(db, retraction.record, {row for row, _, _ in rows})
     remarks = remarks_named(db, item, author)
     rows += remarks + [
         (one.rowid, one.record.id, HIDDEN) for one in hidden_of_rows(db, [row[0] for row in remarks])

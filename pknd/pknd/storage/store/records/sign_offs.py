@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import sqlite3
 
-from pkn_protocol.control.sign_offs import APPROVED, PLEASE_READ, REQUEST_ENDED
+from pkn_protocol.control.sign_offs import APPROVED, PLEASE_READ, READ, REQUEST_ENDED
 from pkn_protocol.records.cbor import encode
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Record
-from pkn_protocol.sign_offs.marks import sign_off_of
+from pkn_protocol.sign_offs.marks import SignOff, sign_off_of
+from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.lookup import COLUMNS, Held, decoded, get, held_of_row
 
 MARKED = "kind = 'comment' AND instr(block, CAST('dmark' AS BLOB))"
@@ -54,3 +55,15 @@ def device_record(db: sqlite3.Connection, author: AuthorId, device: bytes) -> Re
     row = db.execute("SELECT record FROM device WHERE device = ? AND author = ?", (device, author)).fetchone()
     held = None if row is None else get(db, row[0])
     return None if held is None else held.record
+
+
+def sign_offs_on(db: sqlite3.Connection, item: Cid) -> list[SignOff]:
+    """List an item's signatures, its approvals that count, and the first records of its requests."""
+    found = (
+        sign_off_of(one.record) for mark in (READ, APPROVED, PLEASE_READ) for one in marked(db, item, mark)
+    )
+    return [
+        one
+        for one in filter(None, found)
+        if one.mark == READ or one.is_first or (one.mark == APPROVED and has_admin_right(db, one.record))
+    ]

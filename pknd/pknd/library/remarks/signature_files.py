@@ -1,0 +1,74 @@
+"""Writing of the file of signatures on one text (SPEC, Sign-offs)."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable, Sequence
+from unicodedata import category
+
+from pkn_protocol.amounts import size
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.payload import BadChunk, BadManifest
+from pkn_protocol.sign_offs.marks import SignOff, age
+from pkn_protocol.sign_offs.proof import MOST_CONTENT_BYTES, proof_lines, sealed_proof
+from pknd.base.errors import DomainError
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.contents.reading import read_whole
+from pknd.storage.store.records.sign_offs import device_record
+
+_TITLE_CHARS = 60
+
+
+def public_name(view: PeopleView, circle: str | None, author: AuthorId) -> str:
+    """Return a person's name for use in exports and shared texts. A petname is private and never used."""
+    team = view.circles.get(circle or "")
+    return (None if team is None else team.names.get(author)) or view.names.get(author, "")
+
+
+def file_name(title: str, ending: str) -> str:
+    words = "".join(char if category(char)[0] in "LMN" else " " for char in title).split()
+    return f"{' '.join(words)[:_TITLE_CHARS].strip()} - {ending}"
+
+
+def check_size(versions: Iterable[Record]) -> None:
+    total = sum(payload.size for one in versions if (payload := body_of(one).payload))
+    if total > MOST_CONTENT_BYTES:
+        message = f"the content has {size(total)}, and a file of signatures holds {size(MOST_CONTENT_BYTES)}"
+        raise DomainError(ErrorCode.TOO_LARGE, message, "export the table")
+
+
+def signature_file(
+    db: sqlite3.Connection,
+    env: Environment,
+    view: PeopleView,
+    versions: Sequence[Record],
+    said: Iterable[SignOff],
+) -> bytes:
+    """Write the sign-offs on `versions`. Raises DomainError if this machine lacks a part."""
+    check_size(versions)
+    keys, circle, marks = env.keys, versions[0].audience, [one.record for one in sorted(said, key=age)]
+    signing = [(one.author, one.by) for one in (*versions, *marks)]
+    devices = []
+    for author, device in dict.fromkeys([*signing, (keys.author, keys.device)]):
+        if (joining := device_record(db, author, device)) is None:
+            message = f"this machine lacks the record of a machine of {view.name(author)[0]}"
+            raise DomainError(ErrorCode.CONFLICT, message, "connect to a colleague, and try again")
+        devices.append(joining)
+    names = {one.author: public_name(view, circle, one.author) for one in marks}
+    lines = proof_lines([(one, _content(db, env, one)) for one in versions], marks, devices, names)
+    name = public_name(view, circle, keys.author)
+    return sealed_proof(lines, exporter=keys.author, name=name, key=keys.device_key, time=env.now())
+
+
+def _content(db: sqlite3.Connection, env: Environment, version: Record) -> bytes | None:
+    if (payload := body_of(version).payload) is None:
+        return None
+    try:
+        return read_whole(db, env.store.files, payload)
+    except (LookupError, OriginalChanged, BadManifest, BadChunk):
+        raise DomainError(ErrorCode.NO_PAYLOAD, "the signed content is not on this machine") from None

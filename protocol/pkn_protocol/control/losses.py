@@ -1,0 +1,70 @@
+"""Shapes of what a deletion takes away."""
+
+from __future__ import annotations
+
+from dataclasses import astuple, dataclass
+
+from pkn_protocol.amounts import count
+
+INSIDE_WORDS, ELSEWHERE, NOT_CLEANED = "inside-words", "elsewhere", "not-cleaned"
+
+
+@dataclass(frozen=True, slots=True)
+class Losses:
+    """Numbers of deleted things. `remarks` are ratings, tags and shares, and `files` are attachments.
+
+    `unproven` counts the signatures and approvals that stay, but whose signed text is deleted.
+    """
+
+    versions: int = 0
+    comments: int = 0
+    signatures: int = 0
+    approvals: int = 0
+    requests: int = 0
+    remarks: int = 0
+    files: int = 0
+    unproven: int = 0
+
+    def __add__(self, other: Losses) -> Losses:
+        return Losses(*map(sum, zip(astuple(self), astuple(other), strict=True)))
+
+    def words(self, version: str = "version") -> str:
+        """Name the deleted things, as in "2 versions, 1 comment and 3 signatures"."""
+        numbers = {
+            version: self.versions,
+            "comment": self.comments,
+            "signature": self.signatures,
+            "approval": self.approvals,
+            "read request": self.requests,
+            "other remark": self.remarks,
+            "file": self.files,
+        }
+        named = [count(number, name) for name, number in numbers.items() if number]
+        return " and ".join(filter(None, (", ".join(named[:-1]), *named[-1:])))
+
+
+@dataclass(frozen=True, slots=True)
+class WordHit:
+    """One occurrence of erased words in its line. Only a dry run repeats the `words` themselves.
+
+    `place` is such as `text`, `title`, `tag`, `old version`, `comment` or `draft`.
+    """
+
+    place: str
+    before: str
+    words: str
+    after: str
+
+
+@dataclass(frozen=True, slots=True)
+class WordsLeft:
+    """A page that still has the erased words.
+
+    `reason` is `inside-words`, `elsewhere` (in a section or team beside the named one), or `not-cleaned`.
+    """
+
+    id: str
+    title: str
+    audience: str
+    reason: str
+    hits: tuple[WordHit, ...] = ()
