@@ -16,7 +16,7 @@ from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure, NotRunning, Starting
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.service.manager import Manager, daemon_command, errors_file, installed
-from pkn_protocol.control.status import SHUT_DOWN, STATUS
+from pkn_protocol.control.status import SHUT_DOWN, STATUS, Stopping
 from pkn_system import system
 
 # Time for a cold disk, or for converting an older store. A normal start takes less than a second.
@@ -155,18 +155,19 @@ def _failed(errors: IO[bytes], status: int, log: str) -> Failure:
     return Failure("start-failed", f"pknd did not start: {said}")
 
 
-def stop_daemon(app: App) -> int | None:
-    """Stop the daemon, and wait for its end. Return its process id; None if no daemon was running.
+def stop_daemon(app: App) -> Stopping | None:
+    """Stop the daemon, and wait for its end. Return its last reply; None if no daemon was running.
 
     Raises:
         Failure: it does not end.
     """
     try:
-        pid = app.client.call(SHUT_DOWN).pid
+        stopping = app.client.call(SHUT_DOWN)
     except Starting:
         raise
     except NotRunning:
         return None
+    pid = stopping.pid
     with StatusLine("pknd is stopping", enabled=not app.json):
         ended = wait_for_end(pid)
     if not ended:
@@ -175,7 +176,7 @@ def stop_daemon(app: App) -> int | None:
             f"pknd (process {pid}) is still running after {STOP_SECONDS:.0f} s",
             f"end it with: {system.kill_command(pid)}",
         )
-    return pid
+    return stopping
 
 
 def wait_for_end(pid: int) -> bool:

@@ -116,10 +116,6 @@ CREATE TRIGGER news_change_20 AFTER UPDATE ON circle_member WHEN EXISTS (SELECT 
 CREATE TRIGGER news_change_21 AFTER DELETE ON circle_member WHEN EXISTS (SELECT 1 FROM news)
     BEGIN INSERT INTO news_change (item) VALUES (NULL); END;
 
-CREATE TABLE copied_text (
-    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE
-);
-
 CREATE TABLE device (
     device BLOB PRIMARY KEY,
     author BLOB NOT NULL,
@@ -865,6 +861,11 @@ CREATE TABLE term_vector (
 
 CREATE TABLE uncounted_words (
     doc INTEGER PRIMARY KEY
+);
+
+CREATE TABLE undelivered (
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
+    stage INTEGER NOT NULL
 );
 
 CREATE TABLE unembedded_document (

@@ -95,6 +95,7 @@ class Daemon:
             old_trust=faces.report.old_trust,
             identity=library.identity,
             collections=library.collections,
+            deliveries=network.deliveries,
             shelf=library.shelf,
             items=library.items,
             editing=library.editing,

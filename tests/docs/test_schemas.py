@@ -75,6 +75,7 @@ def written(message: m.Message) -> bytes:
         m.Fetch,
         m.Have,
         m.Get,
+        m.Arrived,
         m.Ask,
         m.Join,
         m.Seat,

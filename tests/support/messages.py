@@ -44,6 +44,7 @@ OPEN: list[m.Message] = [
     m.Grants((b"block",)),
     m.Refused((CID,), "too new"),
     m.Have((CID, raw_cid(b"y"))),
+    m.Arrived((dag_cbor_cid(b"y"),)),
     m.Get((raw_cid(b"y"),)),
     m.Blocks((b"y", b"")),
     m.Holds(b"\x01\x00"),

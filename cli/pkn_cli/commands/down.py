@@ -4,17 +4,23 @@ from __future__ import annotations
 
 from pkn_cli.command import command
 from pkn_cli.context import App
+from pkn_cli.output.deliveries import note_undelivered
 from pkn_cli.starting import stop_daemon
+from pkn_protocol.control.codec import to_json
 
 
 @command("down", prints="whether the daemon has stopped, or was not running.", examples=["pkn down"])
 def down(app: App) -> None:
     """Stop your daemon.
 
-    The command returns when the daemon has ended. Everything that you published is on disk.
+    The command returns when the daemon has ended. Everything that you published is on disk. It names
+    what has reached no other person yet.
     """
-    pid = stop_daemon(app)
+    stopping = stop_daemon(app)
+    pid, waiting = (None, ()) if stopping is None else (stopping.pid, stopping.undelivered)
     if app.json:
-        app.print_json({"stopped": pid is not None, "pid": pid})
+        more = {"undelivered": [to_json(group) for group in waiting]} if waiting else {}
+        app.print_json({"stopped": pid is not None, "pid": pid, **more})
     else:
         app.say("pknd is not running" if pid is None else "pknd has stopped")
+        note_undelivered(app, waiting, "your readers get these only while pkn runs")

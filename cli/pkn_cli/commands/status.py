@@ -12,6 +12,7 @@ from pkn_cli import options
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
 from pkn_cli.output.amounts import ago, count, fetched, moment, size, span
+from pkn_cli.output.deliveries import note_undelivered
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.meaning import state_line
 from pkn_cli.output.reach import reach_fields
@@ -74,6 +75,9 @@ def status(app: App, review: bool, yes: bool) -> None:
             ("backup", _backup(about.backup)),
         ]
     )
+    note_undelivered(app, about.undelivered)
+    for heard in about.last_heard:
+        app.note(f"nobody else in {heard.circle} is online; last heard: {heard.name}, {ago(heard.time)}")
     for alert in about.alerts:
         app.say()
         app.advise(f"{alert.code}: {alert.text}")

@@ -10,7 +10,7 @@ from pkn_cli.asking import confirm, confirming
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
-from pkn_cli.output.amounts import count
+from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.circle_work import work_lines
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.published import old_versions_note
@@ -117,6 +117,9 @@ def show(app: App, name: str) -> None:
     """
     shown = app.answer(CIRCLE.of(name))
     _print(app, shown)
+    people = shown.members if shown.owner_left else (shown.owner, *shown.members)
+    if heard := [f"{_called(one)} {ago(one.last_heard)}" for one in people if one.last_heard]:
+        app.note(f"last heard: {', '.join(heard)}")
     if shown.older:
         app.note(f"with a pkn before 0.4: {', '.join(map(_called, shown.older))}. {OLDER_MEMBERS_MISS}")
         if any(one.reader for one in (shown.owner, *shown.members)):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from pkn_cli.context import App, typed
 from pkn_cli.output.amounts import count, size
+from pkn_cli.output.deliveries import note_written
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.items import title_of
 from pkn_cli.output.references import item_ref
@@ -50,6 +51,7 @@ def _print(app: App, written: Published | Remark, reference: str, parts: list[st
     app.say(f"{accent(reference)}  {bold(clip(title_of(written.title), most))}  ({facts})")
     for warning in written.warnings:
         app.note(f"pkn: {warning}")
+    note_written(app, written.undelivered)
     if written.audience == "trusted" and written.readers == 0:
         app.note(
             f"only you can read it, because you trust nobody yet; to change that: {typed('trust PERSON')}"

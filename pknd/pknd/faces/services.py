@@ -56,6 +56,7 @@ from pknd.library.search.discovering import Discovering
 from pknd.library.search.service import Queries
 from pknd.library.sign_offs.service import SignOffs
 from pknd.library.sources.duplicates import DuplicateItems
+from pknd.network.deliveries.service import Deliveries
 from pknd.network.devices.inviting import DeviceInvitations
 from pknd.network.invitations.accepting import Joins
 from pknd.network.invitations.service import InvitationDesk
@@ -218,6 +219,7 @@ class Services:
     people: People
     circles: NamedCircles
     roles: Roles
+    deliveries: Deliveries
     devices: Devices
     device_removal: DeviceRemoval
     device_invitations: DeviceInvitations

@@ -12,6 +12,7 @@ from pknd.faces.review import old_trust
 from pknd.library.search.meaning.service import Meaning
 from pknd.library.sign_offs.service import SignOffs
 from pknd.network.channel.network import Network
+from pknd.network.deliveries.service import Deliveries
 from pknd.network.peers.clocks import Clocks
 from pknd.network.peers.service import PeerDirectory, fetching_of
 from pknd.network.sync.service import Sync
@@ -47,6 +48,7 @@ class StatusReport:
         backups: NightlyBackups,
         meaning: Meaning,
         sign_offs: SignOffs,
+        deliveries: Deliveries,
     ) -> None:
         self._env = env
         self._config = config
@@ -60,6 +62,7 @@ class StatusReport:
         self._backups = backups
         self._meaning = meaning
         self._sign_offs = sign_offs
+        self._deliveries = deliveries
         self._since = env.monotonic()
         self._checks: list[tuple[Check, bool]] = [(backups.alerts, False), (self._disputes, False)]
 
@@ -120,5 +123,7 @@ class StatusReport:
             alerts=await self.alerts(),
             old_trust=self.old_trust(),
             meaning=await self._meaning.state(),
+            undelivered=await self._deliveries.checked(),
+            last_heard=await self._deliveries.last_heard(),
             to_read=sum(one.waits for one in asked),
         )

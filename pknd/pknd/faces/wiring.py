@@ -43,6 +43,7 @@ class FacesWing:
             storage.backups,
             library.meaning,
             library.sign_offs,
+            network.deliveries,
         )
         report.add_check(library.misread.alerts)
         report.add_check(library.misread.all_alerts, slow=True)

@@ -77,7 +77,11 @@ class PeerHandlers:
         self.env.store.changes.tell(Topic.CONNECTIONS)
         self.wing.late_writes.begin(self.met(connection))
         self.wing.joining.met(connection)
-        async with self.wing.exchange.serving(connection), self.wing.changes.serving(connection):
+        async with (
+            self.wing.exchange.serving(connection),
+            self.wing.changes.serving(connection),
+            self.wing.receipts.serving(connection),
+        ):
             await self.wing.sync.serve(connection)
 
     async def message(self, connection: Connection, message: m.Message) -> None:
@@ -105,8 +109,12 @@ class PeerHandlers:
             case m.Have():
                 await self.wing.sync.wait_for_proofs(connection)
                 yield await self.wing.blocks.which(connection, message)
+            case m.Arrived():
+                await self.wing.sync.wait_for_proofs(connection)
+                yield await self.wing.receipts.answer(connection, message)
             case m.Get() if self.is_near(connection.peer.author):
                 await self.wing.sync.wait_for_proofs(connection)
+                self.wing.receipts.hurry(connection)
                 yield await self.wing.blocks.give_small(connection, message)
             case m.Get():
                 # Strangers get blocks over HTTP only, where they share a budget.
@@ -129,6 +137,7 @@ class PeerHandlers:
 
     async def block(self, connection: Connection, cid: Cid) -> bytes | None:
         await self.wing.sync.wait_for_proofs(connection)
+        self.wing.receipts.hurry(connection)
         return await self.wing.blocks.give(connection, cid)
 
     def violated(self, peer: PeerAuthenticated, end: ConnectionEnd) -> None:

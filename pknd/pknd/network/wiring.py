@@ -17,6 +17,8 @@ from pknd.network.channel.network import Network
 from pknd.network.contents.block_provider import BlockProvider
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.contents.mirror import ContentMirror
+from pknd.network.deliveries.receipts import Receipts
+from pknd.network.deliveries.service import Deliveries
 from pknd.network.devices.catching_up import caught_up_with_devices
 from pknd.network.devices.exchange import StateExchange
 from pknd.network.devices.inviting import DeviceInvitations
@@ -81,6 +83,8 @@ class NetworkWing:
         self.sync = sync = Sync(env, people, channel, max_disk=max_disk)
         self.changes = changes = ChangeExchange(env, people, channel)
         self.blocks = BlockProvider(env, sync.may_see)
+        self.receipts = Receipts(env, people, sync.may_see)
+        self.deliveries = Deliveries(env.store, people, channel, self.receipts)
         self.port_mapper = PortMapper(
             config,
             env.store.changes,
@@ -151,7 +155,7 @@ class NetworkWing:
             people,
             compare=changes.compare,
             tell_admins=self.seats.tell,
-            ask_for_copies=self.mirror.hurry,
+            ask_for_copies=self.receipts.hurry,
         )
         self.joins = Joins(env, people, self.joining)
         self.devices = Devices(env, channel.is_connected)

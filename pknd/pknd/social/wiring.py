@@ -7,6 +7,7 @@ from pknd.social.people.default_audience import UserSettings
 from pknd.social.people.founding_records import founding_records
 from pknd.social.people.recovery import Recovery
 from pknd.social.people.service import People
+from pknd.storage.store.records.deliveries import DEVICE
 from pknd.storage.store.records.lookup import OWNER
 from pknd.storage.store.records.void_records import resume_removals
 from pknd.storage.store.settings import put_setting
@@ -18,6 +19,7 @@ async def open_social(storage: StorageWing) -> SocialWing:
     env, settings = storage.env, storage.config.config
     await env.store.write(lambda db: founding_records(db, env, settings.name, page_asks=settings.web))
     await env.store.write(lambda db: put_setting(db, OWNER, env.keys.author))
+    await env.store.write(lambda db: put_setting(db, DEVICE, env.keys.device))
     await env.store.write(lambda db: resume_removals(db, env.keys.device))
     social = SocialWing(storage)
     await social.recovery.resume()

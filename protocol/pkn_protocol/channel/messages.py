@@ -366,8 +366,24 @@ class Have:
 
 
 @value_class
+class Arrived:
+    """A request: which of the sender's sealed records are held with their contents?"""
+
+    ids: tuple[Cid, ...]
+
+
+class Receipt(IntEnum):
+    """The last two pass between one person's devices, and tell whether another person has the record."""
+
+    MISSING = 0
+    HELD = 1
+    WAITING = 2
+    DELIVERED = 3
+
+
+@value_class
 class Holds:
-    """A byte for each, 1 or 0."""
+    """A byte for each: 1 or 0 for a block, a `Receipt` for a record."""
 
     held: bytes
 
@@ -728,6 +744,7 @@ Message: TypeAlias = (
     | Own
     | Refused
     | Have
+    | Arrived
     | Holds
     | Get
     | Blocks

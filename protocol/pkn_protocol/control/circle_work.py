@@ -21,7 +21,7 @@ class Contribution:
 class CircleWork:
     """Each list has at most 20 entries, and a total.
 
-    `single`: files, and own texts, that only one machine is known to have. `lost`: files that no member is
+    `single`: files, and own work, that only one machine is known to have. `lost`: files that no member is
     known to have. `withheld`: records of former members that came after their removal. `missing_texts` are
     not on this machine. `cut`: older records were left out for lack of room.
     """

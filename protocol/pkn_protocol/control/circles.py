@@ -20,6 +20,9 @@ class CircleMember:
     admin: bool = False
     reader: bool = False
     """They only read, comment and suggest. A member who is neither admin nor reader is a writer."""
+    last_heard: int | None = None
+    """Their last connection or file in the mailbox, in ms since 1970."""
+    online: bool = False
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,6 +7,7 @@ from enum import StrEnum
 
 from pkn_protocol.control.comments import Comment as Comment
 from pkn_protocol.control.comments import Mention
+from pkn_protocol.control.deliveries import Undelivered
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.routes import Route, between
@@ -103,6 +104,7 @@ class Published:
     readers: int | None = None
     warnings: tuple[str, ...] = ()
     unchanged: bool = False
+    undelivered: Undelivered | None = None
 
 
 @dataclass(frozen=True, slots=True)

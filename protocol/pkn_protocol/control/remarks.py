@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from pkn_protocol.control.deliveries import Undelivered
 from pkn_protocol.control.routes import NOTHING, Route
 
 
@@ -76,6 +77,7 @@ class Remark:
     readers: int | None = None
     warnings: tuple[str, ...] = ()
     unchanged: bool = False
+    undelivered: Undelivered | None = None
 
 
 ADD_COMMENT = Route(

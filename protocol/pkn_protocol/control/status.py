@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import StrEnum
 
+from pkn_protocol.control.deliveries import LastHeard, Undelivered
 from pkn_protocol.control.meaning import MeaningState
 from pkn_protocol.control.reach import Reachability
 from pkn_protocol.control.routes import NOTHING, Route, Stream, between
@@ -110,6 +111,8 @@ class Status:
     """The number of requests to read that wait for the user."""
     index_bytes: int = 0
     """The part of `held_bytes` that the database's tables and indexes take."""
+    undelivered: tuple[Undelivered, ...] = ()
+    last_heard: tuple[LastHeard, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -200,6 +203,7 @@ class BrowserAddress:
 class Stopping:
     stopping: bool
     pid: int
+    undelivered: tuple[Undelivered, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

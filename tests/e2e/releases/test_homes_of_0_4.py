@@ -33,6 +33,12 @@ def team(tmp_path):
         yield anna, bruno
 
 
+def test_old_pages_do_not_count_as_undelivered(tmp_path):
+    for node in anna_and_bruno(tmp_path, 44):
+        with running(InsideNode(node.name, tmp_path)):
+            assert node.pkn("status")["undelivered"] == []
+
+
 def test_the_section_the_trash_the_erasures_and_the_signatures_last(team, tmp_path):
     anna, bruno = team
     for member in team:

@@ -221,7 +221,7 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
     made = {
         "own_setting",  # the other devices give it again
         "author_total",
-        "copied_text",  # the members are asked again
+        "undelivered",
         "item_name",
         "version",
         "former_embedding",

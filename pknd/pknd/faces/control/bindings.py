@@ -6,6 +6,7 @@ import asyncio
 import os
 from collections.abc import Awaitable
 from dataclasses import replace
+from typing import TypeVar
 
 from aiohttp import web
 from cachetools import FIFOCache
@@ -45,6 +46,7 @@ from pknd.faces.services import Services
 from pknd.formats.capture.syntax.comments import without_comments
 
 _MOST_KEPT = 1_000
+_Written = TypeVar("_Written", items.Published, remarks.Remark)
 
 
 class EditBases:
@@ -94,8 +96,10 @@ def _daemon(router: Router, to: Services) -> None:
         return await to.phones.unpair(number_of("a paired browser", number))
 
     async def shut_down() -> status.Stopping:
-        to.lifecycle.stop()
-        return status.Stopping(True, os.getpid())
+        try:
+            return status.Stopping(True, os.getpid(), await to.deliveries.at_parting())
+        finally:
+            to.lifecycle.stop()
 
     bind = router.bind
     bind(status.STATUS, to.status.status)
@@ -149,13 +153,20 @@ def _items(router: Router, to: Services) -> None:
     def changes(ref: str, asked: pages.Comparison) -> Awaitable[pages.Changes]:
         return to.editing.changes(ref, asked.before, asked.after, timeout_s=_seconds(asked))
 
+    async def located(writing: Awaitable[_Written]) -> _Written:
+        written = await writing
+        return replace(written, undelivered=await to.deliveries.of_record(written.id))
+
+    def publish(asked: items.PublishRequest) -> Awaitable[items.Published]:
+        return located(to.items.publish(asked))
+
     bind = router.bind
-    bind(items.PUBLISH, to.items.publish)
+    bind(items.PUBLISH, publish)
     bind(items.ITEM, show)
     router.handle(items.PAYLOAD, payload)
     bind(items.FETCH, lambda ref, wait: to.items.fetch(ref, timeout_s=_seconds(wait)))
     bind(items.HISTORY, lambda ref, asked: to.items.history(ref, asked.page))
-    bind(items.EDIT, lambda ref, asked: to.items.edit(ref, bases.completed(asked)))
+    bind(items.EDIT, lambda ref, asked: located(to.items.edit(ref, bases.completed(asked))))
     bind(
         items.RETRACT,
         lambda ref, asked: to.items.retract(
@@ -166,11 +177,11 @@ def _items(router: Router, to: Services) -> None:
     router.bind_any(pages.MERGE, merge, whole=True)
     bind(comments.DECLINE, to.editing.decline)
     bind(readers.CHANGE_READERS, to.readers.change)
-    bind(pages.CUT, to.editing.cut)
+    bind(pages.CUT, lambda ref, asked: located(to.editing.cut(ref, asked)))
     bind(pages.CHANGES, changes)
     bind(pages.DROP_HISTORY, to.items.old_versions.drop)
     bind(comments.COMMENT, to.items.comment)
-    bind(remarks.ADD_COMMENT, to.remarks.comment)
+    bind(remarks.ADD_COMMENT, lambda ref, asked: located(to.remarks.comment(ref, asked)))
     bind(remarks.RATE, lambda ref, asked: to.remarks.rate(ref, asked.value, asked.shown))
     bind(remarks.UNRATE, lambda ref: to.remarks.rate(ref, None))
     bind(remarks.TAG, to.remarks.tag)

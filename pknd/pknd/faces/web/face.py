@@ -16,6 +16,7 @@ from multidict import MultiMapping
 
 from pkn_protocol import amounts
 from pkn_protocol.control.circles import Circle, CircleMember
+from pkn_protocol.control.deliveries import STAGE_WORDS, undelivered_words
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import MOST_COPIED_BYTES, Comment, ItemDetail
 from pkn_protocol.control.people import Person, Trust
@@ -201,6 +202,7 @@ class Face:
             "listed": listed,
             "sentence": sentence,
             "counted": amounts.count,
+            "undelivered_words": undelivered_words,
             "way": way_on,
             "news_entry": entry,
             "with_mentions": with_mentions,
@@ -210,6 +212,7 @@ class Face:
             **{one.__name__: one for one in (signs.icon, signs.avatar, signs.tile)},
             "kind_icon": signs.kind_icon,
             "static": static_files.address,
+            "stage_words": STAGE_WORDS,
             "hue": signs.hue,
             "writing": services.live.writing,
             "circle_names": services.collections.circle_names,

@@ -43,7 +43,7 @@ from pknd.storage.store.records.lookup import Filter
 from pknd.storage.store.records.places import name_order, place_of
 from pknd.storage.store.records.trees import Child, Entry, TreeReader, in_order
 
-_TREE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE)
+_TREE_TOPICS = (Topic.STATES, Topic.REMOVALS, Topic.REMARKS, Topic.PEOPLE, Topic.RECEIPTS)
 _KNOWN_MS = 60_000
 """Lifetime of cached folder listings. Items can expire without any change of the store."""
 _MOST_KNOWN = 256

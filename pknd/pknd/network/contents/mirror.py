@@ -5,11 +5,9 @@ from __future__ import annotations
 import asyncio
 import sqlite3
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from contextlib import suppress
 from functools import partial
 from weakref import WeakSet
 
-from pkn_protocol.channel import messages as m
 from pkn_protocol.control.status import Alert, LogLevel
 from pkn_protocol.records.copies import KIND, copies_fields
 from pkn_protocol.records.ids import Cid
@@ -17,7 +15,6 @@ from pkn_protocol.records.model import Record
 from pknd.base import log
 from pknd.base.errors import DomainError
 from pknd.network.channel.connection import Connection
-from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
 from pknd.network.contents.fetcher import BACKGROUND_BYTES, Fetcher
 from pknd.network.contents.mirror_plan import LIFETIME_MS, Duty, MirrorPlan, plan_mirror
@@ -31,7 +28,7 @@ from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.contents.blocks import missing_payloads
-from pknd.storage.store.contents.circle_contents import Content, note_copied
+from pknd.storage.store.contents.circle_contents import Content
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.rows import parts
 
@@ -48,7 +45,6 @@ _PAUSE_FACTOR = 10
 _STEP_SECONDS = 2.0
 """Least time for each kind of work before the next plan. Other members may have made copies by then."""
 _PATIENCE_SECONDS = 600.0
-_HAVE_SECONDS = 5.0
 _BATCH = 256
 
 
@@ -115,11 +111,6 @@ class ContentMirror:
             Topic.ITEMS, Topic.REMARKS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS
         )
 
-    def hurry(self) -> None:
-        """Try again soon the contents that no peer had, or that did not fit."""
-        self._retries.hurry()
-        self._wake.set()
-
     async def alerts(self) -> list[Alert]:
         view, full = self._people.view, set(self._without_room.values())
         return await self._env.store.read(lambda db: circle_alerts(db, view, without_room=full))
@@ -148,10 +139,9 @@ class ContentMirror:
         self._without_room = {one.id: one.circle for one in texts if one.id in self._without_room}
         if short and not await self._room.has_room():
             self._without_room |= {one.id: one.circle for one in short}
-        pending = [*of_trusted, *(one.id for one in (*texts, *plan.uncopied))]
+        pending = [*of_trusted, *(one.id for one in texts)]
         self._retries.keep_only({*pending, *self._needed_since})
         await self._state(plan.lost, held=False)
-        await self._ask_for_copies(self._due(plan.uncopied))
         await self._fetch_texts(self._due(texts))
         await self._fetch_files([duty for duty in plan.files if not self._wait_for(duty)])
         for cid, _ in zip(
@@ -252,26 +242,6 @@ class ContentMirror:
         # After a restore the circle's key may be an outdated one.
         if files and not self._env.store.pause.is_on:
             self._announce(await self._env.store.write(work))
-
-    async def _ask_for_copies(self, texts: Sequence[Content]) -> None:
-        """Ask members whether they have own texts."""
-        copied: set[Cid] = set()
-        view = self._people.view
-        for connection in list(self._network.connections.values()) if texts else ():
-            shared = {circle for circle in view.circles if connection.peer.author in view.members(circle)}
-            asked = [one for one in texts if one.circle in shared and one.id not in copied]
-            # The next turn asks again.
-            with suppress(ConnectionClosed, TimeoutError):
-                for part in parts(asked, m.MOST_HAVE):
-                    reply = await connection.request(
-                        m.Have(tuple(one.payload for one in part)), timeout_s=_HAVE_SECONDS
-                    )
-                    if not isinstance(reply, m.Holds) or not any(reply.held):
-                        break
-                    copied.update(one.id for one, held in zip(part, reply.held, strict=False) if held)
-        self._retries.tried(one.id for one in texts)
-        if copied:
-            await self._env.store.write(lambda db: note_copied(db, copied))
 
 
 def _records(db: sqlite3.Connection, contents: Sequence[Content]) -> list[Record]:

@@ -10,7 +10,7 @@ from pkn_protocol.records.copies import HOLDERS, rank_among, turns_to_wait
 from pkn_protocol.records.ids import DeviceId
 from pknd.social.circles.holders import kept_files
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.contents.circle_contents import Content, missing_texts, uncopied_texts
+from pknd.storage.store.contents.circle_contents import Content, missing_texts
 
 RENEW_MS = 30 * 24 * 3_600_000
 LIFETIME_MS = 3 * RENEW_MS
@@ -26,10 +26,9 @@ class Duty(NamedTuple):
 
 @dataclass(slots=True)
 class MirrorPlan:
-    """`texts` are missing, `uncopied` are own texts to ask members about, `lost` are files to disown."""
+    """`texts` are missing, `lost` are files to disown."""
 
     texts: list[Content] = field(default_factory=list)
-    uncopied: list[Content] = field(default_factory=list)
     files: list[Duty] = field(default_factory=list)
     lost: list[Content] = field(default_factory=list)
 
@@ -40,7 +39,7 @@ def plan_mirror(
     if not view.circles:
         return MirrorPlan()
     me = view.me
-    plan = MirrorPlan(missing_texts(db, view.circles), uncopied_texts(db, view.circles, me))
+    plan = MirrorPlan(missing_texts(db, view.circles))
     for file in kept_files(db, view, view.circles, now=now):
         one, said, holders = file.content, file.copies.get((me, device)), file.holders
         if said is not None and not one.is_here:

@@ -19,7 +19,7 @@ from pknd.social.circles.arguments import any_circle, found_people
 from pknd.social.circles.continuations import offers
 from pknd.social.circles.membership import Membership, membership
 from pknd.social.circles.section_checks import under_their_teams
-from pknd.social.circles.shown import shown_circle
+from pknd.social.circles.shown import shown_circle, with_presence
 from pknd.social.circles.work_report import circle_work
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
@@ -72,6 +72,7 @@ class CircleCommands:
 
     async def circle(self, ref: str, *, copies: bool = True) -> Circle:
         view = self._people.view
+        online = self._people.online() | {view.me}
         found = await self._env.store.read(lambda db: any_circle(db, view, ref))
 
         def work(db: sqlite3.Connection) -> Circle:
@@ -81,7 +82,8 @@ class CircleCommands:
                 else None
             )
             invitations = membership(found).invitations(db, view.me, self._env.now())
-            return replace(shown_circle(db, view, found), work=kept, links=len(invitations))
+            shown = with_presence(db, shown_circle(db, view, found), online)
+            return replace(shown, work=kept, links=len(invitations))
 
         return await self._env.store.read(work)
 

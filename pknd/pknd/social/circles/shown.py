@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from pkn_protocol.control.circles import Circle, CircleMember, Continuation
-from pkn_protocol.records.ids import AuthorId, did_key
+from pkn_protocol.records.ids import AuthorId, did_key, parse_did_key
 from pkn_protocol.teams.sections import followed_team
 from pkn_protocol.teams.team import AnyCircle, readers_of
 from pknd.social.circles.continuations import offers
@@ -18,6 +18,7 @@ from pknd.social.circles.team_rosters import outdated
 from pknd.social.trust.audiences import audience_label, circle_label, full_circle_name
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.places import notes_in_circle
+from pknd.storage.store.social.peers import last_heard
 
 
 def shown_circle(
@@ -61,6 +62,21 @@ def shown_circle(
         waiting=waiting_words(view, circle, due) if due else None,
         older=by_name(seen_older(db, view, circle.people)),
     )
+
+
+def with_presence(db: sqlite3.Connection, circle: Circle, online: frozenset[AuthorId]) -> Circle:
+    """Add who is online, and when each of the others was last heard."""
+    heard = last_heard(db)
+
+    def present(member: CircleMember) -> CircleMember:
+        person = parse_did_key(member.id)
+        return (
+            replace(member, online=True)
+            if person in online
+            else replace(member, last_heard=heard.get(person))
+        )
+
+    return replace(circle, owner=present(circle.owner), members=tuple(map(present, circle.members)))
 
 
 def with_warnings(circle: Circle, *texts: str) -> Circle:

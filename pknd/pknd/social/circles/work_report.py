@@ -22,7 +22,8 @@ from pknd.social.circles.returns import return_alerts
 from pknd.social.circles.section_checks import waiting_alerts
 from pknd.social.trust.audiences import circle_label
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.contents.circle_contents import Content, missing_texts, uncopied_texts
+from pknd.storage.store.contents.circle_contents import missing_texts
+from pknd.storage.store.records.deliveries import Stage, waiting_for
 from pknd.storage.store.records.floors import floors
 from pknd.storage.store.records.former_members import (
     DELETING_KINDS,
@@ -43,19 +44,20 @@ def circle_work(
 
     If `copies` is False, skip counting copies and missing texts, which needs a scan of all items.
     """
-    single: list[Content] = []
-    lost: list[Content] = []
+    single: list[int] = []
+    lost: list[int] = []
     for file in kept_files(db, view, [circle], now=now) if copies else ():
         one = file.content
         unstated = ({one.author} & file.members) | ({view.me} if one.is_here else set())
         machines = len(file.copies) + len(unstated.difference(member for member, _ in file.copies))
         if one.is_head and machines < 2:
-            (single if machines else lost).append(one)
-    single += uncopied_texts(db, [circle], view.me) if copies else ()
+            (single if machines else lost).append(one.row)
+    own = [one.row for one in waiting_for(db, [circle]) if one.stage == Stage.LOCAL] if copies else []
+    single = list(dict.fromkeys([*single, *reversed(own)]))
     withheld = _withheld(db, view, circle)
 
-    def named(contents: list[Content]) -> tuple[Contribution, ...]:
-        found = (get_row(db, one.row) for one in contents[:MOST_NAMED])
+    def named(rows: list[int]) -> tuple[Contribution, ...]:
+        found = (get_row(db, row) for row in rows[:MOST_NAMED])
         return tuple(_contribution(db, view, held.record) for held in found if held is not None)
 
     return CircleWork(

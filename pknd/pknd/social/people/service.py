@@ -45,7 +45,7 @@ from pknd.storage.store.records.versions import set_near
 from pknd.storage.store.social.acquaintances import acquaintances, note_acquaintances
 from pknd.storage.store.social.circle_members import Change, note_changes, unnoted_changes
 from pknd.storage.store.social.circles import epoch_of, epochs_of
-from pknd.storage.store.social.peers import peers
+from pknd.storage.store.social.peers import last_heard
 from pknd.storage.store.social.people import (
     choose_petname,
     current_vouch,
@@ -125,7 +125,7 @@ class People:
         view, online = self.view, self.online()
 
         def work(db: sqlite3.Connection) -> PeopleShape:
-            counts, seen = notes_by_author(db) if counted else {}, _last_seen(db)
+            counts, seen = notes_by_author(db) if counted else {}, last_heard(db)
             everybody = {*known_authors(db), view.me}
             places = {**dict.fromkeys(view.companions, 1.5), **view.distances}
             ordered = sorted(everybody, key=lambda a: (places.get(a, 9), view.name(a)[0], a))
@@ -321,7 +321,7 @@ class People:
     async def _shown(self, author: AuthorId) -> Person:
         view, online = self.view, self.online()
         return await self._env.store.read(
-            lambda db: _person(db, author, view, online, notes_by_author(db).get(author, 0), _last_seen(db))
+            lambda db: _person(db, author, view, online, notes_by_author(db).get(author, 0), last_heard(db))
         )
 
     def _not_me(self, author: AuthorId, verb: str) -> None:
@@ -331,15 +331,6 @@ class People:
 
 def _key_for(circle: str, reader: AuthorId) -> str:
     return f"key {circle} {reader.hex()}"
-
-
-def _last_seen(db: sqlite3.Connection) -> dict[AuthorId, int]:
-    """When a device of each person was connected last."""
-    seen: dict[AuthorId, int] = {}
-    for row in peers(db):
-        if row.author is not None and row.last_seen is not None:
-            seen[row.author] = max(row.last_seen, seen.get(row.author, 0))
-    return seen
 
 
 def _person(

@@ -38,6 +38,9 @@ class Topic(IntEnum):
     UNINDEXED = auto()
     """A text or comment that the index has yet to read."""
     UNEMBEDDED = auto()
+    UNDELIVERED = auto()
+    """A new record of the user that waits for a receipt."""
+    RECEIPTS = auto()
     FEEDS = auto()
     KEPT = auto()
     """Erased words of the user that are yet to be kept, or a private item that may keep them twice."""
@@ -96,6 +99,8 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
         "DELETE ON private_draft",
         "UPDATE ON private_draft WHEN new.stamp GLOB 'cleaned.*'",
     ),
+    Topic.UNDELIVERED: ("INSERT ON undelivered",),
+    Topic.RECEIPTS: ("UPDATE ON undelivered", "DELETE ON undelivered"),
     Topic.FEEDS: ("INSERT ON feed",),
     Topic.OWN_STATE: (
         *(f"{act} ON {table}" for act in ("INSERT", "UPDATE", "DELETE") for table in ("person", "watch")),

@@ -122,6 +122,16 @@ RECORDS: Table = (
         ),
     ),
     (
+        "arrived",
+        Row(
+            m.Arrived,
+            32 * KIB,
+            Stage.OPEN,
+            lambda f: m.Arrived(links(f, "ids", m.MOST_HAVE)),
+            lambda x: {"ids": list(map(CidLink, x.ids))},
+        ),
+    ),
+    (
         "holds",
         Row(
             m.Holds,

@@ -59,11 +59,20 @@ class Script:
             raise self.raises
 
 
+class AllDelivered:
+    async def of_record(self, record: str) -> None:
+        return None
+
+    async def at_parting(self) -> tuple[()]:
+        return ()
+
+
 class ScriptedServices:
     """Those methods of the services that the tests call, in one object."""
 
     def __init__(self, script: Script) -> None:
         self._script = script
+        self.old_versions = self
 
     def __getattr__(self, name: str) -> None:
         """Let the server bind the routes that no test here calls."""
@@ -209,6 +218,7 @@ def services(script: Script, home: Home) -> Services:
         identity=every,
         collections=every,
         shelf=every,
+        deliveries=cast(Any, AllDelivered()),
         live=every,
         items=every,
         editing=every,

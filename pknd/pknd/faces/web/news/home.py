@@ -45,7 +45,7 @@ async def _home(request: web.Request) -> web.StreamResponse:
         services.news.watches(with_pages=False),
     )
     # After the news: the view is renewed only for notes that its digest lacks.
-    near = await face.near()
+    near, undelivered = await face.near(), await services.deliveries.undelivered()
     return face.render(
         request,
         "home.html",
@@ -60,7 +60,8 @@ async def _home(request: web.Request) -> web.StreamResponse:
         refused=news.refused,
         roles=news.roles,
         questions=[(one, await _own_note_on(face, one)) for one in questions],
-        digest=_digest(news, questions),
+        digest=_digest(news, questions, undelivered),
+        undelivered=undelivered,
         circles=await face.circles(counted=True),
         viewed=await services.shelf.viewed(_LATELY),
         mine=mine.items,
@@ -95,7 +96,7 @@ async def _own_note_on(face: Face, question: ItemSummary) -> ItemSummary | None:
     return next((one for one in alike.items if one.trust is Trust.SELF and one.kind != Kind.QUESTION), None)
 
 
-def _digest(news: News, questions: Sequence[ItemSummary]) -> str:
+def _digest(news: News, questions: Sequence[ItemSummary], undelivered: object) -> str:
     return digest(
         (
             news.upto,
@@ -106,6 +107,7 @@ def _digest(news: News, questions: Sequence[ItemSummary]) -> str:
             news.refused,
             news.roles,
             [one.id for one in questions],
+            undelivered,
         )
     )
 
@@ -114,6 +116,7 @@ async def _events(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
 
     async def current() -> str:
-        return _digest(await face.services.news.news(limit=_NEWS_LINES, bundled=True), await _questions(face))
+        news = await face.services.news.news(limit=_NEWS_LINES, bundled=True)
+        return _digest(news, await _questions(face), await face.services.deliveries.undelivered())
 
     return await send_changes(request, current)

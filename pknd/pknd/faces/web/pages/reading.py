@@ -73,7 +73,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
     has_changed = await note_read(request, detail)
     document = await documents.document_of(face, detail)
     text = document.text or await formatted(face, detail, has_byline=True)
-    digests = _digests(detail)
+    digests, stages = _digests(detail), await face.services.deliveries.of_page(detail)
     suggests = any(one.suggestion for one in detail.comments)
     return face.render(
         request,
@@ -103,7 +103,8 @@ async def _item(request: web.Request) -> web.StreamResponse:
         rating=next((one.value for one in detail.ratings.by if one.own), None),
         is_picture=detail.media_type in PICTURES,
         player=player_of(detail.media_type),
-        digest=digest(digests),
+        stages=stages,
+        digest=digest((digests, stages)),
         links_digest=digests[0],
         comments_digest=digests[1],
         may_edit=may_edit(detail),
@@ -159,7 +160,8 @@ async def _events(request: web.Request) -> web.StreamResponse:
     page = asked_page(request)
 
     async def current() -> str:
-        return digest(_digests(await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS, page=page)))
+        detail = await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS, page=page)
+        return digest((_digests(detail), await request.app[FACE].services.deliveries.of_page(detail)))
 
     return await send_changes(request, current)
 

@@ -74,6 +74,9 @@ async def _home(said: _Said, request: web.Request) -> web.StreamResponse:
         since=since,
         has_news=bool(news and news.lines),
         recent=news if news and news.lines else await recent_lines(face, wanted, limit=_RECENT),
+        undelivered=[
+            one for one in await face.services.deliveries.undelivered() if one.audience == circle.name
+        ],
         questions=asked.items,
         **context,
         **await folder_context(face, wanted, near),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import defaultdict
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
 from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
@@ -44,22 +44,6 @@ def files_in(db: sqlite3.Connection, circles: Collection[str]) -> list[Content]:
 def missing_texts(db: sqlite3.Connection, circles: Collection[str]) -> list[Content]:
     """List the texts that are not here, old versions too."""
     return _contents(db, circles, f"{_FROM_PAYLOADS} WHERE NOT complete", files=False)
-
-
-def uncopied_texts(db: sqlite3.Connection, circles: Collection[str], me: AuthorId) -> list[Content]:
-    """List the user's current texts that no other machine is known to have."""
-    rows = (
-        "record INDEXED BY record_head CROSS JOIN payload ON payload.record = record.rowid"
-        " WHERE author = ? AND head AND record.rowid NOT IN copied_text"
-    )
-    return sorted(_contents(db, circles, rows, me, files=False))
-
-
-def note_copied(db: sqlite3.Connection, versions: Iterable[Cid]) -> None:
-    db.executemany(
-        "INSERT OR IGNORE INTO copied_text SELECT rowid FROM record WHERE id = ?",
-        [(one,) for one in versions],
-    )
 
 
 def stated_copies(db: sqlite3.Connection, *, now: int, of: Cid | None = None) -> dict[Cid, Copies]:

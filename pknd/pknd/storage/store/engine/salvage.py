@@ -85,7 +85,22 @@ def salvage(
             with target:
                 target.execute("BEGIN IMMEDIATE")
                 _take_records(target, batch, epochs, blocks, done, now)
+    with target:
+        _take_stages(source, target)
     return done
+
+
+def _take_stages(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
+    """Mark as undelivered only the records that were so before."""
+    target.execute("UPDATE undelivered SET stage = 0")
+    with suppress(*_UNREADABLE):
+        target.executemany(
+            "UPDATE undelivered SET stage = ? WHERE record = (SELECT rowid FROM record WHERE id = ?)",
+            source.execute(
+                "SELECT stage, id FROM undelivered JOIN record ON record.rowid = undelivered.record"
+                " WHERE stage IN (1, 2, 3)"
+            ),
+        )
 
 
 def rows_by_number(

@@ -19,6 +19,7 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.index.index import NewDocument, add_documents
 from pknd.storage.store.news.arrivals import note_arrivals
 from pknd.storage.store.records.audience_changes import index_audience_changes
+from pknd.storage.store.records.deliveries import note_written
 from pknd.storage.store.records.former_members import former_members, is_withheld
 from pknd.storage.store.records.ingest import add_payload, ingest_unrefreshed, scope_of
 from pknd.storage.store.records.item_names import index_names
@@ -186,6 +187,7 @@ class _Run:
         db = self._db
         insert_rows(db, _RECORD, _RECORD_WIDTH, [row for one in placed for row in self._rows(one)])
         self._add_to_sums(placed)
+        note_written(db, [(one.cited, one.arrival.cited) for one in placed])
         note_arrivals(db, [one.cited for one in placed])
         index_audience_changes(db, [(one.cited, one.item) for one in placed])
         index_links(db, [(one.cited, one.item) for one in placed])

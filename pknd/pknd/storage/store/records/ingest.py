@@ -35,6 +35,7 @@ from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.index.index import add_document
 from pknd.storage.store.news.arrivals import note_arrivals
 from pknd.storage.store.records.audience_changes import index_audience_changes
+from pknd.storage.store.records.deliveries import note_copies, note_written
 from pknd.storage.store.records.drops import apply_drop
 from pknd.storage.store.records.folder_settings import add_folder_setting
 from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld
@@ -139,6 +140,8 @@ def _take_inner(
     held = db.execute("SELECT rowid FROM record WHERE id = ?", (inner.id,)).fetchone()
     if held is None:
         rowid, head = _insert(db, inner, outer.scope, outer.now, wire=False)
+        note_written(db, [(rowid, inner)])
+        note_copies(db, inner)
     else:
         rowid, head = held[0], False
     db.execute("UPDATE record SET inner = ? WHERE rowid = ?", (rowid, outer.rowid))

@@ -72,6 +72,20 @@ def met(
         _forget_strangers(db)
 
 
+def heard(db: sqlite3.Connection, device: DeviceId, author: AuthorId, time: int) -> None:
+    """Note a sign of life that came without a connection, as through a mailbox."""
+    db.execute(
+        "INSERT INTO peer (device, author, found, last_seen) VALUES (?1, ?2, 'inbound', ?3)"
+        " ON CONFLICT (device) DO UPDATE SET last_seen = ?3 WHERE coalesce(last_seen, 0) < ?3",
+        (device, author, time),
+    )
+
+
+def last_heard(db: sqlite3.Connection) -> dict[AuthorId, int]:
+    """Map people to the last sign of life from any of their devices."""
+    return dict(db.execute("SELECT author, max(last_seen) FROM peer WHERE last_seen GROUP BY author"))
+
+
 def add_address(db: sqlite3.Connection, device: DeviceId, author: AuthorId, address: str, found: str) -> None:
     """Add an untried address after those that worked."""
     known = get_peer(db, device)

@@ -1,0 +1,121 @@
+"""Reports on the user's writing that no other person is known to have."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from pkn_protocol.control.deliveries import LOCAL, MAILBOX, OWN_DEVICES, LastHeard, Undelivered
+from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.control.people import Trust
+from pkn_protocol.records.circles import only_member
+from pkn_protocol.records.ids import parse_cid
+from pknd.network.channel.network import Network
+from pknd.network.deliveries.receipts import Receipts, recipients
+from pknd.social.trust.audiences import audience_label
+from pknd.social.trust.view import CurrentView
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.deliveries import (
+    Stage,
+    comment_stages,
+    count_undelivered,
+    linked_files,
+    stages_of,
+)
+from pknd.storage.store.social.peers import last_heard
+from pknd.storage.store.store import Store
+
+_NAMES: Mapping[int, str] = {Stage.LOCAL: LOCAL, Stage.OWN_DEVICES: OWN_DEVICES, Stage.MAILBOX: MAILBOX}
+_ASKING_SECONDS = 0.3
+_PARTING_SECONDS = 2.0
+"""Time that `pkn down` gives connected readers to fetch the last texts."""
+_TOPICS = (Topic.UNDELIVERED, Topic.RECEIPTS, Topic.STATES)
+
+
+class PageStages(NamedTuple):
+    """The stages of a page's text, of the files in it, and of its comments by their ids."""
+
+    text: str | None
+    files: str | None
+    comments: Mapping[str, str]
+
+
+_DELIVERED = PageStages(None, None, {})
+
+
+class Deliveries:
+    def __init__(self, store: Store, people: CurrentView, network: Network, receipts: Receipts) -> None:
+        self._store, self._people, self._network, self._receipts = store, people, network, receipts
+        self._counts: list[tuple[str, int, int, int, int]] = []
+        self._counted_at = -1
+
+    async def undelivered(self) -> tuple[Undelivered, ...]:
+        """Count what waits. This reads the store only after a change."""
+        if (stamp := self._store.changes.count(*_TOPICS)) != self._counted_at and not self._store.is_damaged:
+            self._counts, self._counted_at = await self._store.read(count_undelivered), stamp
+        return tuple(self._group(*row) for row in self._counts if self._has_readers(row[0]))
+
+    async def checked(self) -> tuple[Undelivered, ...]:
+        """Count what waits, after asking the connected readers."""
+        if any(group.online for group in await self.undelivered()):
+            await self._receipts.ask_all(_ASKING_SECONDS)
+        return await self.undelivered()
+
+    async def at_parting(self) -> tuple[Undelivered, ...]:
+        """Count what waits, after a moment for the texts that are on their way."""
+
+        async def is_sent() -> bool:
+            return not any(one.online and (one.pages or one.comments) for one in await self.checked())
+
+        await self._store.changes.until(is_sent, Topic.RECEIPTS, seconds=_PARTING_SECONDS)
+        return await self.undelivered()
+
+    async def last_heard(self) -> tuple[LastHeard, ...]:
+        """Name the colleague who was heard last, for each team in which nobody else is online."""
+        view, online = self._people.view, self._network.authors()
+        silent = {team: people for team, people in view.colleagues.items() if online.isdisjoint(people)}
+        heard = await self._store.read(last_heard) if silent and not self._store.is_damaged else {}
+        return tuple(
+            LastHeard(audience_label(view, team), view.name(person)[0], heard[person])
+            for team, people in silent.items()
+            if (person := max(heard.keys() & people, key=heard.__getitem__, default=None))
+        )
+
+    async def of_record(self, record: str) -> Undelivered | None:
+        for _, kind, audience, stage in await self._store.read(lambda db: stages_of(db, [parse_cid(record)])):
+            if self._has_readers(audience):
+                files, comments = int(kind == "file"), int(kind == "comment")
+                return self._group(audience, stage, 1 - files - comments, files, comments)
+        return None
+
+    async def of_page(self, item: ItemDetail) -> PageStages:
+        # An edited comment keeps the id of its first wording.
+        own = {comment.edited or comment.time: comment.id for comment in item.comments if comment.own}
+        if not (own or item.trust is Trust.SELF or item.versions > 1) or not await self.undelivered():
+            return _DELIVERED
+
+        def work(db: sqlite3.Connection) -> PageStages:
+            heads = [parse_cid(head) for head in item.heads or (item.id,)]
+            text, files = (
+                min((stage for *_, to, stage in stages_of(db, ids) if self._has_readers(to)), default=0)
+                for ids in (heads, linked_files(db, heads[0]))
+            )
+            comments = {
+                own[time]: _NAMES[stage]
+                for time, to, stage in (comment_stages(db) if own else ())
+                if time in own and self._has_readers(to)
+            }
+            return PageStages(_NAMES.get(text), _NAMES.get(files), comments)
+
+        return await self._store.read(work)
+
+    def _has_readers(self, audience: str) -> bool:
+        """Tell whether anybody waits. A team of one counts, since its invitations may be out."""
+        return audience in self._people.view.circles or bool(recipients(self._people.view, audience))
+
+    def _group(self, audience: str, stage: int, pages: int, files: int, comments: int) -> Undelivered:
+        view, person = self._people.view, only_member(audience)
+        label = audience_label(view, audience) if person is None else view.name(person)[0]
+        online = not recipients(view, audience).isdisjoint(self._network.authors())
+        return Undelivered(label, _NAMES[stage], pages, files, comments, online)

@@ -1,0 +1,174 @@
+"""The user's sealed items and comments that no other person is known to have (SPEC, Keeping, Receipts).
+
+A row is written with its record, and deleted with the first receipt. So the table is mostly empty.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Collection, Iterable
+from enum import IntEnum
+from typing import NamedTuple
+
+from pkn_protocol.records.copies import KIND as COPIES
+from pkn_protocol.records.copies import read_copies
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Record
+from pknd.storage.store.records.lookup import OWNER
+
+DEVICE = "device"
+_PACKED_BYTES = 1024 * 1024
+"""A larger payload lies outside the mailbox's packs, so a pack's receipt says nothing of it."""
+_CURRENT = "(record.head OR record.kind = 'comment')"
+_ROWS = "undelivered CROSS JOIN record ON record.rowid = undelivered.record"
+_SEALED_IN = "record = (SELECT inner FROM record WHERE id = ?)"
+
+
+class Stage(IntEnum):
+    UNKNOWN = 0
+    """Another device of the user wrote it, and has said nothing of it. No face shows it."""
+    LOCAL = 1
+    OWN_DEVICES = 2
+    MAILBOX = 3
+
+
+class Waiting(NamedTuple):
+    sealed: Cid
+    row: int
+    stage: int
+
+
+def note_written(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) -> None:
+    """Note those of some new records, each with its row, that the user wrote for other people."""
+    db.executemany(
+        "INSERT OR IGNORE INTO undelivered SELECT ?, ? IS (SELECT value FROM setting WHERE key = ?)"
+        " FROM setting WHERE key = ? AND value = ?",
+        [
+            (row, record.by, DEVICE, OWNER, record.author)
+            for row, record in records
+            if record.audience not in (None, "private") and (record.is_item or record.kind == "comment")
+        ],
+    )
+
+
+def note_receipts(db: sqlite3.Connection, sealed: Iterable[Cid]) -> None:
+    """Note that another person has these records with their contents. Their earlier versions go too."""
+    db.executemany(f"DELETE FROM undelivered WHERE {_SEALED_IN}", [(cid,) for cid in sealed])  # noqa: S608
+    db.execute(f"DELETE FROM undelivered WHERE record IN (SELECT record FROM {_ROWS} WHERE NOT {_CURRENT})")  # noqa: S608
+
+
+def note_delivered(db: sqlite3.Connection, sealed: Iterable[Cid]) -> None:
+    """Note that another person has taken these records from the mailbox. A large file waits for `copies`."""
+    large = f"SELECT 1 FROM payload JOIN record ON record.rowid = payload.record WHERE {_SEALED_IN}"  # noqa: S608
+    large += " AND kind = 'file' AND size > ?"
+    note_receipts(db, [cid for cid in sealed if not db.execute(large, (cid, _PACKED_BYTES)).fetchone()])
+
+
+def note_copies(db: sqlite3.Connection, record: Record) -> None:
+    """Take another member's `copies` as a receipt for those files."""
+    if record.kind == COPIES and record.understood:
+        db.executemany(
+            "DELETE FROM undelivered"
+            " WHERE record = (SELECT rowid FROM record WHERE id = ? AND audience = ? AND author <> ?)",
+            [
+                (cid, record.audience, record.author)
+                for cid, is_held in read_copies(record).items()
+                if is_held
+            ],
+        )
+
+
+def note_on_own_devices(db: sqlite3.Connection, sealed: Iterable[Cid]) -> None:
+    _move(db, sealed, (Stage.UNKNOWN, Stage.LOCAL), Stage.OWN_DEVICES)
+
+
+def note_posted(db: sqlite3.Connection, sealed: Iterable[Cid], *, is_posted: bool = True) -> None:
+    """Note that records lie in the mailbox with their contents, or no longer."""
+    if is_posted:
+        _move(db, sealed, (Stage.LOCAL, Stage.OWN_DEVICES), Stage.MAILBOX)
+    else:
+        _move(db, sealed, (Stage.MAILBOX, Stage.MAILBOX), Stage.LOCAL)
+
+
+def _move(db: sqlite3.Connection, sealed: Iterable[Cid], old: tuple[Stage, Stage], new: Stage) -> None:
+    db.executemany(
+        f"UPDATE undelivered SET stage = ? WHERE stage BETWEEN ? AND ? AND {_SEALED_IN}",  # noqa: S608
+        [(new, *old, cid) for cid in sealed],
+    )
+
+
+def waiting_for(db: sqlite3.Connection, audiences: Collection[str]) -> list[Waiting]:
+    """List the records that wait for a receipt, newest first."""
+    rows = db.execute(
+        f"SELECT sealed.id, record.rowid, stage FROM {_ROWS}"  # noqa: S608
+        f" CROSS JOIN record AS sealed ON sealed.inner = record.rowid WHERE {_CURRENT}"
+        f" AND record.audience IN ({','.join('?' * len(audiences))}) ORDER BY undelivered.record DESC",
+        tuple(audiences),
+    )
+    return [Waiting(*row) for row in rows]
+
+
+def undelivered_ids(db: sqlite3.Connection, circle: str) -> set[Cid]:
+    return {one.sealed for one in waiting_for(db, [circle])}
+
+
+def waiting_audiences(db: sqlite3.Connection) -> list[str]:
+    return [audience for (audience,) in db.execute(f"SELECT DISTINCT audience FROM {_ROWS}")]  # noqa: S608
+
+
+def count_undelivered(db: sqlite3.Connection) -> list[tuple[str, int, int, int, int]]:
+    """List (audience, stage, pages, files, comments)."""
+    return db.execute(
+        "SELECT audience, stage, sum(kind NOT IN ('file', 'comment')), sum(kind = 'file'),"  # noqa: S608
+        f" sum(kind = 'comment') FROM {_ROWS} WHERE stage AND {_CURRENT} GROUP BY 1, 2"
+    ).fetchall()
+
+
+def stages_of(db: sqlite3.Connection, ids: Iterable[Cid]) -> list[tuple[Cid, str, str, int]]:
+    """List (id, kind, audience, stage) of those versions and comments that wait."""
+    query = "SELECT id, kind, audience, stage FROM record JOIN undelivered ON record = record.rowid"
+    return [row for cid in ids for row in db.execute(f"{query} WHERE id = ? AND stage", (cid,))]
+
+
+def comment_stages(db: sqlite3.Connection) -> list[tuple[int, str, int]]:
+    """List (time, audience, stage) of the comments that wait."""
+    query = f"SELECT time, audience, stage FROM {_ROWS} WHERE stage AND kind = 'comment'"  # noqa: S608
+    return db.execute(query).fetchall()
+
+
+def linked_files(db: sqlite3.Connection, version: Cid) -> list[Cid]:
+    """List the current versions of the files that a version links to."""
+    rows = db.execute(
+        "SELECT id FROM link CROSS JOIN record INDEXED BY record_item ON item = target"
+        " WHERE link.record = (SELECT rowid FROM record WHERE id = ?) AND head AND kind = 'file'",
+        (version,),
+    )
+    return [cid for (cid,) in rows]
+
+
+def last_blocks(db: sqlite3.Connection, row: int, most: int) -> list[Cid]:
+    """List the blocks of a record's payload; of a long one those that a download gets last."""
+    rows = db.execute(
+        "SELECT cid FROM block_use JOIN block USING (cid) WHERE record = ? ORDER BY block.rowid DESC LIMIT ?",
+        (row, most),
+    ).fetchall()
+    return [cid for (cid,) in rows or db.execute("SELECT cid FROM payload WHERE record = ?", (row,))]
+
+
+class Holding(NamedTuple):
+    """A sealed record that is here with its content. `stage` is None unless it waits for a receipt."""
+
+    scope: bytes
+    is_current: bool
+    stage: int | None
+
+
+def holding_of(db: sqlite3.Connection, sealed: Cid, author: bytes) -> Holding | None:
+    row = db.execute(
+        f"SELECT sealed.scope, {_CURRENT}, stage FROM record AS sealed"  # noqa: S608
+        " JOIN record ON record.rowid = sealed.inner LEFT JOIN payload ON payload.record = record.rowid"
+        " LEFT JOIN undelivered ON undelivered.record = record.rowid"
+        " WHERE sealed.id = ? AND sealed.author = ? AND complete IS NOT 0",
+        (sealed, author),
+    ).fetchone()
+    return None if row is None else Holding(*row)

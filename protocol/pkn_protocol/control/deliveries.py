@@ -1,0 +1,47 @@
+"""Shapes that tell whether the user's writing has reached another person."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from pkn_protocol.amounts import count
+
+LOCAL, OWN_DEVICES, MAILBOX = "local", "own-devices", "mailbox"
+STAGE_WORDS = {
+    LOCAL: "on this computer only",
+    OWN_DEVICES: "on your own computers only",
+    MAILBOX: "put into the mailbox",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Undelivered:
+    """The user's pages, files and comments for one `audience` that no other person is known to have.
+
+    `stage` is local, own-devices or mailbox, and more may come. `online`: a reader is connected.
+    """
+
+    audience: str
+    stage: str
+    pages: int = 0
+    files: int = 0
+    comments: int = 0
+    online: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class LastHeard:
+    """The last sign of life in a circle in which nobody else is online; `time` in ms since 1970."""
+
+    circle: str
+    name: str
+    time: int
+
+
+def undelivered_words(group: Undelivered) -> str:
+    """Word a group for all faces: "2 pages and 1 comment for aero: on this computer only"."""
+    text, readers = ("note", "trusted people") if group.audience == "trusted" else ("page", group.audience)
+    numbers = {text: group.pages, "file": group.files, "comment": group.comments}
+    *first, last = [count(number, thing) for thing, number in numbers.items() if number] or ["writing"]
+    things = f"{', '.join(first)} and {last}" if first else last
+    return f"{things} for {readers}: {STAGE_WORDS.get(group.stage, group.stage)}"
