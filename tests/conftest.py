@@ -167,6 +167,18 @@ def _quick_starts(pytestconfig: pytest.Config, tmp_path_factory: pytest.TempPath
         yield
 
 
+@pytest.fixture(scope="module", autouse=True)
+def _no_proxy(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Keep daemons from this machine's proxy. Only the tests that install packages need it."""
+    with pytest.MonkeyPatch.context() as patch:
+        if request.path.parent.name not in ("packaging", "interop"):
+            for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
+                patch.delenv(name)
+            # Without any such variable, Python asks macOS or Windows for theirs.
+            patch.setenv("no_proxy", "invalid")
+        yield
+
+
 @pytest.fixture
 def no_forks(monkeypatch: pytest.MonkeyPatch) -> None:
     """Start new interpreters, for a test about a process's parent, inherited limits or what it loads."""

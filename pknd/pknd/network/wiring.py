@@ -14,6 +14,7 @@ from pknd.base import log
 from pknd.base.tasks import Loop, Tasks
 from pknd.base.version import VERSION
 from pknd.network.channel.network import Network
+from pknd.network.channel.tunnels import find_tunnel
 from pknd.network.contents.block_provider import BlockProvider
 from pknd.network.contents.fetcher import Fetcher
 from pknd.network.contents.mirror import ContentMirror
@@ -51,7 +52,6 @@ from pknd.social.people.devices import Devices
 from pknd.social.people.recovery_writer import RecoveryWriter
 from pknd.social.wiring import SocialWing
 from pknd.storage.config.settings import Config
-from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.social.people import device_record
@@ -62,7 +62,7 @@ MAINTENANCE_SECONDS = 300.0
 
 async def open_network(storage: StorageWing, social: SocialWing) -> NetworkWing:
     """Make the wing and load its state. It does not listen yet."""
-    network = NetworkWing(storage, social, await _channel(storage.env))
+    network = NetworkWing(storage, social, await _channel(storage))
     await network.conduct.load()
     await network.sync.start()
     await network.choose_neighbours()
@@ -276,8 +276,9 @@ def _write_failed(error: BaseException) -> None:
         log.failure("daemon.write_failed", error)
 
 
-async def _channel(env: Environment) -> Network:
+async def _channel(storage: StorageWing) -> Network:
     """Make the channel, which shows the device's own record to peers."""
+    env = storage.env
     cid = await env.store.read(lambda db: device_record(db, env.keys.device))
     held = None if cid is None else await env.store.read(lambda db: get(db, cid))
     if held is None:
@@ -289,4 +290,5 @@ async def _channel(env: Environment) -> Network:
         agent=f"pkn/{VERSION}",
         random_bytes=env.random_bytes,
         clock=env.monotonic,
+        find_tunnel=partial(find_tunnel, lambda: storage.config.config),
     )

@@ -27,11 +27,16 @@ from pknd.network.channel.greeting import greet_server, refuse
 from pknd.network.channel.limits import Limits
 from pknd.network.channel.listener import CHANNEL_PATH
 from pknd.network.channel.tls import certificate_key, client_context
+from pknd.network.channel.tunnels import ProxyFailed, Tunnel
 
 _RESET = Notice("connection reset by peer", code=NoticeCode.CROWDED)
 _CLOSED = Notice("it closed the connection during the handshake", code=NoticeCode.CROWDED)
 _SLOW = Notice("the handshake took too long", code=NoticeCode.CROWDED)
 NONCE_BYTES = 32
+_PROXY_HEAD_START_SECONDS = 1.0
+_BOTH_WAYS_SECONDS = 6.5
+"""Less than the patience of `pkn join` and `pkn connect`, so that they can name the proxy."""
+FindTunnel = Callable[[str, int], Awaitable[Tunnel | None]]
 
 
 @value_class
@@ -44,6 +49,7 @@ class Dialled:
     """Of the listener, as the system knows it: what a name meant when it was dialled."""
     time_ms: int | None
     """The listener's clock, to the second, in ms since 1970."""
+    tunnel: Tunnel | None = None
 
 
 class _WebSocket(aiohttp.ClientWebSocketResponse):
@@ -105,7 +111,10 @@ class DialClient:
     """Opens WebSockets to other daemons. Until the key in its certificate is known, nothing is sent to one
     but the request for the WebSocket."""
 
-    def __init__(self, limits: Limits, *, random_bytes: Callable[[int], bytes]) -> None:
+    def __init__(
+        self, limits: Limits, *, random_bytes: Callable[[int], bytes], find_tunnel: FindTunnel | None = None
+    ) -> None:
+        self._find_tunnel = find_tunnel
         self._limits = limits
         self._random_bytes = random_bytes
         self._context = client_context()
@@ -143,7 +152,10 @@ class DialClient:
             ChannelError: refused by either side, with the reason. ConnectionError, TimeoutError: nobody
                 answers, or nobody who speaks this protocol.
         """
-        websocket = await (self._open(host, port) if over is None else self._open_over(over, port))
+        if over is None:
+            websocket, tunnel = await self._open_any_way(host, port)
+        else:
+            websocket, tunnel = await self._open_over(over, port), None
         frames = FrameSocket(websocket, lambda: _abort(websocket), close_seconds=self._limits.close_seconds)
         try:
             certificate = _certificate(websocket)
@@ -171,7 +183,61 @@ class DialClient:
             await refuse(frames, error)
             raise
         time_ms = websocket.time_ms if isinstance(websocket, _WebSocket) else None
-        return Dialled(frames, peer, _address(websocket) or host, time_ms)
+        address = tunnel.address if tunnel else _address(websocket) or host
+        return Dialled(frames, peer, address, time_ms, tunnel)
+
+    async def _open_any_way(
+        self, host: str, port: int
+    ) -> tuple[aiohttp.ClientWebSocketResponse, Tunnel | None]:
+        try:
+            tunnel = await self._find_tunnel(host, port) if self._find_tunnel else None
+        except ProxyFailed:
+            with contextlib.suppress(OSError):
+                async with asyncio.timeout(_BOTH_WAYS_SECONDS):
+                    return await self._open(host, port), None
+            raise
+        return await self._race(tunnel) if tunnel else (await self._open(host, port), None)
+
+    async def _race(self, tunnel: Tunnel) -> tuple[aiohttp.ClientWebSocketResponse, Tunnel | None]:
+        """Try the proxy, and the direct way too if it fails or is slow: a laptop leaves its office."""
+
+        async def directly() -> aiohttp.ClientWebSocketResponse:
+            await asyncio.wait([proxied], timeout=_PROXY_HEAD_START_SECONDS)
+            if proxied.done() and proxied.exception() is None:
+                raise ConnectionAbortedError
+            return await self._open(tunnel.host, tunnel.port)
+
+        def drop(loser: asyncio.Task[aiohttp.ClientWebSocketResponse]) -> None:
+            if not loser.cancelled() and loser.exception() is None:
+                _abort(loser.result())
+
+        proxied = asyncio.create_task(self._open_through(tunnel))
+        ways = {proxied: tunnel, asyncio.create_task(directly()): None}
+        pending = set(ways)
+        try:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(_BOTH_WAYS_SECONDS):
+                    while pending:
+                        done, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
+                        if opened := next((way for way in done if way.exception() is None), None):
+                            return opened.result(), ways.pop(opened)
+            raise (proxied.exception() if proxied.done() else None) or tunnel.failure(
+                "gave no answer in time"
+            )
+        finally:
+            for way in ways:
+                way.cancel()
+                way.add_done_callback(drop)
+
+    async def _open_through(self, tunnel: Tunnel) -> aiohttp.ClientWebSocketResponse:
+        connection = await tunnel.open()
+        with contextlib.suppress(OSError):
+            websocket = await self._open_over(connection, tunnel.port)
+            with contextlib.suppress(ChannelError):
+                _key(_certificate(websocket))
+                return websocket
+            _abort(websocket)
+        raise tunnel.failure("connected, but no pkn answered; a proxy that inspects TLS cannot be used")
 
     async def _open_over(self, connection: socket.socket, port: int) -> aiohttp.ClientWebSocketResponse:
         with self._connector.named(connection) as name:

@@ -32,7 +32,7 @@ from pknd.network.channel.blocks import BlockServer
 from pknd.network.channel.budgets import Bucket, Meter
 from pknd.network.channel.bulk import BulkClient
 from pknd.network.channel.connection import Connection, ConnectionEnd
-from pknd.network.channel.dial import NONCE_BYTES, DialClient
+from pknd.network.channel.dial import NONCE_BYTES, DialClient, FindTunnel
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.frames import MOST_FRAME_BYTES, FrameSocket, SocketEnded
 from pknd.network.channel.greeting import greet_client, refuse
@@ -105,7 +105,9 @@ class Network:
         versions: tuple[int, int] = (LEAST_VERSION, GREATEST_VERSION),
         handshake_seconds: float | None = None,
         limits: Limits | None = None,
+        find_tunnel: FindTunnel | None = None,
     ) -> None:
+        self.find_tunnel = find_tunnel
         chosen = limits if limits is not None else Limits()
         self._limits = replace(chosen, handshake_seconds=handshake_seconds or chosen.handshake_seconds)
         self.port = 0
@@ -166,7 +168,7 @@ class Network:
         self.addresses = tuple(_shown(listening.getsockname()) for listening in sockets)
         self._local = replace(self._local, port=self.port)
         await self._listener.start(sockets)
-        dialling = DialClient(self._limits, random_bytes=self._random_bytes)
+        dialling = DialClient(self._limits, random_bytes=self._random_bytes, find_tunnel=self.find_tunnel)
         self._running = _Running(dialling, BulkClient(self._limits))
         log.event("network.listening", addresses=self.addresses)
 
@@ -232,7 +234,7 @@ class Network:
             dialled.socket,
             dialled.peer,
             dialled.address,
-            route,
+            replace(route, tunnel=dialled.tunnel),
             outbound=True,
             remote=(host, port),
             token=token,
@@ -384,7 +386,7 @@ class Network:
         can_be_dialled = connection.route.way is Way.DIALLED and (
             connection.outbound or is_loopback(connection.address)
         )
-        if self.open_socket is not None and not can_be_dialled:
+        if self.open_socket is not None and (connection.route.tunnel or not can_be_dialled):
             opener = partial(_from_thread, asyncio.get_running_loop(), partial(self.open_socket, connection))
             source = replace(source, opener=opener, is_relayed=connection.is_relayed)
         return self._running.bulk, source

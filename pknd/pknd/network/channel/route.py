@@ -8,6 +8,7 @@ from pkn_protocol.channel.errors import ChannelError, CloseCode
 from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.channel.messages import Contact
 from pkn_protocol.values import value_class
+from pknd.network.channel.tunnels import Tunnel
 
 
 class Way(StrEnum):
@@ -26,6 +27,8 @@ class Route:
     way: Way = Way.DIALLED
     contact: Contact | None = None
     relay: Contact | None = None
+    tunnel: Tunnel | None = None
+    """Set if this side dialled through a proxy. Further connections take the same way."""
 
     def check(self, peer: PeerAuthenticated) -> None:
         """Raise ChannelError if the peer is not the one who was introduced."""

@@ -25,6 +25,7 @@ from pknd.base.version import VERSION
 from pknd.network.channel.connection import Connection, ConnectionEnd
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
+from pknd.network.channel.tunnels import find_tunnel
 from pknd.network.invitations.accepting import checked_invitation
 from pknd.network.invitations.introducers import dial_through
 from pknd.network.invitations.joining import ANSWER_SECONDS, CLOCKS_DIFFER_MS, EXPIRED
@@ -32,6 +33,7 @@ from pknd.network.invitations.reaching import InviterNotReached, dial_inviter
 from pknd.network.peers.service import join_address
 from pknd.network.reach.memory import note_introducer
 from pknd.social.people.devices import host_name
+from pknd.storage.config.file import ConfigFile
 from pknd.storage.config.settings import Listen
 from pknd.storage.home import Home
 from pknd.storage.keys.secrets import (
@@ -169,6 +171,7 @@ class DeviceJoin:
             for person in (b"pkn guest author", b"pkn guest device")
         )
         author = AuthorId(author_key.public)
+        config = ConfigFile(self.home.config, {}).config
         return Network(
             author=author,
             device_key=device_key,
@@ -176,6 +179,7 @@ class DeviceJoin:
             agent=f"{GUEST_AGENT}{VERSION}",
             random_bytes=self.random_bytes,
             clock=self.monotonic,
+            find_tunnel=partial(find_tunnel, lambda: config),
         )
 
 

@@ -30,7 +30,8 @@ class Introducers:
         for connection, told in self.reach.friends.reports():
             if not (told.trusts and self.reach.friends.may_bring_guests(connection, circle)):
                 continue
-            if connection.outbound and connection.route.way is Way.DIALLED and is_public(connection.address):
+            is_outside = is_public(connection.address) or connection.route.tunnel is not None
+            if connection.outbound and connection.route.way is Way.DIALLED and is_outside:
                 yield Address(*connection.remote)
             elif told.listeners and is_public(told.listeners[0][0]):
                 yield Address(*told.listeners[0])
@@ -77,5 +78,6 @@ async def dial_through(network: Network, address: Address, invitation: Invitatio
     if ticket is None:
         raise ConnectionError("the inviter is offline, or the invitation is no longer open")
     listener = (friend.address, address.port) if friend.remote == remote else remote
-    pipe = await show_ticket(await connect(listener), ticket)
+    tunnel = friend.route.tunnel
+    pipe = await show_ticket(await (tunnel.open() if tunnel else connect(listener)), ticket)
     return await network.dial_over(pipe, Route(Way.RELAYED, relay=contact_of(friend.peer)))

@@ -21,6 +21,7 @@ from pknd.base.errors import DomainError
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.channel.route import Way
+from pknd.network.channel.tunnels import ProxyFailed
 from pknd.network.peers.dialer import Dialer
 from pknd.network.peers.known_devices import NeighbourCandidates
 from pknd.network.peers.mdns import LocalDiscovery, interface_addresses
@@ -109,6 +110,12 @@ class PeerDirectory:
                 else Notice("a copy of your home needs a key of its own", NextStep(Step.JOIN_DEVICE))
             )
             raise DomainError(code, f"{request.address}: {error.reason}", hint) from error
+        except ProxyFailed as error:
+            raise DomainError(
+                ErrorCode.UNREACHABLE,
+                f"{request.address} was not reached directly, and {error}",
+                "check the address, and the setting proxy",
+            ) from error
         except (OSError, TimeoutError) as error:
             raise DomainError(
                 ErrorCode.UNREACHABLE,

@@ -80,6 +80,8 @@ class Connections:
     async def _beside(self, connection: Connection) -> socket.socket:
         if connection.route.way is Way.PUNCHED:
             return await self._direct.another(connection)
+        if connection.route.tunnel is not None:
+            return await connection.route.tunnel.open()
         if connection.outbound:
             return await connect((connection.address, connection.remote[1]))
         listener = (connection.address, connection.peer.port)

@@ -86,7 +86,9 @@ class Direct:
             targets = punch_targets(mine, theirs)
             punches = [(Way.PUNCHED, partial(_punch, mine, target, CALLER_TRIES)) for target in targets]
             timer = asyncio.get_running_loop().call_later(PATIENCE_SECONDS, slow)
-            await self._connect(contact, [*self._dials(mine, theirs, local=itself), *punches], timer.cancel)
+            await self._connect(
+                contact, [*self._dials(contact, mine, theirs, local=itself), *punches], timer.cancel
+            )
         # A failure on the network before says nothing about this one.
         if targets and interfaces == self._addresses.interfaces:
             self._memory.note_punch(contact.device, worked=self.is_direct(contact.device))
@@ -110,7 +112,10 @@ class Direct:
             else:
                 self._callers.take((connection.peer.author, contact.author))
                 self._offers.take(connection.peer.author)
-                targets, dials = punch_targets(mine, meet.offer), self._dials(mine, meet.offer, local=itself)
+                targets, dials = (
+                    punch_targets(mine, meet.offer),
+                    self._dials(contact, mine, meet.offer, local=itself),
+                )
             wait = min(m.MOST_WAIT_MS, meet.wait_ms + (connection.rtt_ms or 0) / 2) / 1000
             task = self._tasks.begin(self._be_met(contact, mine, targets, dials, wait))
             task.add_done_callback(lambda _: reserved.close())
@@ -136,14 +141,19 @@ class Direct:
                     return host, port
         raise Declined
 
-    def _dials(self, mine: m.Offer, theirs: m.Offer, *, local: bool) -> list[_Opening]:
+    def _dials(self, contact: m.Contact, mine: m.Offer, theirs: m.Offer, *, local: bool) -> list[_Opening]:
         targets = dial_targets(mine, theirs, self._addresses.interfaces if local else ())
         has_local = not all(is_public(host) for host, _ in targets)
 
         async def dial(target: m.Endpoint) -> socket.socket:
             if has_local and is_public(target[0]):
                 await asyncio.sleep(_HEAD_START_SECONDS)
-            return await connect(target)
+            try:
+                return await connect(target)
+            except OSError:
+                if self._network.find_tunnel and await self._network.find_tunnel(*target):
+                    await self._network.dial(*target, expected=contact.device, person=contact.author)
+                raise
 
         return [(Way.DIALLED, partial(dial, target)) for target in targets]
 

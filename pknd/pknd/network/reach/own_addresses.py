@@ -76,6 +76,6 @@ class OwnAddresses:
             told.seen
             for connection, told in self._friends.reports()
             if told.seen and is_public(told.seen) and not is_ipv6(told.seen)
-            if is_public(connection.address) == from_outside
+            if is_public(connection.address) == from_outside and connection.route.tunnel is None
         )
         return votes.most_common(1)[0][0] if votes else None

@@ -36,7 +36,8 @@ class ReachReport:
             dict.fromkeys(
                 self.people.view.name(connection.peer.author)[0]
                 for connection, told in self.reach.friends.reports()
-                if (told.trusts or told.contacts) and (is_public(connection.address) or told.seen)
+                if (told.trusts or told.contacts)
+                and (is_public(connection.address) or connection.route.tunnel or told.seen)
             )
         )
         return replace(

@@ -57,7 +57,7 @@ class BadValue(DomainError):
     def __init__(self, key: str, value: str, wanted: str) -> None:
         super().__init__(
             ErrorCode.BAD_VALUE,
-            f"{key} cannot be {value!r}",
+            f"{key} cannot be {without_password(key, value)!r}",
             f"it may be {wanted}, as in: {SETTINGS[key].example}",
         )
 
@@ -375,7 +375,8 @@ SETTINGS: dict[str, SettingRule] = {
         "system",
         "system, off, or the address of an HTTP proxy",
         'proxy = "http://proxy.example:3128"',
-        "Proxy for feeds, bookmarks and models. With system, the daemon uses http_proxy and https_proxy "
+        "Proxy for peers, mailboxes, feeds, bookmarks and models. "
+        "With system, the daemon uses http_proxy and https_proxy "
         "or the system's settings. A daemon that starts at login lacks your shell's variables.",
     ),
     "intranet": SettingRule(
@@ -429,6 +430,11 @@ def parse_value(key: str, text: str) -> Any:
         return rule.parse(text)
     except (ValueError, KeyError):
         raise BadValue(key, text, rule.wanted) from None
+
+
+def without_password(key: str, text: str) -> str:
+    """Hide the password in a proxy's address, also in one that is mistyped."""
+    return re.sub(r"(?s)^(\w+://)?([^:]*):(?!//).*@", r"\1\2:***@", text) if key == "proxy" else text
 
 
 def shown_value(value: object) -> str:

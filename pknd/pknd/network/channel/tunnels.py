@@ -1,0 +1,122 @@
+"""Connections to peers through an HTTP proxy, by CONNECT (RFC 9110, 9.3.6)."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from base64 import b64encode
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import field
+from http import HTTPStatus
+
+from yarl import URL
+
+from pkn_protocol.http_heads import HEAD_END, BadReply, ReplyHead
+from pkn_protocol.reach.addresses import is_public
+from pkn_protocol.values import value_class
+from pknd.base.places import Place, place_of_host
+from pknd.formats.http_client.failures import FetchError
+from pknd.formats.http_client.proxies import proxy_for
+from pknd.storage.config.settings import Config
+
+_LOOKUP_SECONDS = 1.0
+"""Behind a proxy, the local DNS server may never answer for public names."""
+_OPEN_SECONDS = 6.0
+_MOST_HEAD_BYTES = 16 * 1024
+
+
+class ProxyFailed(ConnectionError):
+    """The message names the proxy, and never its password."""
+
+
+@value_class
+class Tunnel:
+    """The way to one listener through a proxy. `address` is the host's IP address, or else its name."""
+
+    proxy: URL = field(repr=False)
+    host: str
+    port: int
+    address: str
+
+    def failure(self, what: str) -> ProxyFailed:
+        return ProxyFailed(f"the proxy {_authority(self.proxy.host or '', self.proxy.port)} {what}")
+
+    async def open(self) -> socket.socket:
+        """Return a socket that ends at the listener; raises ProxyFailed."""
+        if self.proxy.scheme != "http":
+            raise self.failure("needs an address with http:// to reach peers")
+        try:
+            async with asyncio.timeout(_OPEN_SECONDS):
+                with await _connect(self.proxy.raw_host, self.proxy.port) as connection:
+                    if 200 <= (status := await self._ask(connection)) < 300:
+                        return connection.dup()
+        except TimeoutError:
+            raise self.failure("gave no answer in time") from None
+        except BadReply:
+            raise self.failure("does not answer as an HTTP proxy") from None
+        except (OSError, UnicodeError):
+            raise self.failure("is not reachable") from None
+        if status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
+            raise self.failure(f"{'refuses the' if self.proxy.user else 'wants a'} user name and password")
+        if status == HTTPStatus.FORBIDDEN and self.port != 443:
+            raise self.failure("forbids the connection (status 403), as many do for all ports but 443")
+        raise self.failure(f"did not connect (status {status})")
+
+    async def _ask(self, connection: socket.socket) -> int:
+        loop, target = asyncio.get_running_loop(), _authority(self.host, self.port)
+        lines = [f"CONNECT {target} HTTP/1.1", f"Host: {target}"]
+        if self.proxy.user or self.proxy.password:
+            login = f"{self.proxy.user or ''}:{self.proxy.password or ''}"
+            lines.append(f"Proxy-Authorization: Basic {b64encode(login.encode()).decode()}")
+        await loop.sock_sendall(connection, "\r\n".join(lines).encode() + HEAD_END)
+        head = b""
+        # The listener is silent until it is spoken to, so none of its bytes are read along.
+        while HEAD_END not in head:
+            if len(head) > _MOST_HEAD_BYTES or not (piece := await loop.sock_recv(connection, 4096)):
+                raise BadReply
+            head += piece
+        return ReplyHead(head.partition(HEAD_END)[0]).status
+
+
+async def find_tunnel(config: Callable[[], Config], host: str, port: int) -> Tunnel | None:
+    """Return the tunnel to a listener; None without a proxy, and for local addresses.
+
+    Raises:
+        ProxyFailed: the environment names something that is no HTTP proxy.
+    """
+    settings = config()
+    if not is_public(host) and place_of_host(host, settings.intranet or ()) is not Place.INTERNET:
+        return None
+    try:
+        # This also refuses the line breaks that a name in an invitation could have.
+        url = URL.build(scheme="https", host=host, port=port)
+        name = url.raw_host or ""
+        proxy = await asyncio.to_thread(proxy_for, url, settings.proxy)
+    except ValueError:
+        return None
+    except FetchError as error:
+        raise ProxyFailed(error.message) from None
+    if proxy is None or not name.isprintable() or " " in name:
+        return None
+    addresses = [name]
+    with suppress(OSError, UnicodeError):  # Only the proxy knows the name.
+        async with asyncio.timeout(_LOOKUP_SECONDS):
+            found = await asyncio.get_running_loop().getaddrinfo(name, port, type=socket.SOCK_STREAM)
+        if not (addresses := [str(to[0]) for *_, to in found if is_public(str(to[0]))]):
+            return None
+    return Tunnel(proxy, name, port, addresses[0])
+
+
+async def _connect(host: str | None, port: int | None) -> socket.socket:
+    loop = asyncio.get_running_loop()
+    for family, kind, protocol, _, address in await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM):
+        with suppress(OSError), socket.socket(family, kind, protocol) as connection:
+            connection.setblocking(False)
+            await loop.sock_connect(connection, address)
+            return connection.dup()
+    raise ConnectionRefusedError
+
+
+def _authority(host: str, port: int | None) -> str:
+    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
