@@ -14,6 +14,7 @@ from pkn_cli.output.items import title_of
 from pkn_cli.output.references import claimed_name, item_ref
 from pkn_cli.output.terminal import clip, prose_columns
 from pkn_cli.work import run_work
+from pkn_protocol.control.losses import INSIDE_WORDS, WordHit
 from pkn_protocol.control.work import (
     RETRACT_ALL,
     AttachmentOutcome,
@@ -34,8 +35,11 @@ def planned_retraction(app: App, request: RetractRequest) -> RetractSummary:
 def described(planned: RetractSummary) -> Iterator[str]:
     """Name a few of the items, one a line, and say who has them."""
     named = len(planned.items) if len(planned.items) <= _MOST_TITLES + 1 else _MOST_TITLES
-    for one in planned.items[:named]:
-        yield clip(f"  {title_of(one.title)}", prose_columns())
+    if any(one.hits for one in planned.items):
+        named = len(planned.items)
+        yield from hit_lines(planned)
+    else:
+        yield from (clip(f"  {title_of(one.title)}", prose_columns()) for one in planned.items[:named])
     if more := len(planned.items) - named:
         yield f"  and {count(more, 'other')}"
     yield f"{count(len(planned.items), 'item')}: {', '.join(_who_has(planned))}"
@@ -43,6 +47,26 @@ def described(planned: RetractSummary) -> Iterator[str]:
         yield harmless(note if len(planned.items) == 1 else f"{count(number, 'item')}: {note}")
     yield from map(harmless, planned.warnings)
     yield from attachment_lines(planned.attachments)
+
+
+def hit_lines(summary: RetractSummary) -> Iterator[str]:
+    """Show the erased words in their lines, then those that stay."""
+    for one in summary.items:
+        if one.hits:
+            yield f"  {title_of(one.title)} ({harmless(one.audience)})"
+            yield from map(_hit_line, one.hits)
+    inside = [one for one in summary.left if one.reason == INSIDE_WORDS]
+    for left in summary.left:
+        if left.reason != INSIDE_WORDS:
+            yield f"  not erased: {title_of(left.title)} ({harmless(left.audience)})"
+            yield from map(_hit_line, left.hits)
+    if inside:
+        yield "  not erased without --inside-words, such as:"
+        yield from map(_hit_line, [hit for one in inside for hit in one.hits][:_MOST_TITLES])
+
+
+def _hit_line(hit: WordHit) -> str:
+    return "    " + harmless(f"{hit.place}: {hit.before}{hit.words}{hit.after}")
 
 
 def attachment_lines(attachments: Sequence[AttachmentOutcome]) -> Iterator[str]:

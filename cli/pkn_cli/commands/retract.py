@@ -23,6 +23,7 @@ from pkn_cli.output.terminal import can_ask, clip
 from pkn_cli.taking_back import (
     attachment_lines,
     described,
+    hit_lines,
     name_archived,
     name_former_readers,
     planned_retraction,
@@ -74,6 +75,11 @@ _REFERENCE = re.compile(r"(?:pkn:)?[a-z2-7]{4,}", re.IGNORECASE)
 @click.option("--others", is_flag=True, help="With --erase, as an admin: erase other people's work too.")
 @click.option("--words", metavar="TEXT|-", help="As an admin, erase these words wherever the team has them.")
 @options.team("The team for --words.")
+@click.option("--inside-words", is_flag=True, help="With --words: erase letters inside longer words too.")
+@click.option(
+    "--sections", is_flag=True, help="With --words and --yes: erase in your sections of the team too."
+)
+@click.option("--dry-run", is_flag=True, help="Show what would go, and change nothing.")
 @options.yes()
 def retract(
     app: App,
@@ -85,6 +91,9 @@ def retract(
     others: bool,
     words: str | None,
     circle: str | None,
+    inside_words: bool,
+    sections: bool,
+    dry_run: bool,
     yes: bool,
 ) -> None:
     """Retract, trash or erase items and comments.
@@ -103,15 +112,21 @@ def retract(
 
     An admin erases anybody's item, version (ITEM@3) or comment with --erase. On a terminal the question is
     enough; with --yes that needs --others. --words - reads the words from standard input, which keeps them
-    out of your shell's history.
+    out of your shell's history. The question shows each hit, also in your sections and drafts.
     """
     _check_usage(bool(what), last_import, trash, undo, erase, others, words, circle)
-    if not (yes or trash or undo or can_ask()):
+    if words is None and (inside_words or sections):
+        raise click.UsageError("--inside-words and --sections need --words")
+    if dry_run and undo:
+        raise click.UsageError("--undo takes no --dry-run")
+    if not (yes or trash or undo or dry_run or can_ask()):
         flags = {
             "--import": last_import,
             "--erase": erase,
             "--others": others,
             "--words -": words is not None,
+            "--inside-words": inside_words,
+            "--sections": sections,
         }
         named = (*what, *(() if circle is None else ("--team", circle)))
         given = " ".join([*map(system.shell_word, named), *(flag for flag, is_on in flags.items() if is_on)])
@@ -135,7 +150,16 @@ def retract(
         others=others,
         words=_secret_words() if words == "-" else words,
         circle=circle,
+        inside_words=inside_words,
+        sections=sections,
     )
+    if dry_run:
+        planned = app.result(RetractSummary, retract_items(app, replace(request, dry_run=True)))
+        for line in described(planned) if planned.items else ():
+            app.say(line)
+        if not planned.items:
+            _print_several(app, planned, erase=erase, was_asked=False)
+        return
     is_one = len(what) == 1 and not paths and not last_import
     if was_asked := not (yes or trash):
         request = _confirmed(app, request, is_one=is_one)
@@ -175,19 +199,21 @@ def _secret_words() -> str:
 
 def _confirmed(app: App, request: RetractRequest, *, is_one: bool) -> RetractRequest:
     """Show exactly what would go, and ask. The yes covers other people's work if the plan names it."""
-    if not request.archive and request.words is None:
-        try:
-            planned = planned_retraction(app, asked := replace(request, others=True))
-        except Failure as failure:
-            if not failure.is_unknown_key("others"):
-                raise
-            planned = planned_retraction(app, asked := request)
-    else:
+    asked = (
+        replace(request, others=not request.archive)
+        if request.words is None
+        else replace(request, sections=True)
+    )
+    try:
+        planned = planned_retraction(app, asked)
+    except Failure as failure:
+        if not (failure.is_unknown_key("others") or failure.is_unknown_key("sections")):
+            raise
         planned = planned_retraction(app, asked := request)
     if request.words is not None and not planned.items:
         # What arrives meanwhile must not go without a question.
-        return replace(request, dry_run=True)
-    acts = {one.act for one in planned.items}
+        return replace(asked, dry_run=True)
+    acts = {one.act for one in planned.items} if request.words is None else {"cleaned"}
     if is_one and acts == {RETRACTED}:
         first = planned.items[0]
         lines = [*attachment_lines(planned.attachments), *map(harmless, (*first.notes, *planned.warnings))]
@@ -206,7 +232,7 @@ def _confirmed(app: App, request: RetractRequest, *, is_one: bool) -> RetractReq
     confirm(question or "Retract for good?", otherwise="nothing was retracted")
     anyway = planned.needs_anyway
     if request.words is not None:
-        return replace(request, anyway=anyway)
+        return replace(asked, anyway=anyway)
     # Only the items that were shown: an import may have added more since.
     shown = planned.items[:1] if is_one else planned.items
     return replace(asked, items=tuple(one.id for one in shown), paths=(), last_import=False, anyway=anyway)
@@ -248,14 +274,17 @@ def _print_several(app: App, done: RetractSummary, *, erase: bool, was_asked: bo
     gone = [one for one in done.items if not one.archived]
     if gone:
         acts, versions = {one.act for one in gone}, sum(one.versions for one in done.items)
+        acts = {"cleaned"} if "cleaned" in acts else acts
         app.say(f"{count(len(gone), 'item')} {_deleted(acts.pop() if len(acts) == 1 else '', versions)}")
     elif not done.items:
         app.say("nothing was erased" if done.warnings else "nothing was found")
+    for line in hit_lines(replace(done, items=()) if was_asked else done):
+        app.note(line)
     name_archived(app, [one.id for one in done.items if one.archived], is_erased=erase)
     name_former_readers(app, done.former_readers)
     for one in () if was_asked else done.items if erase else gone:
         for note in one.notes:
-            app.note(f"{item_ref(one.id)} {title_of(one.title)!r}: {harmless(note)}")
+            app.note(f"{item_ref(one.id)} {title_of(one.title)!r}: {harmless(note)}".lstrip())
     for line in (*attachment_lines(done.attachments), *map(harmless, done.warnings)):
         app.note(line)
 

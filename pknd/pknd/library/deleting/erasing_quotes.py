@@ -3,21 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from itertools import islice
 from unicodedata import normalize
 
-from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.model import Comment, Quote, Record
 from pkn_protocol.text.passages import squeezed
 from pknd.formats.capture.syntax.marks import plain_prose
+from pknd.library.deleting.words import Words
 
 _LEAST_CHARS = 3
 """Shortest fragment of the erased words that counts. A shorter one reveals nothing."""
 _END_CHARS = 20
 """Number of characters at each end of a quote that are compared with the text around the erased words."""
 _MOST_PLACES = 1000
+_NEAR_CHARS = 500
 
 
-def quoting(remarks: Iterable[Record], typed: str, texts: Iterable[str]) -> Iterator[Record]:
-    """Yield the comments whose quote or its context reveals `typed`, the words that an admin is erasing.
+def quoting(remarks: Iterable[Record], words: Words, texts: Iterable[str]) -> Iterator[tuple[Record, Quote]]:
+    """Yield the comments whose quote or its context reveals the words that an admin is erasing.
 
     `texts` are the item's versions with these words. They show whether a quote starts or ends inside them.
     Such a quote counts too, if it has at least `_LEAST_CHARS` characters of the words.
@@ -26,21 +29,31 @@ def quoting(remarks: Iterable[Record], typed: str, texts: Iterable[str]) -> Iter
     if not quotes:
         return
     # A quote has the words as readers see them.
-    forms = {form for one in (typed, plain_prose(typed)) if len(form := _letters(one)) > _LEAST_CHARS}
-    places = {place for text in texts for place in _places(_letters(plain_prose(text)), forms)}
+    forms = {
+        form for one in (words.typed, plain_prose(words.typed)) if len(form := _letters(one)) > _LEAST_CHARS
+    }
+    places = {place for text in texts for place in _places(plain_prose(text), words, forms)}
     for record, quote in quotes:
-        whole = _letters(quote.before + quote.exact + quote.after)
+        whole = _letters(shown := quote.before + quote.exact + quote.after)
+        has_words = words.are_in(shown) or (not words.are_whole and any(form in whole for form in forms))
         ends = (whole[:_END_CHARS], whole[-_END_CHARS:])
-        if any(form in whole for form in forms) or any(end in place for end in ends for place in places):
-            yield record
+        if has_words or any(end in place for end in ends for place in places):
+            yield record, quote
 
 
-def _places(text: str, forms: Iterable[str]) -> Iterator[str]:
+def _places(text: str, words: Words, forms: Iterable[str]) -> Iterator[str]:
     """Yield a snippet of `text` around each occurrence of the erased words. `forms` are their spellings.
 
     A snippet adds under `_END_CHARS` characters a side, so any match of that length overlaps the words.
     """
     reach = _END_CHARS - _LEAST_CHARS
+    if words.are_whole:
+        for hit in islice((one for one in words.hits(text) if not one.is_spared), _MOST_PLACES):
+            begin, end = hit.pieces[0][0], hit.pieces[-1][1]
+            before, after = text[max(begin - _NEAR_CHARS, 0) : begin], text[end : end + _NEAR_CHARS]
+            yield _letters(before)[-reach:] + _letters(text[begin:end]) + _letters(after)[:reach]
+        return
+    text = _letters(text)
     for form in forms:
         at = -1
         for _ in range(_MOST_PLACES):

@@ -2,70 +2,54 @@
 
 from __future__ import annotations
 
-import re
 import sqlite3
-import unicodedata
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 
-from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.losses import WordHit
 from pkn_protocol.pages.history import body_of, merged_type
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import REPLACES
-from pkn_protocol.records.model import Comment, Item, Record, Share, Tagging
+from pkn_protocol.records.model import Comment, Item, Payload, Record, Share, Tagging
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import Placement, read_placement
 from pkn_protocol.records.suggestions import patch_of
 from pkn_protocol.search.believed import is_text
+from pkn_protocol.sign_offs.proof import MEDIA_TYPE, MOST_FILE_BYTES, BadProof, check_proof
 from pkn_protocol.values import value_class
-from pknd.base.errors import DomainError
 from pknd.library.deleting.erasing_quotes import quoting
+from pknd.library.deleting.gaps import GAP
 from pknd.library.deleting.losses import described, writers
-from pknd.library.deleting.plans import Act, Erasure, history_of, remarks_in, rewritten, with_survivor
+from pknd.library.deleting.plans import (
+    Act,
+    Erasure,
+    erase_item,
+    history_of,
+    remarks_in,
+    rewritten,
+    with_survivor,
+)
+from pknd.library.deleting.words import Words
 from pknd.library.links.tables import targets_in
 from pknd.library.publishing.publisher import Draft
 from pknd.library.publishing.uploads import with_ids
 from pknd.library.references import exact_ref
 from pknd.library.versions.item_text import ItemText, read_wording
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.contents.files import BlockFiles
-from pknd.storage.store.contents.reading import read_text
+from pknd.storage.store.contents.reading import read_text, read_whole
 from pknd.storage.store.index.document_texts import document_text
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, decoded
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import records_of
 from pknd.storage.store.store import Store
 
-GAP = "[erased]"
-_LEAST_CHARS = 4
-"""Minimum length of the words to erase. A shorter string would match most texts."""
 _MOST_NAMED = 20
+_QUOTED_CHARS = 120
 _READ_BYTES = 64 * 1024 * 1024
-
-
-class Words:
-    """Matcher for the words to erase. Ignores case, Unicode normalization, spacing and Markdown escapes."""
-
-    def __init__(self, typed: str) -> None:
-        if len("".join(typed.split())) < _LEAST_CHARS:
-            raise DomainError(
-                ErrorCode.BAD_REQUEST, "the words are too short", f"give {_LEAST_CHARS} or more characters"
-            )
-        self.typed = typed
-        forms = dict.fromkeys(unicodedata.normalize(form, typed) for form in ("NFC", "NFD"))
-        spelt = (r"\s+".join("".join(map(_character, word)) for word in form.split()) for form in forms)
-        self._pattern = re.compile("|".join(spelt), re.IGNORECASE)
-
-    def are_in(self, *texts: str | None) -> bool:
-        return any(self._pattern.search(text) for text in texts if text)
-
-    def cleaned(self, text: str) -> str:
-        text = self._pattern.sub(GAP, text)
-        while self.are_in(text):
-            text = self._pattern.sub("", text)
-        return text
 
 
 @value_class
@@ -77,6 +61,20 @@ class Finding:
 
     plan: Erasure | None = None
     problem: str | None = None
+    hits: tuple[WordHit, ...] = ()
+    spared: tuple[WordHit, ...] = ()
+    """The hits inside longer words, which stay."""
+
+
+def hits_in(words: Words, texts: Iterable[tuple[str, str | None]]) -> Finding:
+    """Search some texts, each with the name of its place."""
+    found = {
+        WordHit(place, hit.before, hit.words, hit.after): hit.is_spared
+        for place, text in texts
+        if text
+        for hit in words.hits(text)
+    }
+    return Finding(hits=tuple(one for one in found if not found[one]), spared=tuple(filter(found.get, found)))
 
 
 def circle_items(db: sqlite3.Connection, circle: str) -> list[Cid]:
@@ -111,15 +109,45 @@ def find_words(
         one
         for one in records_of(db, state.item)
         if one.record.is_item and one.record.audience == state.circle
+        if not (state.ended and one.record.id in state.heads)
     ]
     texts = {one.record.id: _text(db, files, one) for one in held}
-    versions = [one.record for one in held if words.are_in(texts[one.record.id], *_fields(one.record))]
+    remarks = remarks_in(db, state)
+    found = [
+        (
+            one,
+            _in_record(words, one, texts.get(one.id), is_current=not one.is_item or one.id in state.readable),
+        )
+        for one in (*(one.record for one in held), *remarks)
+    ]
+    versions = [one for one, finding in found if finding.hits and one.is_item]
+    said = [one for one, finding in found if finding.hits and not one.is_item]
+    hits = [hit for _, finding in found for hit in finding.hits]
+    others = [one for one in remarks if one not in said]
+    for comment, quote in quoting(others, words, (texts[one.id] or "" for one in versions)):
+        said.append(comment)
+        hits.append(WordHit("comment on", " ".join(quote.exact.split())[:_QUOTED_CHARS], "", ""))
+    spared = _distinct(hit for _, finding in found for hit in finding.spared)
+    return replace(
+        _planned(db, files, state, words, view, texts, versions, said), hits=_distinct(hits), spared=spared
+    )
+
+
+def _planned(
+    db: sqlite3.Connection,
+    files: BlockFiles,
+    state: ItemState,
+    words: Words,
+    view: PeopleView,
+    texts: dict[Cid, str | None],
+    versions: Sequence[Record],
+    remarks: Sequence[Record],
+) -> Finding:
+    """Plan to erase the `versions` and `remarks` that have the words."""
     # Erasing an edit whose text is on its way would take its other changes along.
     on_its_way = [one for one in _unmerged(db, state, versions) if texts[one.id] is None]
     versions = [one for one in versions if one not in on_its_way]
-    remarks = list(remarks_in(db, state))
-    quotes = {one.id for one in quoting(remarks, words.typed, (texts[one.id] or "" for one in versions))}
-    dropped = (*versions, *(one for one in remarks if one.id in quotes or words.are_in(*_fields(one))))
+    dropped = (*versions, *remarks)
     problem = None
     if on_its_way:
         problem = (
@@ -130,6 +158,9 @@ def find_words(
         problem = "some of its versions have not arrived, and were not searched; try again later"
     current = [one for one in versions if one.id in state.readable]
     if any(words.are_in(texts[one.id]) and merged_type(one) is None for one in current):
+        if state.is_attached and all(body_of(one).annex for one in current):
+            note = "erases this file of signatures whole, since a signed text cannot be changed"
+            return Finding(replace(erase_item(db, state), notes=(note,)))
         return Finding(problem="the words are in its content, which pkn cannot edit; erase it as a whole")
     if not dropped:
         return Finding(problem=problem)
@@ -174,7 +205,7 @@ def _clean_version(
     text = None
     if now is not None:
         text = _with_lines(now.own_text(db, files, view.me), list(beside.values()), earlier, words)
-        text = words.cleaned(with_ids(text, _linked_by_words(db, now, words)))
+        text = words.cleaned(with_ids(text, _linked_by_words(db, now, words)), now.media_type)
     tags = tuple(tag for tag in state.wording.tags if not words.are_in(tag))
     request = EditRequest(text=text, title=words.cleaned(state.wording.title) or GAP, tags=tags)
     draft_of = rewritten(db, state, view, request)
@@ -219,23 +250,55 @@ def _text(db: sqlite3.Connection, files: BlockFiles, held: Held) -> str | None:
     payload = body_of(held.record).payload
     if payload is not None and is_text(payload):
         return read_text(db, files, held, most=_READ_BYTES)
+    if payload is not None and payload.type == MEDIA_TYPE and payload.size <= MOST_FILE_BYTES:
+        return _signed_text(db, files, payload) if is_complete(db, held.rowid) else None
     extracted = document_text(db, held.rowid)
     return "" if extracted is None else extracted.text
 
 
-def _fields(record: Record) -> Iterator[str | None]:
+def _signed_text(db: sqlite3.Connection, files: BlockFiles, payload: Payload) -> str:
+    data = read_whole(db, files, payload)
+    try:
+        proof = check_proof(data)
+    except BadProof:
+        return data.decode(errors="replace")
+    names = (*(one.title for one in proof.file.versions), *(one.name for one in proof.file.marks))
+    return "\n".join((*names, *(one.decode(errors="replace") for one in proof.contents)))
+
+
+def _in_record(words: Words, record: Record, text: str | None, *, is_current: bool) -> Finding:
+    found = hits_in(
+        words, [(place if is_current else "old version", one) for place, one in _fields(record, text)]
+    )
+    # An excerpt repeats the text, and may end in half a word.
+    if isinstance(record.body, Item) and not (found.hits or found.spared):
+        return hits_in(words, [("excerpt", record.body.excerpt)])
+    return found
+
+
+def _fields(record: Record, text: str | None) -> Iterator[tuple[str, str | None]]:
     match record.body:
         case Item() as item:
-            yield from (item.title, item.excerpt, item.name, item.url, *item.tags)
+            yield from (
+                ("title", item.title),
+                ("text", text),
+                ("file name", item.name),
+                ("address", item.url),
+            )
+            yield from (("tag", tag) for tag in item.tags)
         case Comment() as comment:
-            yield comment.text
+            yield "comment", comment.text
             if (patch := patch_of(record)) is not None:
-                yield from (patch.diff, patch.title, *patch.tags_added, *patch.tags_removed)
+                changes = (patch.diff, patch.title, *patch.tags_added, *patch.tags_removed)
+                yield from (("suggestion", change) for change in changes)
         case Tagging() as tagging:
-            yield from tagging.tags
+            yield from (("tag", tag) for tag in tagging.tags)
         case Share() as share:
-            yield share.note
+            yield "comment", share.note
 
 
-def _character(char: str) -> str:
-    return re.escape(char) if char.isalnum() else r"\\?" + re.escape(char)
+def _distinct(hits: Iterable[WordHit]) -> tuple[WordHit, ...]:
+    """Leave out the lines that old versions repeat."""
+    found = sorted(dict.fromkeys(hits), key=lambda one: one.place == "old version")
+    current = {replace(one, place="old version") for one in found if one.place != "old version"}
+    return tuple(one for one in found if one not in current)

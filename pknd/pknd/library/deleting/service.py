@@ -15,7 +15,7 @@ from pathlib import Path
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import Retracted, RetractOptions
-from pkn_protocol.control.losses import Losses
+from pkn_protocol.control.losses import Losses, WordHit
 from pkn_protocol.control.references import split_version
 from pkn_protocol.control.work import (
     RETRACTED,
@@ -33,17 +33,17 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.library.deleting.annexes import annexes_of
 from pknd.library.deleting.erasing import Erasing
-from pknd.library.deleting.erasing_words import Words, circle_items, find_words, note_on_folders
 from pknd.library.deleting.losses import losses_of, protected_versions
 from pknd.library.deleting.plans import Act, Erasure, erase_item, erase_version, is_joint, plan_deletion
 from pknd.library.deleting.retract import Retracting, check_whole, items_from_files
+from pknd.library.deleting.word_search import WordSearch
 from pknd.library.publishing.attachments import is_only_attached, orphaned_attachments
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, exact_ref, find_record
 from pknd.library.sources.places import canonical
 from pknd.library.versions.editors import is_admin, is_own
 from pknd.social.circles.older_members import older_members, refusal_room
-from pknd.social.trust.audiences import audience_label, find_circle
+from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
@@ -51,9 +51,7 @@ from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.lookup import Held, notices_before
 from pknd.storage.store.records.remarks import name_of
 from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.rows import parts
 
-_SEARCHED_AT_ONCE = 50
 _TOO_MANY = "after erasing so much, members with a pkn older than 0.4 cannot sync until they update"
 _CHANGE_IT = "copies that members saved, and their backups, stay; if this was a password or a key, change it"
 
@@ -67,6 +65,7 @@ class _Deletion:
     ref: str
     title: str
     plan: Erasure
+    hits: tuple[WordHit, ...] = ()
 
 
 class Deleting:
@@ -109,14 +108,13 @@ class Deleting:
         """
         store, view = self._store, self._publisher.people
         deletions, retracted, problems = list[_Deletion](), list[Held](), list[str]()
-        if request.words is not None:
-            words, circle = Words(request.words), _administered(view, request.circle or "")
-            items = await store.read(lambda db: circle_items(db, circle))
-            for number, some in enumerate(parts(items, _SEARCHED_AT_ONCE)):
-                yield Progress(number * _SEARCHED_AT_ONCE, len(items), "searching")
-                found, said = await store.read(partial(self._search, items=some, words=words))
-                deletions, problems = deletions + found, problems + said
-            problems += await store.read(lambda db: note_on_folders(db, circle, words))
+        search = None if request.words is None else WordSearch(store, view, request)
+        if search is not None:
+            async for progress in search.run():
+                yield progress
+            deletions = [
+                _Deletion(cid_text(plan.state.item), title, plan, hits) for title, plan, hits in search.plans
+            ]
         else:
             paths = await asyncio.to_thread(lambda: [canonical(Path(path)) for path in request.paths])
             deletions, retracted, problems = await store.read(
@@ -145,14 +143,20 @@ class Deleting:
         if not request.dry_run:
             # They come first: once their versions are gone, a second call would not find them.
             await self._delete_orphans(orphans)
-        done = []
+        done = [] if search is None else list(search.drafts.values())
+        if search is not None and search.drafts and not request.dry_run:
+            await store.write(search.clean_drafts)
         # Earlier items are last in the list, and go first for the same reason.
         for number, one in enumerate(reversed(deletions)):
             if not request.dry_run:
                 yield Progress(number, len(deletions), one.title)
             done.append(await self._carry_out(one, dry_run=request.dry_run))
-        if any(one.dropped for one in plans) and not request.dry_run:
+        if (any(one.dropped for one in plans) or (search and done)) and not request.dry_run:
             await store.erase_traces()
+            if search is not None:
+                search = WordSearch(store, view, request, is_check=True)
+                async for progress in search.run():
+                    yield progress
         told, files = (*reversed(done), *summary.items), (*summary.attachments, *attachments)
         lost_files = Losses(files=sum(one.outcome == RETRACTED for one in files))
         yield replace(
@@ -160,7 +164,8 @@ class Deleting:
             items=told,
             attachments=files,
             losses=sum((one.losses for one in told if one.losses), lost_files),
-            warnings=(*problems, *warnings, *[_TOO_MANY] * too_many),
+            left=search.left if search else (),
+            warnings=(*(search.warnings if search else problems), *warnings, *[_TOO_MANY] * too_many),
             needs_anyway=too_many,
         )
 
@@ -189,6 +194,7 @@ class Deleting:
             act=plan.act.value,
             notes=plan.notes,
             losses=losses,
+            hits=one.hits,
         )
 
     def _plan(
@@ -244,19 +250,6 @@ class Deleting:
                     staying.append(_EARLIER_STAYS.format(cid_text(state.item)))
         return list(deletions.values()), retracted, staying
 
-    def _search(
-        self, db: sqlite3.Connection, items: Sequence[Cid], words: Words
-    ) -> tuple[list[_Deletion], list[str]]:
-        found, problems = [], []
-        for state in (state_of(db, item) for item in items):
-            finding = find_words(db, self._store.files, state, words, self._publisher.people)
-            title = words.cleaned(state.wording.title)
-            if finding.plan is not None:
-                found.append(_Deletion(cid_text(state.item), title, finding.plan))
-            if finding.problem is not None:
-                problems.append(f"{title!r} (pkn:{cid_text(state.item)}): {finding.problem}")
-        return found, problems
-
     def _orphans(
         self, db: sqlite3.Connection, dropped: Sequence[Record], *, erases_others: bool
     ) -> list[tuple[AttachmentOutcome, Erasure | Held | None]]:
@@ -309,17 +302,6 @@ class Deleting:
                 await self.erasing.write(act)
             elif act is not None:
                 await self._retracting.alone(act)
-
-
-def _administered(view: PeopleView, typed: str) -> str:
-    circle = find_circle(view, typed)
-    if view.me not in circle.admins:
-        raise DomainError(
-            ErrorCode.NOT_YOURS,
-            f"only an admin of {circle.name} can erase words",
-            f"ask {view.listed(circle.admins) or 'for one'}; if this is a password or a key, change it now",
-        )
-    return circle.id
 
 
 def _erases(request: RetractRequest) -> bool:

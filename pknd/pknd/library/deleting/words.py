@@ -69,6 +69,9 @@ class Words:
         gaps = markdown_gaps(text, pieces) if is_markdown else ((*piece, GAP) for piece in pieces)
         return Traced(text).edited(gaps).text
 
+    def masked(self, line: str) -> str:
+        return self._pattern.sub("…", line)
+
     def hits(self, text: str) -> Iterator[Hit]:
         """Yield each occurrence once. The readers' view comes first, and decides whether a word is whole."""
         source, shown = Traced(text), traced_markdown(text)

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.remarks import CommentRequest
 from tests.support.authoring import seen, text_of
 from tests.support.page import browser_of
@@ -37,3 +41,28 @@ async def test_an_admin_sees_what_goes_before_it_is_erased(tmp_path: Path) -> No
         await browser.send(f"/items/{item}/erase", sure="yes")
         await settle()
         assert (await seen(ben.daemon, item)).title == "Erased"
+
+
+@pytest.mark.slow
+async def test_a_page_is_signed_as_it_was_read_and_moves_into_a_section_and_back(tmp_path: Path) -> None:
+    async with wiki(tmp_path, "Ann", "Ben") as (ann, ben), browser_of(ann.daemon) as browser:
+        item = await page(ben, "# Fares\n\nUp to 100 euros.\n")
+        assert f'name="began" value="{item}"' in (await browser.get(f"/items/{item}"))[1]
+        now = (await change(ben, item, "100", "900")).id
+        await settle()
+        shown = (await browser.send(f"/items/{item}/sign", began=item, base=now))[1]
+        assert "nothing is signed yet" in shown and "900</ins>" in shown
+        assert "You signed this" not in (await browser.get(f"/items/{item}"))[1]
+        assert "You signed this" in (await browser.send(f"/items/{item}/sign", base=now))[1]
+
+        assert 'name="keep" value="yes" checked' in (await browser.get(f"/items/{item}/readers"))[1]
+        await ann.daemon.social.circles.new_section("board", "aero", CircleRequest())
+        for here, there in (("aero", "board"), ("board", "aero")):
+            assert f'<option value="{there}">' in (await browser.get(f"/move?item={item}"))[1]
+            form = {"move": "yes", "circle": here, "to": there}
+            [plan] = re.findall(
+                r'name="plan" value="(.*?)"', (await browser.send(f"/move?item={item}", **form))[1]
+            )
+            shown = (await browser.send(f"/items/{item}/readers", plan=plan, **form))[1]
+            assert "Signatures on version 2 of Fares" in shown
+            assert (await seen(ann.daemon, item)).audience == there

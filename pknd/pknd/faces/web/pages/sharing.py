@@ -54,12 +54,14 @@ async def _change(request: web.Request) -> web.StreamResponse:
     circles = [one.name for one in await face.circles()]
     if field(fields, "kind") == "usual" and field(fields, "to") in circles:
         wanted = replace(wanted, kind=Kind.PAGE)
+    if wanted.audience == field(fields, "circle"):
+        wanted = replace(wanted, keep=False)
     try:
         done, _ = await _if_confirmed(face, ref, wanted, fields)
     except DomainError as error:
         return await _show(request, status=422, trouble=error, typed=fields)
     if done.published is None:
-        return await _show(request, plan=done.plan, erases=done.erases, typed=fields)
+        return await _show(request, done=done, keeps=wanted.keep, typed=fields)
     notes = done.plan if done.published.unchanged else done.published.warnings
     return face.saved(request, f"/items/{done.published.item}", notes)
 
@@ -70,7 +72,7 @@ async def _open_folder(request: web.Request) -> web.StreamResponse:
 
 async def _show_folder(request: web.Request, given: Mapping[str, Any], **told: Any) -> web.StreamResponse:
     face = request.app[FACE]
-    typed = {name: field(given, name) for name in ("circle", "path", "to", "folder", "keep")}
+    typed = {name: field(given, name) for name in ("circle", "path", "to", "folder", "keep", "move")}
     circles = [one for one in await face.writable_circles() if one.name != typed["circle"]]
     return face.render(request, "folder_readers.html", circles=circles, typed=typed, **told)
 
@@ -101,6 +103,7 @@ async def _if_confirmed(
     # The yes is for the plan that was shown. A comment or a member may have come since.
     if field(fields, "plan") != digest(planned.plan):
         return planned, False
+    wanted = replace(wanted, signatures="signatures" in fields)
     return await change(ref, replace(wanted, confirmed=True, others=planned.erases or wanted.keep)), True
 
 

@@ -11,8 +11,10 @@ from aiohttp import web
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.sign_offs import (
+    APPROVED,
     CLAIMED_TIMES,
     FILE_REVEALS,
+    READ,
     TABLE_REVEALS,
     AskRequest,
     Exported,
@@ -28,6 +30,7 @@ from pknd.faces.web.pages.formatted import formatted_changes
 from pknd.faces.web.pages.versions import render_about
 
 _WAIT_SECONDS = 10.0
+_CHANGED = "it changed while you were reading, so nothing is signed yet; read it again, then sign"
 
 
 def routes() -> list[web.RouteDef]:
@@ -96,6 +99,13 @@ async def _since(request: web.Request) -> web.StreamResponse:
     if (earlier := said.get(what) or requests.get(what)) is None:
         raise DomainError(ErrorCode.CONFLICT, "there is no signed version to compare it with")
     before = await face.services.items.show_versions(earlier.text.versions, timeout_s=_WAIT_SECONDS)
+    return await _changes(request, before, item, earlier)
+
+
+async def _changes(
+    request: web.Request, before: ItemDetail, item: ItemDetail, earlier: object, *, began: bool = False
+) -> web.StreamResponse:
+    face = request.app[FACE]
     is_text = before.text is not None and item.text is not None
     return await render_about(
         request,
@@ -103,6 +113,7 @@ async def _since(request: web.Request) -> web.StreamResponse:
         item,
         earlier=earlier,
         before=before,
+        began=began,
         is_text=is_text,
         text=await formatted_changes(face, before, item) if is_text else None,
     )
@@ -141,7 +152,20 @@ async def _ask(request: web.Request) -> web.StreamResponse:
 
 async def _sign(request: web.Request, *, approves: bool = False) -> web.StreamResponse:
     face = request.app[FACE]
-    shown = tuple(field(await face.form(request), "base").split())
+    fields = await face.form(request)
+    shown, began = (tuple(field(fields, name).split()) for name in ("base", "began"))
+    if began and set(began) != set(shown):
+        item = await _item(request, fetch=True)
+        try:
+            before = await face.services.items.show_versions(began, timeout_s=_WAIT_SECONDS)
+        except DomainError:
+            before = None
+        if before is None or before.text is None or item.text is None:
+            return face.saved(request, f"/items/{item.item}", [_CHANGED])
+        if (before.title, before.text, before.url) != (item.title, item.text, item.url) or set(shown) != set(
+            item.shown or [item.id]
+        ):
+            return await _changes(request, before, item, {"mark": APPROVED if approves else READ}, began=True)
     sign = face.services.sign_offs.approve if approves else face.services.sign_offs.sign
     written = await sign(request.match_info["item"], SignRequest(shown))
     return face.saved(request, f"/items/{written.item}", written.warnings)

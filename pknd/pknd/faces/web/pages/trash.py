@@ -71,9 +71,10 @@ async def _erase_words(request: web.Request) -> web.StreamResponse:
     if request.method != "POST":
         return face.render(request, "erase.html", circle=circle, plan=None, words="")
     fields = await face.form(request)
-    return await _answer(
-        request, RetractRequest(words=field(fields, "words"), circle=circle), sure=field(fields, "sure")
+    wanted = RetractRequest(
+        words=field(fields, "words"), circle=circle, inside_words="inside" in fields, sections=True
     )
+    return await _answer(request, wanted, sure=field(fields, "sure"))
 
 
 async def _answer(request: web.Request, wanted: RetractRequest, *, sure: str) -> web.StreamResponse:
@@ -87,7 +88,15 @@ async def _answer(request: web.Request, wanted: RetractRequest, *, sure: str) ->
         if circle in face.services.collections.circle_names()
         else "/"
     )
-    return face.render(request, "erase.html", circle=circle, plan=summary, words=wanted.words, onward=onward)
+    return face.render(
+        request,
+        "erase.html",
+        circle=circle,
+        plan=summary,
+        words=wanted.words,
+        inside=wanted.inside_words,
+        onward=onward,
+    )
 
 
 async def _run(face: Face, wanted: RetractRequest) -> RetractSummary:

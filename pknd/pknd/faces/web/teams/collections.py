@@ -11,7 +11,9 @@ from urllib.parse import parse_qsl, quote
 
 from aiohttp import web
 
+from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.collections import MoveRequest, MoveSummary, TreeRequest
+from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.records.paths import TOP
 from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView, folder_meant
@@ -110,13 +112,28 @@ async def _move_form(request: web.Request, **refused: Any) -> web.StreamResponse
         tree=tree,
         folders=(await collections.tree(TreeRequest(tree.circle, limit=1))).folders,
         title="" if item else await collections.folder_title(wanted),
+        places=await _places(face, tree.circle, item),
         **refused,
     )
+
+
+async def _places(face: Face, circle: str | None, item: ItemDetail | None) -> list[Circle]:
+    """List the team and the sections between which the user may move a page or a folder."""
+    circles = await face.writable_circles()
+    here = next((one for one in circles if one.name == circle), None)
+    if here is None or not (here.admin or (item and item.decides and not item.joint)):
+        return []
+    family = (one for one in circles if (one.team or one.name) == (here.team or here.name))
+    return sorted(family, key=lambda one: (bool(one.team), one.name))
 
 
 async def _move(request: web.Request) -> web.StreamResponse:
     """Take the form for a move, or a drag, which names the view that it was made in and gets JSON."""
     face, item, form = request.app[FACE], request.query.get("item"), await request.app[FACE].form(request)
+    if field(form, "to") not in ("", field(form, "circle")):
+        # The form goes on to the plan, which is closed to phones.
+        plan = f"/items/{quote(item, safe='')}/readers" if item else "/folder/readers"
+        return web.Response(status=307, headers={"Location": plan})
     near = await face.speakers()
     wanted, collections = _wanted(request.query, near), face.services.collections
     side, _, neighbour = field(form, "position").partition(":")

@@ -1,0 +1,164 @@
+"""Search for erased words in a team, its sections and the user's drafts, and the report of what stays."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import AsyncIterator, Sequence
+from dataclasses import replace
+from functools import partial
+
+from pkn_protocol.amounts import short_list
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.losses import ELSEWHERE, INSIDE_WORDS, NOT_CLEANED, WordHit, WordsLeft
+from pkn_protocol.control.work import Progress, RetractedItem, RetractRequest
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.teams.sections import followed_team
+from pknd.base.errors import DomainError
+from pknd.formats.capture.syntax.comments import MARKDOWN
+from pknd.library.deleting.erasing_words import Finding, circle_items, find_words, hits_in, note_on_folders
+from pknd.library.deleting.gaps import GAP
+from pknd.library.deleting.plans import Act, Erasure
+from pknd.library.deleting.words import Words
+from pknd.social.trust.audiences import audience_label, find_circle
+from pknd.social.trust.view import PeopleView
+from pknd.storage.store.private_drafts import clean_private_draft, private_drafts
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.rows import parts
+from pknd.storage.store.store import Store
+
+_SEARCHED_AT_ONCE = 50
+_MOST_NAMED = 10
+_MOST_HITS = 200
+"""Limit on the lines that are shown of one page."""
+_REASONS = {
+    INSIDE_WORDS: "the letters stay inside longer words, in {titles}",
+    ELSEWHERE: "the words stay in the {place}, in {titles}; an admin of it can erase them there",
+    NOT_CLEANED: "the words are still in {titles}",
+}
+
+
+class WordSearch:
+    """One search. With `is_check` the erasure is over, and all that it finds is left."""
+
+    def __init__(
+        self, store: Store, view: PeopleView, request: RetractRequest, *, is_check: bool = False
+    ) -> None:
+        self._store, self._view, self._is_check, self._is_plan = store, view, is_check, request.dry_run
+        self._words = Words(request.words or "", inside=request.inside_words)
+        circle = find_circle(view, request.circle or "")
+        if view.me not in circle.admins:
+            admins = view.listed(circle.admins) or "for one"
+            raise DomainError(
+                ErrorCode.NOT_YOURS,
+                f"only an admin of {circle.name} can erase words",
+                f"ask {admins}; if this is a password or a key, change it now",
+            )
+        team, sections = followed_team(circle) or circle.id, view.sections_of(circle.id)
+        self._searched = list(dict.fromkeys((circle.id, team, *(one.id for one in view.sections_of(team)))))
+        self._covered = {
+            circle.id,
+            *(one.id for one in sections if request.sections and view.me in one.admins),
+        }
+        self._problems = list[str]()
+        self._left = list[tuple[str, WordsLeft]]()
+        self.plans = list[tuple[str, Erasure, tuple[WordHit, ...]]]()
+        """Each with its page's title and hits."""
+        self.drafts = dict[str, RetractedItem]()
+
+    async def run(self) -> AsyncIterator[Progress]:
+        store = self._store
+        items = await store.read(
+            lambda db: [item for one in self._searched for item in circle_items(db, one)]
+        )
+        for number, some in enumerate(parts(items, _SEARCHED_AT_ONCE)):
+            yield Progress(
+                number * _SEARCHED_AT_ONCE, len(items), "searching again" if self._is_check else "searching"
+            )
+            await store.read(partial(self._search_items, items=some))
+        await store.read(self._search_drafts)
+        for circle in self._searched:
+            self._problems += await store.read(partial(note_on_folders, circle=circle, words=self._words))
+
+    def clean_drafts(self, db: sqlite3.Connection) -> None:
+        for name in self.drafts:
+            clean_private_draft(db, name, partial(self._words.cleaned, media_type=MARKDOWN))
+
+    @property
+    def left(self) -> tuple[WordsLeft, ...]:
+        return tuple(one for _, one in self._left)
+
+    @property
+    def warnings(self) -> list[str]:
+        groups = dict[tuple[str, str], dict[str, None]]()
+        for circle, one in self._left:
+            place = f"{'section' if followed_team(self._view.circles.get(circle)) else 'team'} {one.audience}"
+            groups.setdefault((one.reason, place if one.reason == ELSEWHERE else ""), {})[repr(one.title)] = (
+                None
+            )
+        return self._problems + [
+            _REASONS[reason].format(place=place, titles=short_list(list(titles), _MOST_NAMED))
+            for (reason, place), titles in groups.items()
+        ]
+
+    def _search_items(self, db: sqlite3.Connection, items: Sequence[Cid]) -> None:
+        for state in (state_of(db, item) for item in items):
+            found = find_words(db, self._store.files, state, self._words, self._view)
+            ref, title = cid_text(state.item), self._words.cleaned(state.wording.title)
+            if (
+                self._goes(ref, title, state.circle or "", found, can_go=found.plan is not None)
+                and found.plan
+            ):
+                self.plans.append((title, found.plan, self._shown(found.hits)))
+            if found.problem is not None and state.circle in self._covered:
+                self._problems.append(f"{title!r} (pkn:{ref}): {found.problem}")
+
+    def _search_drafts(self, db: sqlite3.Connection) -> None:
+        named = {audience_label(self._view, one): one for one in self._searched}
+        for draft in private_drafts(db):
+            base = draft.base
+            circle = state_of(db, base.item).circle if base else named.get(draft.fields.get("to", ""))
+            if circle is None or circle not in self._searched:
+                continue
+            texts = (
+                draft.present.whole,
+                draft.fields.get("message"),
+                base.content.whole if base and base.content else None,
+            )
+            found = hits_in(self._words, [("draft", text) for text in texts])
+            ref, title = (
+                cid_text(base.item) if base else "",
+                f"{self._words.cleaned(draft.present.title) or 'Untitled'} (draft)",
+            )
+            if self._goes(ref, title, circle, found, can_go=True):
+                note, label = (
+                    f"your draft gets {GAP} in place of the words",
+                    audience_label(self._view, circle),
+                )
+                self.drafts[draft.id] = RetractedItem(
+                    ref, title, label, 0, act=Act.CLEANED.value, notes=(note,), hits=self._shown(found.hits)
+                )
+
+    def _goes(self, ref: str, title: str, circle: str, found: Finding, *, can_go: bool) -> bool:
+        """Tell whether the words are to be erased in a page, and note those that stay."""
+        is_covered, left = (
+            circle in self._covered,
+            partial(WordsLeft, ref, title, audience_label(self._view, circle)),
+        )
+        if found.spared and is_covered:
+            self._left.append((circle, left(INSIDE_WORDS, self._shown(found.spared, mask="…"))))
+        goes = can_go and is_covered and not self._is_check
+        if found.hits and not goes:
+            self._left.append(
+                (circle, left(NOT_CLEANED if is_covered else ELSEWHERE, self._shown(found.hits, mask="…")))
+            )
+        return goes and bool(found.hits)
+
+    def _shown(self, hits: Sequence[WordHit], mask: str = GAP) -> tuple[WordHit, ...]:
+        """Hide the words unless the user is about to decide. A script's output often ends in a log."""
+        shown, clean = hits[:_MOST_HITS], self._words.masked
+        if not self._is_plan:
+            shown = [
+                replace(one, before=clean(one.before), words=mask, after=clean(one.after)) for one in shown
+            ]
+        more = len(hits) - len(shown)
+        return (*shown, *([WordHit("more", f"{more} further lines", "", "")] if more else ()))
