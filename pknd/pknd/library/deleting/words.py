@@ -23,6 +23,9 @@ _CONTEXT_CHARS = 60
 _UNBOUNDED = re.compile(f"[{UNSPACED}\u1100-\u11ff\uac00-\ud7a3]")
 """Scripts in which no space ends a name. Korean appends its particles."""
 _ALIKE = ("'\u2018\u2019", '"\u201c\u201d', "-\u2010\u2011")
+_WITHIN_WORD = r"(?>\]\([^)]{0,999}+\)|\]\[[^\]]{0,99}+\]|<[^<>]*+>|[^\w\s]|_)*+"
+"""Generous pattern for the syntax between two letters of one word."""
+_SPACE = re.compile(r"[^\S\n]*+(\n)?[^\S\n]*+")
 _NAME_IN_TAG = re.compile(r"""=\s*(?:"[^"]*"|'[^']*'|[^\s>]+)|([\w-]+)""")
 
 
@@ -58,6 +61,9 @@ class Words:
             r"(?:\s+|[+_-])".join("".join(map(_character, one)) for one in form.split()) for form in forms
         )
         self._pattern = re.compile("|".join(spelt), re.IGNORECASE)
+        longest = (max(re.findall(r"[^\W_]+", form), key=len, default="") for form in forms)
+        self._sign = re.compile("|".join(map(_WITHIN_WORD.join, longest)), re.IGNORECASE)
+        """Quick test that spares most texts the stripping of their syntax."""
 
     def are_in(self, *texts: str | None) -> bool:
         return any(not hit.is_spared for text in texts if text for hit in self.hits(text))
@@ -74,8 +80,11 @@ class Words:
 
     def hits(self, text: str) -> Iterator[Hit]:
         """Yield each occurrence once. The readers' view comes first, and decides whether a word is whole."""
-        source, shown = Traced(text), traced_markdown(text)
-        readings = {one.text: one for one in (shown.decoded(), shown, source.decoded(), source)}
+        decoded = (source := Traced(text)).decoded()
+        if not any(self._sign.search(one.text) for one in {source, decoded}):
+            return
+        shown = traced_markdown(text)
+        readings = {one.text: one for one in (shown.decoded(), shown, decoded, source)}
         known: set[int] | None = None
         for reading in readings.values():
             at, seen = 0, list[tuple[int, int]]()
@@ -94,7 +103,7 @@ class Words:
         for first, last in (reading.source_of(at) for at in range(begin, end) if not text[at].isspace()):
             if first in known:
                 continue
-            if pieces and not Traced(source[pieces[-1][1] : first]).decoded().text.strip(" \t\xa0"):
+            if pieces and _is_space(source, pieces[-1][1], first):
                 pieces[-1] = pieces[-1][0], last
             else:
                 pieces.append((first, last))
@@ -121,6 +130,15 @@ class Words:
             if is_markup(text, tag.start(), closed):
                 spans += [name.span(1) for name in _NAME_IN_TAG.finditer(text, *tag.span())]
         return set(chain.from_iterable(range(*span) for span in spans))
+
+
+def _is_space(source: str, begin: int, end: int) -> bool:
+    """Tell whether a part of the source can go with the words around it. The end of a block cannot."""
+    found = _SPACE.fullmatch(Traced(source[begin:end]).decoded().text)
+    if found is None or not found[1]:
+        return found is not None
+    line = source[source.rfind("\n", 0, begin) + 1 : begin]
+    return not any(sign in line for sign in ("# ", "|", "```", "~~~"))
 
 
 def _are_one_word(*neighbours: str) -> bool:

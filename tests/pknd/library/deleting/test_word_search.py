@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from pathlib import Path
 
+import pytest
+
 from pkn_protocol.control.circles import CircleRequest
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.losses import WordHit
@@ -17,6 +19,7 @@ from tests.support.authoring import seen, text_of
 from tests.support.wiki import CIRCLE, page, wiki
 
 
+@pytest.mark.slow
 async def test_a_name_goes_from_a_team_its_drafts_and_on_request_its_sections(tmp_path: Path) -> None:
     async with wiki(tmp_path, "Ann") as (ann,):
         library, store = ann.daemon.library, ann.env.store

@@ -19,6 +19,7 @@ CASES = [
     (NAME, "Ida&nbsp;Mil&shy;ler, ida `miller`", "[erased], [erased] `[erased]`"),
     (NAME, "> by Ida\r\n> Miller\r\n", "> by [erased]\r\n> [erased]\r\n"),
     (NAME, "Ida\\\nMiller, Ida<br>Miller", "[erased]\\\n[erased], [erased]<br>[erased]"),
+    (NAME, "# Ida\nMiller, Ida\nMiller", "# [erased]\n[erased], [erased]"),
     (NAME, "| Ida | Miller |", "| [erased] | [erased] |"),
     (NAME, "[Ida](a/Ida%20Miller) Miller", r"[\[erased\]](a/%5Berased%5D) [erased]"),
     (NAME, "https://a.example/ida-miller?q=Ida+Miller", "https://a.example/%5Berased%5D?q=%5Berased%5D"),

@@ -37,8 +37,8 @@ _BLOCKS: Sequence[_Rule] = (
 )
 _PICTURES: Sequence[_Rule] = (("![", re.compile(rf"!\[\[[^\[\]]*\]\]|!\[{_WORDS}\]{_TARGET}"), ""),)
 _INLINE: Sequence[_Rule] = (
-    ("<!--", re.compile(r"<!--.*?-->", re.DOTALL), ""),
-    ("<s", re.compile(r"<(script|style)\b[^<>]*>.*?</\1>", re.DOTALL), ""),
+    ("<!--", re.compile(r"<!--(?:(?!<!--).)*?-->", re.DOTALL), ""),
+    ("<s", re.compile(r"<(script|style)\b[^<>]*>(?:(?!<\1).)*?</\1>", re.DOTALL), ""),
     # Anchors and footnotes.
     ("{", re.compile(r"\{ ?[#:.][^{}\n]*\}(?=[ \t]*\r?$)", re.MULTILINE), ""),
     ("^", re.compile(r"(?<!\S)\^[\w-]+(?=[ \t]*\r?$)|\[\^[\w-]+\]:?", re.MULTILINE), ""),
