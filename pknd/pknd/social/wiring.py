@@ -8,9 +8,8 @@ from pknd.social.people.founding_records import founding_records
 from pknd.social.people.recovery import Recovery
 from pknd.social.people.service import People
 from pknd.storage.store.records.deliveries import DEVICE
-from pknd.storage.store.records.lookup import OWNER
 from pknd.storage.store.records.void_records import resume_removals
-from pknd.storage.store.settings import put_setting
+from pknd.storage.store.settings import OWNER
 from pknd.storage.wiring import StorageWing
 
 
@@ -18,8 +17,8 @@ async def open_social(storage: StorageWing) -> SocialWing:
     """Found the user's identity if it is new, finish what the last run left, and read whom they trust."""
     env, settings = storage.env, storage.config.config
     await env.store.write(lambda db: founding_records(db, env, settings.name, page_asks=settings.web))
-    await env.store.write(lambda db: put_setting(db, OWNER, env.keys.author))
-    await env.store.write(lambda db: put_setting(db, DEVICE, env.keys.device))
+    await env.store.write(lambda db: OWNER.put(db, env.keys.author))
+    await env.store.write(lambda db: DEVICE.put(db, env.keys.device))
     await env.store.write(lambda db: resume_removals(db, env.keys.device))
     social = SocialWing(storage)
     await social.recovery.resume()

@@ -50,9 +50,9 @@ from pknd.storage.store.errors import HomeInUse, translated
 from pknd.storage.store.pause import REPAIR, Rollback, note_rollback
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts, get_row
-from pknd.storage.store.settings import remove_setting
+from pknd.storage.store.settings import OWN_STATE
 from pknd.storage.store.social.circles import end_epoch
-from pknd.storage.store.social.recovery import OWN_STATE, begin_recovery, put_back_state, recovery_progress
+from pknd.storage.store.social.recovery import begin_recovery, put_back_state, recovery_progress
 from pknd.storage.store.store import BLOCKS_NAME
 
 _MOST_TOLD = 1000
@@ -179,7 +179,7 @@ def _fill(
                 # The backup's key may be known to somebody who has lost the user's trust since.
                 end_epoch(target, me, TRUSTED)
             # So the next start asks friends for a newer own state.
-            remove_setting(target, OWN_STATE)
+            OWN_STATE.remove(target)
             if owner is not None and owner.device_key is not None:
                 found.trust_as_of = _take_own_state(target, owner.author, owner.device_key, now)
                 found.set_up_as_of_backup = found.trust_as_of is None

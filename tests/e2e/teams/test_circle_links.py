@@ -18,7 +18,7 @@ from pkn_protocol.invitations.text import read_invitation, write_invitation
 from pkn_protocol.records.limits import GRANT_BOXES, RECORD_BYTES
 from pknd.base.errors import DomainError
 from pknd.social.circles.rosters import write_roster
-from pknd.storage.store.settings import get_setting
+from pknd.storage.store.settings import REACH
 from tests.support.harness import Node, running, wait_for
 from tests.support.inside import Inside
 from tests.support.machines import befriend, key, opinions, readable, write
@@ -101,7 +101,7 @@ async def test_members_who_never_met_find_each_other_after_the_founder_has_gone(
             assert c.network.reach.memory.named
             assert [one.author for one in c.network.reach.memory.named] == [bruno.env.keys.author]
             device = bruno.env.keys.device.hex().encode()
-            assert device in chiara.env.store.read_now(lambda db: get_setting(db, "reach") or b"")
+            assert device in chiara.env.store.read_now(lambda db: str(REACH.get(db)).encode())
             await write(chiara, "Wings", "aero")
     async with bruno.running(), chiara.running():
         await settle()

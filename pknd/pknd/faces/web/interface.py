@@ -18,13 +18,11 @@ from pknd.faces.web.listening import listen
 from pknd.faces.web.phone.access import PhoneAccess
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.settings import get_setting, put_setting, remove_setting
+from pknd.storage.store.settings import WEB_PORT, WEB_SECRET
 from pknd.storage.store.sources.served_feeds import served_feeds
 
 if TYPE_CHECKING:
     from pknd.faces.web.face import Face
-
-_PORT, _SECRET = "web:port", "web:secret"
 
 
 class WebInterface:
@@ -51,7 +49,7 @@ class WebInterface:
 
     async def was_opened(self) -> bool:
         """Tell whether browsers may have a bookmark that lets them in."""
-        return await self._env.store.read(lambda db: get_setting(db, _SECRET)) is not None
+        return await self._env.store.read(WEB_SECRET.get) is not None
 
     async def site(self) -> str:
         """Start the server, and return its base address. It also serves feeds to other programs."""
@@ -63,10 +61,10 @@ class WebInterface:
             return self._face or await self._started()
 
     async def _started(self) -> Face:
-        secret = await self._env.store.read(lambda db: get_setting(db, _SECRET))
+        secret = await self._env.store.read(WEB_SECRET.get)
         if secret is None or len(secret) != SECRET_BYTES:
             new = self._env.random_bytes(SECRET_BYTES)
-            await self._env.store.write(lambda db: put_setting(db, _SECRET, new))
+            await self._env.store.write(lambda db: WEB_SECRET.put(db, new))
             secret = new
         # Templates and their libraries take memory, and most daemons serve no browser.
         from pknd.faces.web.face import Face
@@ -83,12 +81,11 @@ class WebInterface:
             home=self._env.home,
         )
         await asyncio.to_thread(face.prepare)
-        stored = await self._env.store.read(lambda db: get_setting(db, _PORT))
-        known = int.from_bytes(stored or b"", "big")
+        known = await self._env.store.read(WEB_PORT.get)
         runner, face.port = await listen(application(face, self._acts), HOST, (known or PAGE_PORT, 0))
         self._runner, self._face = runner, face
         if not known:
-            await self._env.store.write(partial(put_setting, key=_PORT, value=face.port.to_bytes(2, "big")))
+            await self._env.store.write(partial(WEB_PORT.put, value=face.port))
         log.event("web.listening", address=f"{HOST}:{face.port}")
         return face
 
@@ -108,7 +105,7 @@ class WebInterface:
         """Stop the server, and forget every browser."""
         await self.phones.forget_all()
         await self.stop()
-        await self._env.store.write(lambda db: remove_setting(db, _SECRET))
+        await self._env.store.write(WEB_SECRET.remove)
         if await self._env.store.read(served_feeds):
             # Programs that read feeds go on.
             await self.start()

@@ -7,7 +7,6 @@ texts are read once, at the first start. An alert lasts until the user takes the
 from __future__ import annotations
 
 import asyncio
-import json
 import sqlite3
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -46,13 +45,12 @@ from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.records.lookup import ITEM_KIND_LIST, Held, backlinks, get, get_row
 from pknd.storage.store.records.states import current_version, state_of
 from pknd.storage.store.records.version_list import last_by
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import MISREAD
 from pknd.storage.store.sources.imports import roots_of
 from pknd.storage.store.sources.left_items import is_left
 from pknd.storage.store.sources.source_files import Source, all_sources, came_of_file
 from pknd.storage.store.sources.standalone import is_standalone
 
-_SETTING = "misread"
 _CODE = "shared-by-mistake"
 _READ_AT_ONCE = 200
 _MOST_IN_STATUS = 5
@@ -80,15 +78,15 @@ class MisreadItems:
         store = self._env.store
         self._waits_until = self._env.monotonic() + _PATIENCE_SECONDS
         try:
-            if (known := await store.read(partial(get_setting, key=_SETTING))) is not None:
-                self._found = json.loads(known)
+            if (known := await store.read(MISREAD.get)) is not None:
+                self._found = known
                 return
             search = await store.read(lambda db: _Search(db, self._env))
             for at in range(0, len(search.rows), _READ_AT_ONCE):
                 await store.read(partial(search.read, rows=search.rows[at : at + _READ_AT_ONCE]))
             await store.read(search.add_attachments)
             self._found = [(cid_text(version), fault) for (_, fault), version in search.found.items()]
-            await store.write(partial(put_setting, key=_SETTING, value=json.dumps(self._found).encode()))
+            await store.write(partial(MISREAD.put, value=self._found))
         finally:
             self._searched.set()
 

@@ -6,7 +6,6 @@ publishes it as an edit, pkn must not silently undo changes that others made in 
 
 from __future__ import annotations
 
-import json
 import sqlite3
 from collections.abc import Sequence
 from contextlib import suppress
@@ -27,12 +26,10 @@ from pknd.social.trust.audiences import at_most, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC
 from pknd.storage.backup.envelope import MAGIC
 from pknd.storage.store.records.lookup import versions
-from pknd.storage.store.settings import get_setting, put_setting, settings_below
+from pknd.storage.store.settings import SAVED_CONTENT, SAVED_VERSIONS
 from pknd.storage.store.sources.source_files import Source, audience_of_source
 from pknd.storage.store.store import Store
 
-_SAVED = "saved-content:"
-_TAKEN = "saved-versions:"
 _HEAD_BYTES = 4096
 _BUNDLE = b"\xa2\x65roots"
 """The header of a CAR file, after one byte of length."""
@@ -54,14 +51,14 @@ async def note_saved(
     if audience == PUBLIC or not size:
         return
     # The file is later recognised by its size and its first bytes (`begin`).
-    key = _SAVED + _digest(begin, size) + item.hex()
+    key = SAVED_CONTENT.of(_digest(begin, size) + item.hex())
 
     def write(db: sqlite3.Connection) -> None:
         text = begin.decode("utf-8", "ignore") if is_text else ""
-        put_setting(db, key, json.dumps([audience, item.hex(), fingerprint(text).hex()]).encode())
+        key.put(db, [audience, item.hex(), fingerprint(text).hex()])
 
     try:
-        if await store.read(lambda db: get_setting(db, key)) is None:
+        if await store.read(key.get) is None:
             await store.write(write)
     except DomainError as error:
         # A full or damaged store must still give its contents out.
@@ -70,12 +67,12 @@ async def note_saved(
 
 async def note_taken(store: Store, taken: Sequence[Record]) -> None:
     """Remember which versions of an item the user most recently saved as a file."""
-    key = _TAKEN + taken[0].item_id.hex()
-    value = json.dumps([one.id.hex() for one in taken]).encode()
+    key = SAVED_VERSIONS.of(taken[0].item_id)
+    value = [one.id.hex() for one in taken]
     # A full or damaged store must still give its contents out.
     with suppress(DomainError):
-        if taken[0].audience != PRIVATE and await store.read(lambda db: get_setting(db, key)) != value:
-            await store.write(lambda db: put_setting(db, key, value))
+        if taken[0].audience != PRIVATE and await store.read(key.get) != value:
+            await store.write(lambda db: key.put(db, value))
 
 
 def changed_since_taken(db: sqlite3.Connection, item: Cid, me: AuthorId) -> list[Record]:
@@ -83,10 +80,10 @@ def changed_since_taken(db: sqlite3.Connection, item: Cid, me: AuthorId) -> list
 
     Versions on which one of the user's own edits is based are left out.
     """
-    if (value := get_setting(db, _TAKEN + item.hex())) is None:
+    if (value := SAVED_VERSIONS.of(item).get(db)) is None:
         return []
     found = [one.record for one in versions(db, item) if one.shown]
-    taken = [Cid(bytes.fromhex(one)) for one in json.loads(value)]
+    taken = [Cid(bytes.fromhex(one)) for one in value]
     own = [one.id for one in found if one.author == me and not body_of(one).joined]
     known = Ancestry({one.id: one.replaces for one in found}).upto([*taken, *own])
     return [one for one in found if one.id not in known and not body_of(one).joined]
@@ -98,8 +95,8 @@ class SavedFiles:
     def __init__(self, db: sqlite3.Connection) -> None:
         self._exact: dict[str, list[tuple[str, Cid]]] = {}
         texts = []
-        for key, value in settings_below(db, _SAVED):
-            audience, item, packed = json.loads(value)
+        for key, value in SAVED_CONTENT.members(db).items():
+            audience, item, packed = value
             origin = audience, Cid(bytes.fromhex(item))
             self._exact.setdefault(key.removesuffix(item), []).append(origin)
             texts.append((bytes.fromhex(packed), origin))

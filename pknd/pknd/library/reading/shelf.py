@@ -9,8 +9,6 @@ from contextlib import suppress
 from dataclasses import asdict, dataclass, field
 from typing import NamedTuple
 
-import cbor2
-
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.records.ids import Cid, cid_text, parse_cid
 from pkn_protocol.records.paths import TOP
@@ -31,13 +29,12 @@ from pknd.storage.store.records.folder_settings import setting_of, settings_in
 from pknd.storage.store.records.lookup import Filter, filter_clauses, get_row
 from pknd.storage.store.records.places import key_path
 from pknd.storage.store.records.states import OF_ITEM, state_of
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import SHELF
 
 PINS, TEMPLATES = "/.pinned", "/.templates"
 """An item is a pin or template while the folder `<path>/<item id>` has a title (SPEC, Pages, The tree)."""
 MOST_FAVOURITES, MOST_VIEWED = 100, 50
 _MOST_MARKED = {PINS: 24, TEMPLATES: 100}
-_SETTING = "shelf"
 _SAVE_SECONDS = 30.0
 """Delay for saving page views in one batch. Each commit syncs the disk and wakes all open browser tabs."""
 _VISIT_MS = 30 * 60_000
@@ -228,10 +225,10 @@ class Shelf:
 
     async def _loaded(self) -> _Kept:
         if self._kept is None:
-            stored = await self._env.store.read(lambda db: get_setting(db, _SETTING))
-            self._kept = self._kept or _Kept(**cbor2.loads(stored or cbor2.dumps({})))
+            stored = await self._env.store.read(SHELF.get)
+            self._kept = self._kept or _Kept(**(stored or {}))
         return self._kept
 
     async def _save(self, kept: _Kept) -> None:
-        data = cbor2.dumps(asdict(kept))
-        await self._env.store.write(lambda db: put_setting(db, _SETTING, data))
+        data = asdict(kept)
+        await self._env.store.write(lambda db: SHELF.put(db, data))

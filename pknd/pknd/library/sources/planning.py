@@ -35,7 +35,7 @@ from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import current_version, state_of
-from pknd.storage.store.settings import get_setting
+from pknd.storage.store.settings import CONVERTS_SINCE
 from pknd.storage.store.sources.source_files import Source, SourceFile, came_of_file
 
 AS_BEFORE = Notice("as before", code=NoticeCode.READERS_AS_BEFORE)
@@ -44,8 +44,6 @@ SAVED = Notice("pkn wrote it from pages with fewer readers", code=NoticeCode.REA
 _STAYS_TRASHED = "it is in the trash and stays there, since the file has not changed"
 _WAITS_IN_TRASH = "it is in the trash and stays there; to update it, restore it and import again"
 LEAVES_TRASH = "it was in the trash, and the change brings it back"
-CONVERTS_SINCE = "converts-since:0.5"
-"""The setting with the time of the first import by today's converters. Rename it when they change."""
 
 
 @value_class
@@ -177,7 +175,7 @@ def _may_be_same(db: sqlite3.Connection, file: SourceFile, source: Source, came:
     if file.content and file.content == source.file.content:
         return True
     is_made = file.path.is_relative_to(EXPORTS) or is_converted(db, source.path)
-    return is_made and came.record.time < int(get_setting(db, CONVERTS_SINCE) or 0)
+    return is_made and came.record.time < (CONVERTS_SINCE.get(db) or 0)
 
 
 def _needs_version(

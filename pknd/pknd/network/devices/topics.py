@@ -23,6 +23,7 @@ from pknd.social.people.petnames import checked_petname
 from pknd.storage.keys.secrets import Keys
 from pknd.storage.store.news.watched import packed, put_watched, remove_watched, unpacked, watched_rows
 from pknd.storage.store.news.watches import SavedWatch, find_watch, remove_watch, save_watch, saved_watches
+from pknd.storage.store.settings import CIRCLE_CHOICE
 from pknd.storage.store.social.circles import choices_of_circles, choose_circle
 from pknd.storage.store.social.device_names import device_names, name_device
 from pknd.storage.store.social.disputes import forget_changes, forgotten_changes
@@ -100,9 +101,9 @@ def _write_chosen(db: sqlite3.Connection, keys: Keys, name: str, value: bytes) -
 def _read_epochs(db: sqlite3.Connection, keys: Keys) -> dict[str, bytes]:
     # Any stranger can grant keys, as many as they like. Those stay on the machine that got them.
     rows = db.execute(
-        "SELECT tag, secret, author, circle, made FROM epoch WHERE author = ?"
+        "SELECT tag, secret, author, circle, made FROM epoch WHERE author = ?"  # noqa: S608
         " OR author IN (SELECT author FROM near UNION SELECT author FROM person)"
-        " OR 'circle:' || circle IN (SELECT key FROM setting)",
+        f" OR '{CIRCLE_CHOICE.key}' || circle IN (SELECT key FROM setting)",
         (keys.author,),
     )
     return {

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import sqlite3
 from typing import Any
 
@@ -11,12 +10,11 @@ from cachetools import FIFOCache
 from pkn_protocol.channel.messages import Contact, Endpoint
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pknd.storage.environment import Environment
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import REACH
 
 UNPUNCHABLE_MS = 24 * 3_600_000
 """Routers are seldom replaced, but laptops move."""
 _MOST_ENTRIES = 256
-_KEY = "reach"
 
 
 class Memory:
@@ -33,13 +31,12 @@ class Memory:
         """Addresses that colleagues have named."""
         self._unpunchable: FIFOCache[DeviceId, int] = FIFOCache(_MOST_ENTRIES)
         self._env = env
-        self._saved: bytes | None = None
+        self._saved: dict[str, Any] | None = None
         """None until the facts are loaded. A write before that would erase them."""
 
     async def load(self) -> None:
-        saved = await self._env.store.read(lambda db: get_setting(db, _KEY))
-        self._saved = saved or self._encoded()
-        found: dict[str, Any] = json.loads(self._saved)
+        saved = await self._env.store.read(REACH.get)
+        self._saved = found = saved or self._encoded()
         self.guests = [_author(guest) for guest in found.get("guests", ())]
         self.inviters = [(_author(inviter), _author(friend)) for inviter, friend in found.get("inviters", ())]
         self.listed.update(_listeners(found.get("listed", [])))
@@ -52,8 +49,8 @@ class Memory:
         """Write what has changed."""
         if self._saved is not None and (encoded := self._encoded()) != self._saved:
             # The write happens even if this call is cancelled.
-            self._saved = b""
-            await self._env.store.write(lambda db: put_setting(db, _KEY, encoded))
+            self._saved = {}
+            await self._env.store.write(lambda db: REACH.put(db, encoded))
             self._saved = encoded
 
     def is_unpunchable(self, device: DeviceId) -> bool:
@@ -67,22 +64,21 @@ class Memory:
     def forget_punches(self) -> None:
         self._unpunchable.clear()
 
-    def _encoded(self) -> bytes:
-        facts = {
+    def _encoded(self) -> dict[str, Any]:
+        return {
             "guests": [guest.hex() for guest in self.guests[-_MOST_ENTRIES:]],
-            "inviters": [(inviter.hex(), friend.hex()) for inviter, friend in self.inviters[-_MOST_ENTRIES:]],
-            "listed": [(one.device.hex(), one.author.hex(), *at) for one, at in self.listed.items()],
-            "named": [(one.device.hex(), one.author.hex(), *at) for one, at in self.named.items()],
-            "unpunchable": [(device.hex(), at) for device, at in self._unpunchable.items()],
+            "inviters": [[inviter.hex(), friend.hex()] for inviter, friend in self.inviters[-_MOST_ENTRIES:]],
+            "listed": [[one.device.hex(), one.author.hex(), *at] for one, at in self.listed.items()],
+            "named": [[one.device.hex(), one.author.hex(), *at] for one, at in self.named.items()],
+            "unpunchable": [[device.hex(), at] for device, at in self._unpunchable.items()],
         }
-        return json.dumps(facts).encode()
 
 
 def note_introducer(db: sqlite3.Connection, inviter: AuthorId, friend: AuthorId) -> None:
     """Add to `Memory.inviters` before the daemon starts."""
-    facts = json.loads(get_setting(db, _KEY) or "{}")
+    facts = REACH.get(db) or {}
     facts.setdefault("inviters", []).append((inviter.hex(), friend.hex()))
-    put_setting(db, _KEY, json.dumps(facts).encode())
+    REACH.put(db, facts)
 
 
 def _listeners(saved: list[tuple[str, str, str, int]]) -> dict[Contact, Endpoint]:

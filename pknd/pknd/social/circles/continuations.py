@@ -25,7 +25,7 @@ from pknd.social.circles.team_writer import TeamWriter
 from pknd.social.trust.audiences import circles_called
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import ANSWERED
 from pknd.storage.store.social.circles import choose_circle, rostered_circles
 from pknd.storage.store.social.people import claimed_names, device_block, devices_of
 from pknd.storage.store.social.teams import add_changes, choose_root, continuations, known_circle, team_from
@@ -84,7 +84,7 @@ def follow(db: sqlite3.Connection, circle: str, root: bytes) -> None:
 
 
 def note_answered(db: sqlite3.Connection, offer: Team) -> None:
-    put_setting(db, f"answered:{offer.root.hex()}", b"1")
+    ANSWERED.of(offer.root).put(db, True)
 
 
 def offers(db: sqlite3.Connection, me: AuthorId, blocked: Collection[AuthorId]) -> list[Team]:
@@ -93,7 +93,7 @@ def offers(db: sqlite3.Connection, me: AuthorId, blocked: Collection[AuthorId]) 
         one
         for one in continuations(db)
         if one.owner not in blocked
-        and get_setting(db, f"answered:{one.root.hex()}") is None
+        and ANSWERED.of(one.root).get(db) is None
         and may_offer(one, known_circle(db, one.id), me)
     ]
 

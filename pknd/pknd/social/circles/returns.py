@@ -11,7 +11,7 @@ from pkn_protocol.records.membership import mark
 from pkn_protocol.teams.team import AnyCircle, Team
 from pknd.social.trust.audiences import circle_label
 from pknd.social.trust.view import PeopleView
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import RETURNING
 
 _MOST_ALERTS = 5
 """Maximum number of rejoin requests per circle in the status report. The circle's details list them all."""
@@ -24,12 +24,12 @@ def needs_admin(circle: AnyCircle, person: AuthorId) -> bool:
 
 
 def note_request(db: sqlite3.Connection, circle: AnyCircle, person: AuthorId) -> None:
-    put_setting(db, _key(circle, person), _absence(circle, person))
+    RETURNING.of(circle.id, person).put(db, _absence(circle, person))
 
 
 def has_asked(db: sqlite3.Connection, circle: AnyCircle, person: AuthorId) -> bool:
     """Tell whether this machine has ever received a person's request to rejoin the circle."""
-    return get_setting(db, _key(circle, person)) is not None
+    return RETURNING.of(circle.id, person).exists(db)
 
 
 def returning(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> list[AuthorId]:
@@ -37,13 +37,11 @@ def returning(db: sqlite3.Connection, view: PeopleView, circle: AnyCircle) -> li
     if view.me not in circle.admins or circle.id not in view.circles:
         return []
     # Few of the former members have ever asked.
-    begin = _key(circle, AuthorId(b""))
-    keys = db.execute("SELECT key FROM setting WHERE key > ? AND key < ?", (begin, f"{begin}g")).fetchall()
-    asked = {key.removeprefix(begin) for (key,) in keys}
+    asked = RETURNING.of(circle.id, "").members(db)
     return [
         one
         for one in sorted(one for one in circle.former - view.blocked if one.hex() in asked)
-        if (noted := get_setting(db, _key(circle, one))) and noted == _absence(circle, one)
+        if asked[one.hex()] == _absence(circle, one)
     ]
 
 
@@ -58,10 +56,6 @@ def return_alerts(db: sqlite3.Connection, view: PeopleView) -> list[Alert]:
         for name in [circle_label(view, circle)]
         for person in returning(db, view, circle)[:_MOST_ALERTS]
     ]
-
-
-def _key(circle: AnyCircle, person: AuthorId) -> str:
-    return f"returning:{circle.id}:{person.hex()}"
 
 
 def _absence(circle: AnyCircle, person: AuthorId) -> bytes:

@@ -27,7 +27,7 @@ from pknd.social.trust.view import PeopleView, is_in
 from pknd.storage.environment import Environment
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.removed_devices import removed_devices
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import GIVEN_UP
 from pknd.storage.store.social.circles import choose_circle, rosters
 from pknd.storage.store.social.invitations import SavedInvitation, saved_invitations
 
@@ -155,14 +155,14 @@ class RosterMembership:
 
     def note_leaving(self, db: Connection, me: AuthorId) -> None:
         choose_circle(db, self.circle.id, is_in=False)
-        put_setting(db, f"given-up:{self.circle.id}", self._seat(me))
+        GIVEN_UP.of(self.circle.id).put(db, self._seat(me))
 
     def is_leaving_due(self, db: Connection, me: AuthorId) -> bool:
         circle = self.circle
         if me not in circle.members:
             return False
         # A later place on the roster is an offer to come back.
-        if (given_up := get_setting(db, f"given-up:{circle.id}")) is not None:
+        if (given_up := GIVEN_UP.of(circle.id).get(db)) is not None:
             return given_up == self._seat(me)
         return not any(mark(me) in one.membership.left for one in rosters(db) if one.circle == circle.id)
 

@@ -25,7 +25,7 @@ from pknd.social.circles.team_upkeep import compared_at, is_recent, may_act
 from pknd.social.circles.team_writer import TeamWriter, stored_key, team_key
 from pknd.social.trust.view import PeopleView
 from pknd.storage.environment import Environment
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import LEAVING
 from pknd.storage.store.social.circles import choices_of_circles, choose_circle
 from pknd.storage.store.social.invitations import SavedInvitation
 
@@ -210,11 +210,11 @@ class TeamMembership:
         choose_circle(db, self.team.id, is_in=False)
         # The user gives up the seats that they know of. A later seat is an offer to come back.
         seats = " ".join(one.id.hex() for one, _ in self.team.log.all_seats(me))
-        put_setting(db, f"leaving:{self.team.id}", seats.encode())
+        LEAVING.of(self.team.id).put(db, seats)
 
     def is_leaving_due(self, db: Connection, me: AuthorId) -> bool:
         """Tell whether the user has chosen to leave the circle, but still has to tell an admin."""
-        log, given_up = self.team.log, (get_setting(db, f"leaving:{self.team.id}") or b"").decode().split()
+        log, given_up = self.team.log, (LEAVING.of(self.team.id).get(db) or "").split()
         was_out = log.removals(me) or any(act.person == me for _, act in log.acts(Former))
         return any(one.id.hex() in given_up or not was_out for one, _ in log.seats(me))
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import sqlite3
 
 from pkn_protocol.records.ids import AuthorId, DeviceId
@@ -14,7 +13,7 @@ from pknd.social.circles.team_writer import TeamWriter, losses, team_key
 from pknd.storage.environment import Environment
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.removed_devices import removed_at
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import COMPARED, LOST_DEVICE
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.teams import arrivals_of, team_of
 
@@ -24,11 +23,11 @@ ABSENCE_MS = 7 * 24 * 3_600_000
 
 def compared_at(db: sqlite3.Connection, circle: str) -> int:
     """Read when a circle's member list was last fully synced with a member, in ms since 1970."""
-    return int(get_setting(db, f"compared:{circle}") or 0)
+    return COMPARED.of(circle).get(db) or 0
 
 
 def note_compared(db: sqlite3.Connection, circle: str, now: int) -> None:
-    put_setting(db, f"compared:{circle}", b"%d" % now)
+    COMPARED.of(circle).put(db, now)
 
 
 def is_recent(db: sqlite3.Connection, time: int, now: int, within: float = ABSENCE_MS) -> bool:
@@ -65,7 +64,7 @@ def note_loss(
 
     A change is suspect if it is dated after `time`, or arrived after `received` (both in ms since 1970).
     """
-    put_setting(db, f"lost:{device.hex()}", json.dumps([time, received, now]).encode())
+    LOST_DEVICE.of(device).put(db, [time, received, now])
 
 
 def intruders(
@@ -114,8 +113,8 @@ def _due(db: sqlite3.Connection, me: AuthorId, team: Team, now: int) -> list[Act
     final = {act.device for _, act in team.log.acts(Lost) if act.final}
     for loss in losses(db, team):
         person, device = loss.device
-        if person == me and loss.device not in final and (noted := get_setting(db, f"lost:{device.hex()}")):
-            time, received, removed = json.loads(noted)
+        if person == me and loss.device not in final and (noted := LOST_DEVICE.of(device).get(db)):
+            time, received, removed = noted
             # A final loss voids all that it does not know.
             if _is_after(compared_at(db, team.id), removed, now):
                 acts.append(Lost(loss.retraction, final=True))

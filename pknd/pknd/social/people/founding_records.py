@@ -16,17 +16,9 @@ from pknd.storage.keys.secrets import is_recovering
 from pknd.storage.store.pause import RECOVERY, Rollback, note_rollback
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import current
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import NAMED_IN_PAGE, OWN_STATE
 from pknd.storage.store.social.people import device_block, device_record
-from pknd.storage.store.social.recovery import (
-    OWN_STATE,
-    begin_recovery,
-    own_recovery_records,
-    recovery_progress,
-)
-
-NAMED_IN_PAGE = "web:asks-name"
-"""Set in a home that began without a name. It has no profile until the user gives one."""
+from pknd.storage.store.social.recovery import begin_recovery, own_recovery_records, recovery_progress
 
 
 def founding_records(
@@ -50,15 +42,15 @@ def founding_records(
         record = record or _device_record(env, now)
         ingest(db, record, now=now)
         written.append(record)
-    if get_setting(db, OWN_STATE) is None and own_recovery_records(db, keys.author):
+    if OWN_STATE.get(db) is None and own_recovery_records(db, keys.author):
         # They are older than this database, which was made anew from parts of another one.
         begin_recovery(db, now)
     held = current(db, keys.author, "profile")
     known = held.record.body.name if held is not None and isinstance(held.record.body, Profile) else None
     if name is None and known is None and recovery_progress(db) is None:
-        if not (page_asks or get_setting(db, NAMED_IN_PAGE)):
+        if not (page_asks or NAMED_IN_PAGE.get(db)):
             raise DomainError(ErrorCode.BAD_REQUEST, "no name is set yet", NextStep(Step.CHOOSE_NAME))
-        put_setting(db, NAMED_IN_PAGE, b"1")
+        NAMED_IN_PAGE.put(db, True)
     if name is not None and name != known:
         description = held.record.body.description if held and isinstance(held.record.body, Profile) else ""
         record = sign_record(

@@ -14,13 +14,12 @@ from pkn_protocol.control.status import Identity as IdentityShape
 from pkn_protocol.records.ids import Cid, did_key
 from pkn_protocol.records.model import Body, Profile, Record
 from pknd.base.errors import DomainError
-from pknd.social.people.founding_records import NAMED_IN_PAGE
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
 from pknd.storage.keys.secrets import read_author_seed, remove_author_secret
 from pknd.storage.keys.words import are_words_unseen, fingerprint, note_words_shown, recovery_words
 from pknd.storage.store.records.lookup import current
-from pknd.storage.store.settings import get_setting
+from pknd.storage.store.settings import NAMED_IN_PAGE
 
 
 class RecordWriter(Protocol):
@@ -61,7 +60,7 @@ class Identity:
         """Tell whether the page has to ask for a name. A recovered home gets its name from friends."""
         if self._people.view.names.get(self._env.keys.author):
             return False
-        return await self._env.store.read(lambda db: get_setting(db, NAMED_IN_PAGE)) is not None
+        return await self._env.store.read(NAMED_IN_PAGE.get) is not None
 
     async def secret_on_disk(self) -> bool:
         return await asyncio.to_thread(read_author_seed, self._folder) is not None

@@ -22,11 +22,10 @@ from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.ingest import ingest, scope_of
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import OWN_STATE
 from pknd.storage.store.social.circles import epoch_of
 from pknd.storage.store.social.people import devices_of
 from pknd.storage.store.social.recovery import (
-    OWN_STATE,
     current_recovery_records,
     own_series,
     own_state,
@@ -95,7 +94,7 @@ class RecoveryWriter:
             return None
         if is_written(db, me) and not without_change:
             return None
-        digest, written = _digest(own_state(db, me)), get_setting(db, OWN_STATE)
+        digest, written = _digest(own_state(db, me)), OWN_STATE.get(db)
         if written is None or written[:KEY_BYTES] != digest[:KEY_BYTES]:
             # Without its key a sealed publication can never be read again.
             return 0.0
@@ -133,7 +132,7 @@ class RecoveryWriter:
         ]
         for record in records:
             ingest(db, record, now=env.now())
-        put_setting(db, OWN_STATE, _digest(state))
+        OWN_STATE.put(db, _digest(state))
         return records
 
     def _seeds(self) -> Iterator[bytes]:
@@ -152,7 +151,7 @@ class RecoveryWriter:
 
 def is_written(db: sqlite3.Connection, me: AuthorId) -> bool:
     """Tell whether the last recovery records have the present state."""
-    return get_setting(db, OWN_STATE) == _digest(own_state(db, me))
+    return OWN_STATE.get(db) == _digest(own_state(db, me))
 
 
 def _digest(state: SelfState) -> bytes:

@@ -17,7 +17,7 @@ from pkn_protocol.records.limits import REPLACES
 from pkn_protocol.records.model import Record
 from pknd.storage.environment import Environment
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import GRANTED
 from pknd.storage.store.social.circles import add_epoch, end_epoch, epochs_of, latest_grants
 from pknd.storage.store.social.people import devices_of, opinions
 
@@ -106,18 +106,14 @@ def sign_grants(
     ]
     for record in records:
         ingest(db, record, now=now)
-    put_setting(db, _granted_key(epoch.tag), b"".join(devices))
+    GRANTED.of(epoch.tag).put(db, b"".join(devices))
     return records
 
 
 def granted_devices(db: sqlite3.Connection, tag: bytes) -> frozenset[DeviceId]:
     """Read the devices that the key with this tag was last given to."""
-    data = get_setting(db, _granted_key(tag)) or b""
+    data = GRANTED.of(tag).get(db) or b""
     return frozenset(DeviceId(data[at : at + KEY_BYTES]) for at in range(0, len(data), KEY_BYTES))
-
-
-def _granted_key(tag: bytes) -> str:
-    return f"granted:{tag.hex()}"
 
 
 def member_devices(db: sqlite3.Connection, env: Environment, members: Collection[AuthorId]) -> list[DeviceId]:

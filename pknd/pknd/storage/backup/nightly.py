@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import sqlite3
 from datetime import datetime, timedelta
 from typing import Any
@@ -16,7 +15,7 @@ from pknd.storage.backup.program import run_backup
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import NIGHTLY_BACKUP
 
 HOUR = 3
 """Local time at which a night's backup is due."""
@@ -24,7 +23,6 @@ LOOK_SECONDS = 300.0
 """Between two looks at the clock, which can be set, or stand still while the machine sleeps."""
 RETRY_SECONDS = 900.0
 """After a failure. A drive may be connected again."""
-_LAST = "nightly-backup"
 
 
 class NightlyBackups:
@@ -68,8 +66,8 @@ class NightlyBackups:
         except DomainError as error:
             log.event("backup.failed", LogLevel.WARNING, folder=state.folder, error=error.line())
             return error
-        value = json.dumps({"folder": state.folder, "made": now}).encode()
-        await self._env.store.write(lambda db: put_setting(db, _LAST, value))
+        value = {"folder": state.folder, "made": now}
+        await self._env.store.write(lambda db: NIGHTLY_BACKUP.put(db, value))
         log.event("backup.made", file=done["file"], bytes=done["bytes"])
         return None
 
@@ -82,6 +80,4 @@ def last_night(now: int) -> int:
 
 
 def _last(db: sqlite3.Connection) -> dict[str, Any]:
-    value = get_setting(db, _LAST)
-    found: dict[str, Any] = {} if value is None else json.loads(value)
-    return found
+    return NIGHTLY_BACKUP.get(db) or {}

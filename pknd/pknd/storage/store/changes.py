@@ -12,7 +12,7 @@ from weakref import WeakSet
 from pkn_protocol.caches import forget_words
 from pkn_protocol.records.model import ITEM_KINDS
 from pknd.base.wakeup import Wakeup
-from pknd.storage.store.records.lookup import OWNER
+from pknd.storage.store.settings import CIRCLE_CHOICE, DEVICE_NAME, FORGOTTEN, OWNER_SQL, WATCHED
 
 
 class Topic(IntEnum):
@@ -69,10 +69,9 @@ _TAKES_EFFECT = ("INSERT ON record", "UPDATE OF understood ON record")
 """A withheld record takes effect later than it is stored."""
 _IS_ITEM = f"new.kind IN {tuple(sorted(ITEM_KINDS))}"
 _IS_NEAR = "new.author IN (SELECT author FROM near)"
-_OWNER = f"(SELECT value FROM setting WHERE key = '{OWNER}')"  # noqa: S608
 _TRIGGERS: dict[Topic, tuple[str, ...]] = {
     Topic.ITEMS: tuple(f"{act} WHEN {_IS_ITEM}" for act in _TAKES_EFFECT),
-    Topic.OWN_ITEMS: tuple(f"{act} WHEN {_IS_ITEM} AND new.author = {_OWNER}" for act in _TAKES_EFFECT),
+    Topic.OWN_ITEMS: tuple(f"{act} WHEN {_IS_ITEM} AND new.author = {OWNER_SQL}" for act in _TAKES_EFFECT),
     Topic.REMARKS: tuple(f"{act} WHEN NOT (new.kind = 'sealed' OR {_IS_ITEM})" for act in _TAKES_EFFECT),
     Topic.STATES: ("INSERT ON item_state", "UPDATE ON item_state", "INSERT ON retracted", "INSERT ON moved"),
     Topic.REMOVALS: ("DELETE ON record",),
@@ -106,9 +105,11 @@ _TRIGGERS: dict[Topic, tuple[str, ...]] = {
         *(f"{act} ON {table}" for act in ("INSERT", "UPDATE", "DELETE") for table in ("person", "watch")),
         "INSERT ON epoch",
         "INSERT ON device_retraction",
-        "INSERT ON setting WHEN new.key GLOB 'circle:*' OR new.key GLOB 'device-name:*'"
-        " OR new.key GLOB 'forgotten:*' OR new.key GLOB 'watched:*'",
-        "DELETE ON setting WHEN old.key GLOB 'watched:*'",
+        *(
+            f"INSERT ON setting WHEN new.key GLOB '{family}*'"
+            for family in (CIRCLE_CHOICE.key, DEVICE_NAME.key, FORGOTTEN.key, WATCHED.key)
+        ),
+        f"DELETE ON setting WHEN old.key GLOB '{WATCHED.key}*'",
         f"INSERT ON peer WHEN {_IS_NEAR}",
         f"UPDATE ON peer WHEN new.addresses <> old.addresses AND {_IS_NEAR}",
     ),

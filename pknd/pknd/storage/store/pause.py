@@ -7,16 +7,14 @@ database itself, so a crash cannot separate the two.
 from __future__ import annotations
 
 import asyncio
-import json
 import sqlite3
 from collections.abc import Awaitable, Callable
 from dataclasses import asdict, replace
 
 from pkn_protocol.values import value_class
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import ROLLBACK
 
 RESTORE, REPAIR, RECOVERY, COPY = "restore", "repair", "recovery", "copy"
-_SETTING = "rollback"
 
 
 @value_class
@@ -34,15 +32,13 @@ class Rollback:
 
 
 def last_rollback(db: sqlite3.Connection) -> Rollback | None:
-    value = get_setting(db, _SETTING)
-    if value is None:
+    if (fields := ROLLBACK.get(db)) is None:
         return None
-    fields = json.loads(value)
     return Rollback(**{**fields, "allowed": frozenset(fields["allowed"])})
 
 
 def note_rollback(db: sqlite3.Connection, rollback: Rollback) -> None:
-    put_setting(db, _SETTING, json.dumps(asdict(rollback), default=sorted).encode())
+    ROLLBACK.put(db, asdict(rollback) | {"allowed": sorted(rollback.allowed)})
 
 
 class Pause:

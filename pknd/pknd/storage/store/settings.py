@@ -1,24 +1,137 @@
-"""The daemon's internal key-value state, separate from `pkn config`."""
+"""All keys of the table `setting`: the daemon's internal state, separate from `pkn config`.
+
+A key that ends in a colon is a family, whose members `of` names. Released keys and codecs never change.
+"""
 
 from __future__ import annotations
 
+import json
 import sqlite3
+from collections.abc import Callable
+from typing import Any, Generic, NamedTuple, TypeVar
+
+import cbor2
+
+T = TypeVar("T")
+_MEMBERS = "FROM setting WHERE key >= ?1 AND key < ?1 || char(0x10ffff)"
 
 
-def get_setting(db: sqlite3.Connection, key: str) -> bytes | None:
-    row = db.execute("SELECT value FROM setting WHERE key = ?", (key,)).fetchone()
-    return None if row is None else bytes(row[0])
+class Codec(NamedTuple, Generic[T]):
+    encode: Callable[[T], bytes]
+    decode: Callable[[bytes], T]
 
 
-def put_setting(db: sqlite3.Connection, key: str, value: bytes) -> None:
-    db.execute("INSERT OR REPLACE INTO setting (key, value) VALUES (?, ?)", (key, value))
+BYTES = Codec[bytes](bytes, bytes)
+TEXT = Codec[str](str.encode, bytes.decode)
+DIGITS = Codec[int](lambda number: b"%d" % number, int)
+JSON = Codec[Any](lambda value: json.dumps(value).encode(), json.loads)
+CBOR = Codec[Any](cbor2.dumps, cbor2.loads)
 
 
-def remove_setting(db: sqlite3.Connection, key: str) -> None:
-    db.execute("DELETE FROM setting WHERE key = ?", (key,))
+def _flag(true: bytes) -> Codec[bool]:
+    return Codec(lambda is_set: true if is_set else b"", true.__eq__)
 
 
-def settings_below(db: sqlite3.Connection, prefix: str) -> list[tuple[str, bytes]]:
-    """List (suffix, value) of settings whose keys are the prefix plus hexadecimal digits."""
-    rows = db.execute("SELECT key, value FROM setting WHERE key >= ? AND key < ?", (prefix, prefix + "g"))
-    return [(key.removeprefix(prefix), bytes(value)) for key, value in rows]
+class Setting(NamedTuple, Generic[T]):
+    key: str
+    codec: Codec[T]
+
+    def of(self, *parts: bytes | str | int) -> Setting[T]:
+        """Name a member of a family. Bytes become hexadecimal digits, and colons join the parts."""
+        suffix = ":".join(part.hex() if isinstance(part, bytes) else str(part) for part in parts)
+        return Setting(self.key + suffix, self.codec)
+
+    def get(self, db: sqlite3.Connection) -> T | None:
+        row = db.execute("SELECT value FROM setting WHERE key = ?", (self.key,)).fetchone()
+        return None if row is None else self.codec.decode(row[0])
+
+    def exists(self, db: sqlite3.Connection) -> bool:
+        return db.execute("SELECT 1 FROM setting WHERE key = ?", (self.key,)).fetchone() is not None
+
+    def put(self, db: sqlite3.Connection, value: T) -> None:
+        db.execute("REPLACE INTO setting (key, value) VALUES (?, ?)", (self.key, self.codec.encode(value)))
+
+    def remove(self, db: sqlite3.Connection) -> None:
+        db.execute("DELETE FROM setting WHERE key = ?", (self.key,))
+
+    def members(self, db: sqlite3.Connection) -> dict[str, T]:
+        """Read all settings whose keys begin with this one, by the rest of their keys."""
+        rows = db.execute(f"SELECT key, value {_MEMBERS}", (self.key,))
+        return {key.removeprefix(self.key): self.codec.decode(value) for key, value in rows}
+
+    def has_members(self, db: sqlite3.Connection) -> bool:
+        return db.execute(f"SELECT 1 {_MEMBERS} LIMIT 1", (self.key,)).fetchone() is not None
+
+    def __str__(self) -> str:
+        return self.key
+
+
+# The home
+OWNER = Setting("owner", BYTES)  # the author whose home this is
+OWNER_SQL = f"(SELECT value FROM setting WHERE key = '{OWNER.key}')"  # noqa: S608
+OWN_KEY = Setting("own-key:", BYTES)  # by device, empty: this home has had that key
+DEVICE_NAME = Setting("device-name:", TEXT)  # by device
+OWN_STATE = Setting("own-state", BYTES)  # the digest of the state in the last recovery records
+STATES_READ = Setting("own-states-read", BYTES)  # the first bytes of the ids of recovery records read
+STATE_CAME_BACK = Setting("own-state-came-back", DIGITS)  # the time of the last restoration
+ROLLBACK = Setting("rollback", JSON)  # the last restore or repair
+NIGHTLY_BACKUP = Setting("nightly-backup", JSON)  # the folder and time of the last one
+REACH = Setting("reach", JSON)  # ways to friends and colleagues
+
+# The web interface
+WEB_PORT = Setting("web:port", Codec[int](lambda port: port.to_bytes(2), int.from_bytes))
+WEB_SECRET = Setting("web:secret", BYTES)
+NAMED_IN_PAGE = Setting("web:asks-name", _flag(b"1"))  # the home began without a name, and so a profile
+SHELF = Setting("shelf", CBOR)  # favourites and recent pages
+
+# People
+ACQUAINTANCE = Setting("acquaintance:", BYTES)  # by author: the same author, if no other table shows them
+CHOSEN_NAME = Setting("chosen:", TEXT)  # by author: the petname that the user typed last
+GRANTED = Setting("granted:", BYTES)  # by an epoch's tag: the devices that its key was last given to
+SPARE_AT_CUT = Setting("spare-at-cut:", DIGITS)  # by author: the spare bytes when their floor rose
+
+# Circles
+CIRCLE_CHOICE = Setting("circle:", _flag(b"in"))  # by circle: whether the user wants to be in it
+CONTINUED = Setting("continued:", BYTES)  # by circle: the root that the user follows
+ANSWERED = Setting("answered:", _flag(b"1"))  # by root: the user has answered the offer to continue
+COMPARED = Setting("compared:", DIGITS)  # by circle: when its members were last synced in full
+GIVEN_UP = Setting("given-up:", BYTES)  # by circle: the place on the roster that the user has left
+LEAVING = Setting("leaving:", TEXT)  # by team: the seats that the user has left
+LOST_DEVICE = Setting("lost:", JSON)  # by device: the times of its loss and removal
+RETURNING = Setting("returning:", BYTES)  # by circle and person: the removal that they ask to undo
+READER_TAGS = Setting("reader:", BYTES)  # by circle and reader: the tags of earlier epochs
+FORGOTTEN = Setting("forgotten:", TEXT)  # by a change that the user chose to forget: its circle
+STALE_REMOVALS = Setting("stale:", JSON)  # by author: their refused removals in all circles
+REFUSERS = Setting("refusers:", _flag(b"1"))  # by circle's bytes and person: they refused the last changes
+
+# News and search
+NEWS_LOOKED = Setting("news-looked", DIGITS)  # when news were last marked as seen
+WATCHED = Setting("watched:", BYTES)  # by target: a watch, as the user's devices exchange it
+INDEX_CHANGES = Setting("index-changes", DIGITS)  # grows when the index changes; SQL stores an integer
+DOUBTED_AUTHOR = Setting("doubted:", BYTES)  # by author: the item that refuted their sketches
+
+# Files
+RETRACTED_SOURCE = Setting("retracted-source:", BYTES)  # by a file's mark: empty, or its text's fingerprint
+DOUBTED_SOURCE = Setting("doubted-source:", BYTES)  # by a file's mark, empty: it may have been retracted
+LEFT_ITEM = Setting("left-item:", BYTES)  # by item: the path of its file, which is now another item
+STANDALONE_ITEM = Setting("standalone-item:", _flag(b"1"))  # by item: a file published on its own
+WITHDRAWN_ITEM = Setting("withdrawn-item:", BYTES)  # by item, empty: taken from its readers by hand
+SAVED_CONTENT = Setting("saved-content:", JSON)  # by hash and item: audience, item and fingerprint
+SAVED_VERSIONS = Setting("saved-versions:", JSON)  # by item: the versions last saved as a file
+FOLDER_PAGES = Setting("folder-pages:", BYTES)  # by followed folder, empty: its new notes become pages
+IMPORT_TOP = Setting("import-top:", JSON)  # by a folder's hash: its audience and place in the tree
+APPLIED_CONTENTS = Setting("contents:", BYTES)  # by item: the order that its table of contents last gave
+APPLIED_NAVIGATION = Setting("navigation:", BYTES)  # by first item, or a folder's hash: the same of a site
+IMPORTED_COMMENT = Setting("imported-comment:", _flag(b"1"))  # by a hash of item and comment
+FORMER_ADDRESSES = Setting("former-addresses", JSON)  # the web addresses of imported wikis
+RESPELLED = Setting("sources-respelled", BYTES)  # empty: the sources of earlier programs are up to date
+CONVERTS_SINCE = Setting("converts-since:0.5", DIGITS)  # these converters' first import; rename with them
+MISREAD = Setting("misread", JSON)  # versions that an earlier program shared by mistake, with the faults
+
+
+def get_setting(db: sqlite3.Connection, key: object) -> bytes | None:
+    return Setting(str(key), BYTES).get(db)
+
+
+def put_setting(db: sqlite3.Connection, key: object, value: bytes) -> None:
+    Setting(str(key), BYTES).put(db, value)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import os
 import sqlite3
 from collections.abc import Sequence
@@ -12,9 +11,8 @@ from typing import NamedTuple
 
 from pknd.formats.capture.sites.sources import names_in
 from pknd.library.sources.places import EXPORTS
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import FORMER_ADDRESSES
 
-_KEY = "former-addresses"
 _MOST_WIKIS = 100
 _MOST_NAMES = 100
 _LEAST_SHARED_NAMES = 3
@@ -36,7 +34,7 @@ class FormerAddresses:
         self, db: sqlite3.Connection | None = None, given: Sequence[str] = (), audience: str | None = None
     ) -> None:
         self._given, self._audience = given, audience
-        self._known = [_Wiki(*row) for row in json.loads((db and get_setting(db, _KEY)) or b"[]")]
+        self._known = [_Wiki(*row) for row in (FORMER_ADDRESSES.get(db) if db else None) or ()]
         self.has_changed = False
 
     def of(self, root: Path, place: Path) -> list[str]:
@@ -66,7 +64,7 @@ class FormerAddresses:
         return self.of(place, place)
 
     def keep(self, db: sqlite3.Connection) -> None:
-        put_setting(db, _KEY, json.dumps(self._known).encode())
+        FORMER_ADDRESSES.put(db, self._known)
 
 
 def _hash(name: str | Path) -> str:

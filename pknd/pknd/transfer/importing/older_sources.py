@@ -15,14 +15,13 @@ from pknd.formats.capture.traces.changes import reader_of
 from pknd.formats.capture.traces.removal import has_traces
 from pknd.library.sources.files import SHARED_WITH_PLACE, digest_of_content, digest_of_state
 from pknd.library.sources.places import canonical
-from pknd.library.sources.planning import CONVERTS_SINCE
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_whole
 from pknd.storage.store.records.lookup import get
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import CONVERTS_SINCE, RESPELLED
 from pknd.storage.store.sources.source_files import (
     Source,
     SourceFile,
@@ -33,7 +32,6 @@ from pknd.storage.store.sources.source_files import (
 )
 
 _AT_ONCE = 200
-_RESPELLED = "sources-respelled"
 
 
 async def renew_sources(env: Environment, *, keep_metadata: bool) -> None:
@@ -42,9 +40,9 @@ async def renew_sources(env: Environment, *, keep_metadata: bool) -> None:
     Pictures and films that others got with the place count as changed, unless the user wants that.
     """
     store = env.store
-    if await store.read(partial(get_setting, key=CONVERTS_SINCE)) is None:
-        await store.write(partial(put_setting, key=CONVERTS_SINCE, value=b"%d" % env.now()))
-    if await store.read(partial(get_setting, key=_RESPELLED)) is not None:
+    if await store.read(CONVERTS_SINCE.get) is None:
+        await store.write(partial(CONVERTS_SINCE.put, value=env.now()))
+    if await store.read(RESPELLED.get) is not None:
         return
     await store.write(_respell)
     while True:
@@ -52,7 +50,7 @@ async def renew_sources(env: Environment, *, keep_metadata: bool) -> None:
         if not known:
             break
         await store.write(partial(describe_sources, files=known))
-    await store.write(partial(put_setting, key=_RESPELLED, value=b""))
+    await store.write(partial(RESPELLED.put, value=b""))
 
 
 def _respell(db: sqlite3.Connection) -> None:

@@ -40,7 +40,7 @@ from pknd.storage.store.records.item_names import NAMED
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader, whole_tree
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import APPLIED_CONTENTS, APPLIED_NAVIGATION, Setting
 from pknd.storage.store.sources.source_files import path_of, source_at
 from pknd.storage.store.store import Store
 from pknd.transfer.importing.book_outline import (
@@ -60,7 +60,7 @@ _NAVIGATION = "the navigation"
 _MOST_UNFILED = 15
 """So few pages are taken in at a glance, and folders would only hide them."""
 
-_Plan = tuple[Filing, bytes, tuple[str, ...]]
+_Plan = tuple[Filing, bytes, tuple[Setting[bytes], ...]]
 """Settings to write, and the note of the applied contents with its keys."""
 
 
@@ -83,8 +83,8 @@ async def order_tree(
         return item is not None and (state := state_of(db, item)).owner == people.me and state.begun >= since
 
     def plan(db: sqlite3.Connection, file: Path, held: Held) -> _Plan | None:
-        key = f"contents:{held.record.item_id.hex()}"
-        new, noted = _chapters(db, store.files, file, held), get_setting(db, key)
+        key = APPLIED_CONTENTS.of(held.record.item_id)
+        new, noted = _chapters(db, store.files, file, held), key.get(db)
         if not new or (packed := _packed(new)) == noted:
             return None
         if (theirs := _colleagues_version(db, held, people.me, since)) is not None:
@@ -99,8 +99,8 @@ async def order_tree(
         if (first := next((one.item for one in new if one.item), None)) is None:
             return None
         # A newer copy may lie in another folder, or begin with another page.
-        keys = f"navigation:{first.hex()}", f"navigation:{_hash(str(place))}"
-        noted = get_setting(db, keys[0]) or get_setting(db, keys[1])
+        keys = APPLIED_NAVIGATION.of(first), APPLIED_NAVIGATION.of(_hash(str(place)))
+        noted = keys[0].get(db) or keys[1].get(db)
         if (packed := _packed(new)) == noted:
             return None
         old = None if noted is None else _unpacked(noted)
@@ -134,7 +134,7 @@ async def order_tree(
             async for step in steps:
                 yield step
         for key in keys:
-            await store.write(partial(put_setting, key=key, value=applied))
+            await store.write(partial(key.put, value=applied))
 
 
 async def apply_filing(

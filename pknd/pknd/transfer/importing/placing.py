@@ -6,7 +6,6 @@ when that moves, and otherwise stays where people have put it.
 
 from __future__ import annotations
 
-import json
 import os
 import sqlite3
 from collections import Counter
@@ -15,7 +14,7 @@ from dataclasses import dataclass, field
 from functools import cache, partial
 from hashlib import blake2b
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from pkn_protocol.control.work import FileNote, ImportRequest
 from pkn_protocol.records.ids import Cid
@@ -35,7 +34,7 @@ from pknd.storage.store.records.places import place_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.trees import TreeReader
 from pknd.storage.store.records.versions import records_of
-from pknd.storage.store.settings import get_setting, put_setting, remove_setting
+from pknd.storage.store.settings import IMPORT_TOP, Setting
 from pknd.storage.store.sources.source_files import Source, places_below
 from pknd.transfer.importing.survey import Survey
 
@@ -52,21 +51,21 @@ class ImportTop(NamedTuple):
 
 
 def import_top(db: sqlite3.Connection, path: Path) -> ImportTop | None:
-    value = get_setting(db, _setting_key(path))
-    return None if value is None else ImportTop(*json.loads(value))
+    value = _top_key(path).get(db)
+    return None if value is None else ImportTop(*value)
 
 
 def put_import_top(db: sqlite3.Connection, path: Path, top: ImportTop) -> None:
-    put_setting(db, _setting_key(path), json.dumps(top).encode())
+    _top_key(path).put(db, top)
 
 
 def forget_import_top(db: sqlite3.Connection, path: Path) -> None:
-    remove_setting(db, _setting_key(path))
+    _top_key(path).remove(db)
 
 
-def _setting_key(path: Path) -> str:
+def _top_key(path: Path) -> Setting[Any]:
     # A hash, since a retraction leaves no path behind.
-    return "import-top:" + blake2b(os.fsencode(path), digest_size=16).hexdigest()
+    return IMPORT_TOP.of(blake2b(os.fsencode(path), digest_size=16).digest())
 
 
 @dataclass(slots=True)

@@ -33,7 +33,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of
 from pknd.storage.store.records.remarks import name_of, remarks_on
 from pknd.storage.store.records.states import state_of
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import IMPORTED_COMMENT
 from pknd.storage.store.sources.source_files import source_at
 from pknd.transfer.importing.ordering import apply_filing
 from pknd.transfer.importing.unfolded import Export, Unfolded
@@ -104,13 +104,13 @@ async def _write_comments(
     write = partial(publisher.write_record, "comment", audience=state.audience, item=state.item)
     problems, resolved = [], []
     for comment in file.comments:
-        key = f"imported-comment:{key_of(state.item.hex(), comment.id)}"
+        key = IMPORTED_COMMENT.of(key_of(state.item.hex(), comment.id))
         try:
             body = _body(comment, written.get(comment.reply_to or "", state.heads[0]), new_ids)
             if comment.id in written or body.text in texts:
                 written[comment.id] = written.get(comment.id) or texts[body.text]
-            elif await env.store.read(partial(get_setting, key=key)) is None:  # Otherwise it was deleted.
-                record, _ = await write(body, along=partial(put_setting, key=key, value=b"1"))
+            elif await env.store.read(key.get) is None:  # Otherwise it was deleted.
+                record, _ = await write(body, along=partial(key.put, value=True))
                 written[comment.id] = record.id
                 resolved += [record.id] * comment.resolved
                 await asyncio.sleep(0.001)  # Comments sort by their milliseconds.

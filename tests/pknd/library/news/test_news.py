@@ -16,11 +16,10 @@ from pkn_protocol.records.model import Comment, Item, Rating, Record, Retraction
 from pknd.base.advice import in_words
 from pknd.base.errors import DomainError
 from pknd.library.news.gatherer import MATCHES_WAITING, MOST_WATCHING
-from pknd.storage.store.index.doubted_authors import doubted_key
 from pknd.storage.store.news import unread as store_news
 from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.removal import remove_records
-from pknd.storage.store.settings import put_setting
+from pknd.storage.store.settings import DOUBTED_AUTHOR
 from tests.pknd.library.news.conftest import Reader, titles, told
 from tests.support.people import NOW, Person
 
@@ -348,7 +347,7 @@ async def test_one_item_may_match_several_saved_questions(reader: Reader, anna: 
 
 
 async def test_sketches_that_are_not_believed_match_nothing(reader: Reader, anna: Person) -> None:
-    await reader.env.store.write(lambda db: put_setting(db, doubted_key(anna.author), b"x"))
+    await reader.env.store.write(lambda db: DOUBTED_AUTHOR.of(anna.author).put(db, b"x"))
     await reader.trusts(anna)
     await reader.news.save("keels", WatchRequest("keels"))
     reader.look()

@@ -8,8 +8,7 @@ import pytest
 
 from pknd.storage.store.changes import Topic
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.records.lookup import OWNER
-from pknd.storage.store.settings import put_setting
+from pknd.storage.store.settings import OWNER
 from tests.support.people import NOW, Person
 from tests.support.settling import settle
 
@@ -31,7 +30,7 @@ def storing(record):
 
 async def test_a_commit_wakes_the_loops_of_its_topics_and_no_others(store):
     me, friend = Person("Ann"), BEN
-    for work in (me.join, friend.join, lambda db: put_setting(db, OWNER, me.author)):
+    for work in (me.join, friend.join, lambda db: OWNER.put(db, me.author)):
         await store.write(work)
     note = friend.note("Nettles")
     assert await announced(store, storing(note)) == {Topic.ITEMS}

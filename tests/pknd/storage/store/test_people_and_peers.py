@@ -10,7 +10,7 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import DeviceId
 from pkn_protocol.records.model import Profile, Vouch
 from pknd.storage.store.records.ingest import ingest
-from pknd.storage.store.settings import get_setting, put_setting, remove_setting
+from pknd.storage.store.settings import WEB_PORT
 from pknd.storage.store.social import peers
 from pknd.storage.store.social.circles import add_epoch, end_epoch, epoch_of, epochs_of
 from pknd.storage.store.social.people import claimed_names, holder_of_petname, set_opinion, vouches
@@ -114,9 +114,9 @@ def test_new_keys_do_not_push_out_known_people(
 
 
 def test_settings_are_values_by_name(db: sqlite3.Connection) -> None:
-    assert get_setting(db, "port") is None
-    put_setting(db, "port", b"7867")
-    put_setting(db, "port", b"7868")
-    assert get_setting(db, "port") == b"7868"
-    remove_setting(db, "port")
-    assert get_setting(db, "port") is None
+    assert WEB_PORT.get(db) is None
+    WEB_PORT.put(db, 7867)
+    WEB_PORT.put(db, 7868)
+    assert WEB_PORT.get(db) == 7868
+    WEB_PORT.remove(db)
+    assert WEB_PORT.get(db) is None

@@ -15,8 +15,7 @@ from pkn_protocol.control.items import EditRequest, PublishRequest
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.records.sources import source_hash
-from pknd.library.sources.planning import CONVERTS_SINCE
-from pknd.storage.store.settings import remove_setting
+from pknd.storage.store.settings import CONVERTS_SINCE
 from tests.support.audience_changes import PICTURE
 from tests.support.authoring import refused, seen
 from tests.support.folders import imported, write
@@ -269,7 +268,7 @@ async def test_an_export_leaves_in_the_trash_what_an_earlier_release_converted(a
 
     await bring_export("Thirty days.")
     await ann.daemon.library.items.retract("Leave", trash=True)
-    await ann.daemon.storage.env.store.write(lambda db: remove_setting(db, CONVERTS_SINCE))
+    await ann.daemon.storage.env.store.write(CONVERTS_SINCE.remove)
     for _ in range(2):
         [caution] = (await bring_export("<b>Thirty</b> days."))["cautions"]
         assert "restore it" in caution["note"]

@@ -16,8 +16,7 @@ from pknd.storage.store.engine.replacement import finish_replacing
 from pknd.storage.store.engine.soundness import problem_of
 from pknd.storage.store.engine.wal import damage_in_log
 from pknd.storage.store.errors import OtherDatabase, SqliteTooOld, StoreDamaged, StoreTooNew, translated
-from pknd.storage.store.records.lookup import OWNER
-from pknd.storage.store.settings import get_setting
+from pknd.storage.store.settings import OWNER
 
 DATABASE_NAME = "pkn.db"
 APPLICATION_ID = 0x706B6E31
@@ -109,7 +108,7 @@ def problem_in(path: Path) -> str | None:
 def owner_of(path: Path) -> bytes | None:
     """Return the database's owner, or None if it is unreadable or from an older pkn."""
     with contextlib.suppress(sqlite3.Error), _looking(path) as connection:
-        return get_setting(connection, OWNER)
+        return OWNER.get(connection)
     return None
 
 

@@ -29,6 +29,7 @@ from pknd.storage.store.records.former_members import former_members
 from pknd.storage.store.records.ingest import Status
 from pknd.storage.store.records.kept import can_keep
 from pknd.storage.store.records.removal import remove_records
+from pknd.storage.store.settings import INDEX_CHANGES
 from pknd.storage.store.sources.source_files import forget_sources
 
 SET_UP = (
@@ -41,8 +42,6 @@ KEPT = ("source", "import_run", "import_item", "floor", "retracted", "retracted_
 """Tables that prevent repeated imports and ingests, merged with the backup's."""
 KEPT_WORDS = ("kept_record", "kept_block", "kept_copy")
 """Tables of the user's words that others erased. Peers no longer have them."""
-_COUNTER = "index-changes"
-"""A setting that is valid only for its own database's index."""
 _AT_ONCE = 500
 _FARTHEST = 2**40
 """More rows than any table has. Damage that reaches this far covers the rest of the table."""
@@ -150,7 +149,8 @@ def _take_table(source: sqlite3.Connection, target: sqlite3.Connection, table: s
         target.execute(f"DELETE FROM {table}")  # noqa: S608
     names, marks = ", ".join(columns), ", ".join("?" * len(columns))
     for row in rows:
-        if table == "setting" and row[columns.index("key")] == _COUNTER:
+        # This counter is valid only for its own database's index.
+        if table == "setting" and row[columns.index("key")] == INDEX_CHANGES.key:
             continue
         try:
             target.execute(f"INSERT OR REPLACE INTO {table} ({names}) VALUES ({marks})", row)  # noqa: S608

@@ -7,9 +7,9 @@ from collections.abc import Iterable
 
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import AuthorId, Cid
-from pknd.storage.store.index.doubted_authors import doubted_key, is_doubted
+from pknd.storage.store.index.doubted_authors import is_doubted
 from pknd.storage.store.index.index import NewDocument, add_documents
-from pknd.storage.store.settings import put_setting
+from pknd.storage.store.settings import DOUBTED_AUTHOR
 
 _INDEXED_AT_ONCE = 500
 
@@ -21,7 +21,7 @@ def doubt(db: sqlite3.Connection, author: AuthorId, by: Cid) -> bool:
     """
     if is_doubted(db, author):
         return False
-    put_setting(db, doubted_key(author), by)
+    DOUBTED_AUTHOR.of(author).put(db, by)
     add_documents_of(db, author)
     return True
 

@@ -26,7 +26,7 @@ from pknd.storage.store.news.arrivals import IN_JOIN, forget_arrivals
 from pknd.storage.store.records.lookup import IN_CIRCLE, NO_ATTACHMENT, Filter, Held, filter_clauses
 from pknd.storage.store.records.relayed import PASSED_ON_BY_NEAR
 from pknd.storage.store.rows import insert_found, select_in
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import NEWS_LOOKED
 
 MOST_NEWS = 10_000
 """Most unseen news kept. The oldest are dropped: watched changes late, and other personal ones last."""
@@ -39,7 +39,6 @@ _WATCHED = "watched"
 _PERSONAL = "coalesce(reason, '') IN ({})".format(
     ", ".join(f"'{one}'" for one in sorted({*PERSONAL, _WATCHED}))
 )
-_LOOKED = "news-looked"
 _IS_REMARK = "record.kind IN ('comment', 'rating', 'share')"
 _FOR = "coalesce(? = coalesce(record.audience, 'public'), 1)"
 """SQL for records of one audience, or of any if the value is NULL."""
@@ -362,13 +361,12 @@ def mark_seen(db: sqlite3.Connection, *, upto: int, now: int, audience: str | No
     """Mark news through `upto` as seen, except hidden ones dated in the future."""
     _move_to_history(db, f"seq <= ? AND {_FOR}", [upto, audience], now)
     if audience is None:
-        put_setting(db, _LOOKED, str(now).encode("ascii"))
+        NEWS_LOOKED.put(db, now)
 
 
 def last_look(db: sqlite3.Connection) -> int | None:
     """Return when news were last marked seen (ms)."""
-    value = get_setting(db, _LOOKED)
-    return None if value is None else int(value)
+    return NEWS_LOOKED.get(db)
 
 
 def _forget_matches(db: sqlite3.Connection) -> None:

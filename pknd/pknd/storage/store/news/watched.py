@@ -14,9 +14,8 @@ from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.storage.store.engine.erasure import erasure_needed
-from pknd.storage.store.settings import get_setting, put_setting, remove_setting, settings_below
+from pknd.storage.store.settings import WATCHED
 
-_PREFIX = "watched:"
 _KEY_BYTES = 16
 _LATEST = 2**48
 
@@ -47,19 +46,19 @@ class WatchedRow:
 
 def watched_rows(db: sqlite3.Connection) -> list[WatchedRow]:
     """List all watches, the oldest first."""
-    return sorted((unpacked(value) for _, value in settings_below(db, _PREFIX)), key=lambda one: one.made)
+    return sorted(map(unpacked, WATCHED.members(db).values()), key=lambda one: one.made)
 
 
 def is_watched(db: sqlite3.Connection, target: Target) -> bool:
-    return get_setting(db, _PREFIX + target.key) is not None
+    return WATCHED.of(target.key).exists(db)
 
 
 def put_watched(db: sqlite3.Connection, row: WatchedRow) -> None:
-    put_setting(db, _PREFIX + row.target.key, packed(row))
+    WATCHED.of(row.target.key).put(db, packed(row))
 
 
 def remove_watched(db: sqlite3.Connection, key: str) -> None:
-    remove_setting(db, _PREFIX + key)
+    WATCHED.of(key).remove(db)
     # Watches are private, so erase this one from SQLite's pages and backups too.
     erasure_needed(db)
 

@@ -13,13 +13,11 @@ from pkn_protocol.records.model import Item, Record
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.distinct import distinct_rows
 from pknd.storage.store.rows import insert_rows, select_found
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import OWNER_SQL, WITHDRAWN_ITEM
 
 MAY_BE_NOTICE = f"instr(block, x'65{MOVED.encode().hex()}f5')"
 """SQL that finds the encoded field, so that few records have to be decoded."""
 _CLAIMS = "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
-_ME = "(SELECT value FROM setting WHERE key = 'owner')"
-_WITHDRAWN = "withdrawn-item:"
 _MOST_STEPS = 16
 """Limit on the items without a head through which an old id leads on. Peers can make chains of any length."""
 
@@ -111,12 +109,12 @@ def hand_over_files(db: sqlite3.Connection, old: Cid) -> None:
         db.execute("UPDATE source SET item = ?, record = ? WHERE item = ?", (new, first_held(db, new), old))
         # A notice stays behind only if no reader lost the item.
         if is_withdrawn(db, old) or notice_of(db, old) is None:
-            put_setting(db, _WITHDRAWN + new.hex(), b"")
+            WITHDRAWN_ITEM.of(new).put(db, b"")
 
 
 def is_withdrawn(db: sqlite3.Connection, item: Cid) -> bool:
     """Tell whether a file's item was taken from its earlier readers by hand, and not by an import."""
-    return get_setting(db, _WITHDRAWN + item.hex()) is not None
+    return WITHDRAWN_ITEM.of(item).exists(db)
 
 
 def first_held(db: sqlite3.Connection, new: Cid) -> Cid:
@@ -153,7 +151,7 @@ def _owner(db: sqlite3.Connection, item: Cid) -> bytes | None:
     proven = db.execute(
         "SELECT author FROM record WHERE id = ?1"  # noqa: S608
         " UNION ALL SELECT author FROM retracted WHERE item = ?1 AND owner"
-        f" UNION ALL SELECT author FROM {_CLAIMS} AND old = ?1 AND author = {_ME}",
+        f" UNION ALL SELECT author FROM {_CLAIMS} AND old = ?1 AND author = {OWNER_SQL}",
         (item,),
     ).fetchone()
     if proven is not None:

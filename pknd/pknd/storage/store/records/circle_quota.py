@@ -10,10 +10,8 @@ from pkn_protocol.trust.quotas import Quota, circle_cuts, circles_room
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.floors import floors
 from pknd.storage.store.records.retention import cut_records, database_bytes
-from pknd.storage.store.settings import get_setting, put_setting, remove_setting
+from pknd.storage.store.settings import SPARE_AT_CUT
 
-_SPARE = "spare-at-cut:"
-"""Settings with the bytes that circles had to spare when an author's floor rose."""
 _GAIN_SHARE = 10
 """A floor is lifted when circles have gained this part of their room. Less would soon be cut again."""
 
@@ -38,23 +36,23 @@ class CircleQuota:
     def note_cuts(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> None:
         """Remember how much room there was when the floors of these authors rose."""
         if authors:
-            spare = str(self._spare(db)).encode()
+            spare = self._spare(db)
             for author in authors:
-                put_setting(db, _SPARE + author.hex(), spare)
+                SPARE_AT_CUT.of(author).put(db, spare)
 
     def liftable(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> list[AuthorId]:
         """Find those of some authors whose floor rose when there was clearly less room."""
-        cut = {one: get_setting(db, _SPARE + one.hex()) for one in floors(db) if one in authors}
+        cut = {one: SPARE_AT_CUT.of(one).get(db) for one in floors(db) if one in authors}
         if not cut:
             return []
         spare = self._spare(db) - circles_room(self.max_disk) // _GAIN_SHARE
-        return [one for one, before in cut.items() if before is None or int(before) < spare]
+        return [one for one, before in cut.items() if before is None or before < spare]
 
     def lift(self, db: sqlite3.Connection, authors: Collection[AuthorId]) -> None:
         """Take away the floors that are `liftable`."""
         for author in self.liftable(db, authors):
             db.execute("DELETE FROM floor WHERE author = ?", (author,))
-            remove_setting(db, _SPARE + author.hex())
+            SPARE_AT_CUT.of(author).remove(db)
 
     def _own(self, author: AuthorId) -> int:
         return self.own[author].bytes if author in self.own else 0

@@ -15,13 +15,13 @@ from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.hidden import hidden_records
 from pknd.storage.store.records.kept import save_before_drop, save_signatures
-from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, OWNER, Held, decoded, get, held_of_row
+from pknd.storage.store.records.lookup import BY_KNOWN, COLUMNS, Held, decoded, get, held_of_row
 from pknd.storage.store.records.owners import DROPS
 from pknd.storage.store.records.remarks import REMARKS
 from pknd.storage.store.records.removal import Removal, remove_records
 from pknd.storage.store.records.retract import note_erased
 from pknd.storage.store.records.versions import refresh_item
-from pknd.storage.store.settings import get_setting
+from pknd.storage.store.settings import OWNER
 
 
 def drops_of(db: sqlite3.Connection, item: Cid, *, by_admins: bool = False) -> list[Drop]:
@@ -39,7 +39,7 @@ def apply_drop(db: sqlite3.Connection, drop: Record) -> Removal:
         named = list({held.rowid: held for held in (*named, *_ended_records(db, drop))}.values())
     gone = {held.record.id: held for held in named if held.record.is_item}
     rows = [held.rowid for held in named]
-    is_own = get_setting(db, OWNER) == drop.author
+    is_own = OWNER.get(db) == drop.author
     if has_admin_right(db, drop):
         rows += _later_remarks(db, drop)
         if not is_own and any(held.record.author != drop.author for held in named):

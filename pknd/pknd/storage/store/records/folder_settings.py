@@ -12,7 +12,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.places import read_placement
 from pkn_protocol.records.rosters import name_in
-from pknd.storage.store.records.lookup import OWNER
+from pknd.storage.store.settings import OWNER_SQL
 
 OWN_TREE = "private"
 """The audience of the settings of the user's own tree. A circle's tree has the circle's audience."""
@@ -45,7 +45,7 @@ def settings_in(
         "SELECT name, title, rank, time FROM folder_setting"  # noqa: S608
         " CROSS JOIN record ON record.rowid = folder_setting.record"
         f" WHERE tree = ?1 AND parent = ?2 AND {'?3 IS NULL' if name is None else 'name = ?3'} AND understood"
-        f" AND (tree <> '{OWN_TREE}' OR author = (SELECT value FROM setting WHERE key = '{OWNER}'))"
+        f" AND (tree <> '{OWN_TREE}' OR author = {OWNER_SQL})"
         " ORDER BY time, id",
         (tree, parent, name),
     )

@@ -15,7 +15,7 @@ from pkn_protocol.records.model import ITEM_KINDS, Record, Sealed
 from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.relayed import SAID_KINDS
 from pknd.storage.store.records.lookup import COLUMNS, Held, held_of_row
-from pknd.storage.store.settings import get_setting, put_setting, remove_setting
+from pknd.storage.store.settings import READER_TAGS
 
 DELETING_KINDS = ("retraction", "drop")
 """Kinds of records that name ids to be deleted, and have no text."""
@@ -41,13 +41,13 @@ def note_reader(
 ) -> None:
     """Store a reader's epochs from before the role, or with None that the person is no reader."""
     if tags is None:
-        remove_setting(db, _reader_key(circle, person))
+        READER_TAGS.of(circle, person).remove(db)
     else:
-        put_setting(db, _reader_key(circle, person), b"".join(tags))
+        READER_TAGS.of(circle, person).put(db, b"".join(tags))
 
 
 def is_noted_reader(db: sqlite3.Connection, circle: str, person: AuthorId) -> bool:
-    return get_setting(db, _reader_key(circle, person)) is not None
+    return READER_TAGS.of(circle, person).exists(db)
 
 
 def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Record | None = None) -> bool:
@@ -55,7 +55,7 @@ def is_withheld(db: sqlite3.Connection, record: Record, sealed_in: Record | None
     deletes = record.kind in DELETING_KINDS
     left = db.execute("SELECT circle, listed_from FROM former_member WHERE author = ?", (record.author,))
     for circle, listed_from in left.fetchall():
-        earlier = get_setting(db, _reader_key(circle, record.author))
+        earlier = READER_TAGS.of(circle, record.author).get(db)
         if earlier is not None and not takes_writer(db, record):
             continue
         if record.audience == circle:
@@ -109,10 +109,6 @@ def withheld_of(db: sqlite3.Connection, author: AuthorId) -> list[Held]:
         (author,),
     )
     return [held for held in map(held_of_row, rows) if held.record.understood]
-
-
-def _reader_key(circle: str, person: AuthorId) -> str:
-    return f"reader:{circle}:{person.hex()}"
 
 
 def _is_sealed_under(db: sqlite3.Connection, record: Record, sealed_in: Record | None, tags: bytes) -> bool:

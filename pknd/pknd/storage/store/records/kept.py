@@ -20,13 +20,13 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.contents.blocks import is_complete, set_complete
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.admins import has_admin_right
-from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, OWNER, Held, decoded, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, Held, decoded, get, held_of_row
 from pknd.storage.store.records.removal import drop_unused_blocks
 from pknd.storage.store.records.seen import unseen_versions
 from pknd.storage.store.records.sign_offs import sign_offs_on
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import refresh_stale
-from pknd.storage.store.settings import get_setting
+from pknd.storage.store.settings import OWNER
 
 _WRITTEN = f"{ITEM_KIND_LIST}, 'comment', 'share'"
 """SQL for the kinds of records in which a person writes words."""
@@ -46,7 +46,7 @@ class Saved:
 
 def save_before_retraction(db: sqlite3.Connection, retraction: Record, *, is_by_owner: bool) -> None:
     """Copy an item if a retraction is about to delete words that the user did not mean to delete."""
-    me, item = get_setting(db, OWNER), retraction.item_id
+    me, item = OWNER.get(db), retraction.item_id
     if me != retraction.author and not is_by_owner:
         return
     own = _held(db, item, _WRITTEN, me)
@@ -66,7 +66,7 @@ def save_signatures(db: sqlite3.Connection, cause: Record, rows: Collection[int]
 
     Only the deleting machine spares signed texts, and it may lack the signatures or run an old release.
     """
-    me, item = get_setting(db, OWNER), cause.item_id
+    me, item = OWNER.get(db), cause.item_id
     if name_in(cause.audience or "") is None or cause.author == me or has_admin_right(db, cause):
         return
     said = [one for one in sign_offs_on(db, item) if one.record.audience == cause.audience]
@@ -95,7 +95,7 @@ def save_before_drop(db: sqlite3.Connection, drop: Record, rows: Collection[int]
     """
     if name_in(drop.audience or "") is None:
         return
-    me = get_setting(db, OWNER)
+    me = OWNER.get(db)
     own = [*_held(db, drop.item_id, _WRITTEN, me), *_cowritten(db, drop.item_id, me)]
     lost = [one for one in own if one.rowid in rows and drop.author != me]
     is_based = any(
@@ -114,7 +114,7 @@ def can_keep(db: sqlite3.Connection) -> bool:
 
 
 def _save(db: sqlite3.Connection, cause: Record, lost: Sequence[Held], *, with_versions: bool) -> None:
-    item, me = cause.item_id, get_setting(db, OWNER)
+    item, me = cause.item_id, OWNER.get(db)
     refresh_stale(db)
     readable, deleted = state_of(db, item).readable, {one.rowid for one in lost}
     copied = {cid for (cid,) in db.execute("SELECT id FROM kept_record WHERE item = ?", (item,))}

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.targets import name_key
 from pknd.storage.store.records.item_names import NAMED
-from pknd.storage.store.records.lookup import OWNER
+from pknd.storage.store.settings import OWNER_SQL
 
 
 class KeptCopy(NamedTuple):
@@ -21,7 +21,7 @@ def first_copy(db: sqlite3.Connection, handle: bytes, title: str) -> Cid | None:
     """Find the one of several equal copies that stays."""
     query = (
         f"SELECT min(id) FROM {NAMED} WHERE name = ? AND item = id AND +audience = 'private'"  # noqa: S608
-        f" AND +author = (SELECT value FROM setting WHERE key = '{OWNER}') AND instr(block, ?)"
+        f" AND +author = {OWNER_SQL} AND instr(block, ?)"
     )
     found: Cid | None = db.execute(query, (name_key(title), handle)).fetchone()[0]
     return found

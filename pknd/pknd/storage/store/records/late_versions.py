@@ -7,8 +7,8 @@ from collections.abc import Collection
 
 from pkn_protocol.pages.history import authors_of
 from pkn_protocol.records.ids import Cid
-from pknd.storage.store.records.lookup import COLUMNS, OWNER, Held, held_of_row
-from pknd.storage.store.settings import get_setting
+from pknd.storage.store.records.lookup import COLUMNS, Held, held_of_row
+from pknd.storage.store.settings import OWNER
 
 IS_LATE = "record.rowid IN (SELECT record FROM late_version)"
 _LATE = "late_version CROSS JOIN record ON record.rowid = late_version.record"
@@ -42,7 +42,7 @@ def is_late(db: sqlite3.Connection, held: Held) -> bool:
 
 def is_concealed(db: sqlite3.Connection, held: Held) -> bool:
     """Tell whether a version is late, and the user is neither one of its writers nor an admin."""
-    if not is_late(db, held) or (me := get_setting(db, OWNER)) in authors_of(held.record):
+    if not is_late(db, held) or (me := OWNER.get(db)) in authors_of(held.record):
         return False
     query = "SELECT 1 FROM admin WHERE circle = ? AND author = ? AND lists IS NULL"
     return db.execute(query, (held.record.audience, me)).fetchone() is None

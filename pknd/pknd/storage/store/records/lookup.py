@@ -15,12 +15,12 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.records.audience_changes import earlier_items, notice_of
 from pknd.storage.store.records.links import LINKING
 from pknd.storage.store.rows import select_found
+from pknd.storage.store.settings import OWNER as OWNER
+from pknd.storage.store.settings import OWNER_SQL
 
 MOST_OF_SHORT = 4
 """Most records returned for one author's short id. Collisions are deliberate."""
 ITEM_KIND_LIST = ", ".join(f"'{kind}'" for kind in sorted(ITEM_KINDS))
-OWNER = "owner"
-"""The setting that holds the author whose home this is."""
 NO_FEED_ENTRY = (
     "record.item NOT IN (SELECT item FROM feed_entry)"
     " AND NOT (record.kind = 'bookmark' AND record.audience IS 'private' AND record.expires IS NOT NULL)"
@@ -35,7 +35,7 @@ VISIBLE = (
 """SQL for visible records. `filter_clauses` adds the time limits."""
 BY_NEAR = (
     "(record.author IN (SELECT author FROM near)"  # noqa: S608
-    f" OR record.author = (SELECT value FROM setting WHERE key = '{OWNER}'))"
+    f" OR record.author = {OWNER_SQL})"
 )
 """SQL for records by the user and by people within the horizon."""
 
@@ -61,7 +61,7 @@ _TAGGINGS = (
     " WHERE said.kind = 'tagging' AND said.shown"
     " AND (said.author IN (SELECT author FROM person WHERE trust = 'trusted')"
     f" OR {IN_CIRCLE.replace('record.', 'said.')}"
-    f" OR said.author = (SELECT value FROM setting WHERE key = '{OWNER}'))"
+    f" OR said.author = {OWNER_SQL})"
 )
 """SQL for the tags that the user, trusted people and members of a circle gave to items. Others could tag
 everything with everything."""
@@ -216,7 +216,7 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
         VISIBLE,
         "(record.expires IS NULL OR record.expires > ?)",
         # An own item may have been written while the clock was ahead.
-        f"(record.time <= ? OR record.author = (SELECT value FROM setting WHERE key = '{OWNER}'))",  # noqa: S608
+        f"(record.time <= ? OR record.author = {OWNER_SQL})",
     ]
     values: list[object] = [wanted.now, wanted.now + MOST_AHEAD_MS]
     if wanted.author is not None:

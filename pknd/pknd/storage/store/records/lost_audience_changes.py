@@ -14,15 +14,15 @@ from pkn_protocol.records.model import Record, Retraction
 from pknd.storage.store.pause import last_rollback
 from pknd.storage.store.records.audience_changes import has_head, later_items
 from pknd.storage.store.records.former_members import is_withheld, withheld_of
-from pknd.storage.store.records.lookup import OWNER, Held
+from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.places import is_marked_attached
-from pknd.storage.store.settings import get_setting
+from pknd.storage.store.settings import OWNER
 from pknd.storage.store.social.own_settings import shares_state
 
 
 def is_lost_audience_change(db: sqlite3.Connection, record: Record) -> bool:
     """Tell whether a retraction must wait until its item is private again."""
-    if not _ends_audience_change(record) or record.author != get_setting(db, OWNER):
+    if not _ends_audience_change(record) or record.author != OWNER.get(db):
         return False
     rollback = last_rollback(db)
     # One of several machines usually gets the retraction first, and the private item later.

@@ -18,13 +18,13 @@ from pknd.storage.store.records.former_members import waiting_retraction
 from pknd.storage.store.records.hidden import hidden_of_rows
 from pknd.storage.store.records.kept import save_before_retraction, save_signatures
 from pknd.storage.store.records.kept_copies import forget_copy
-from pknd.storage.store.records.lookup import OWNER, get
+from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.owners import proven_owner
 from pknd.storage.store.records.remarks import remarks_named
 from pknd.storage.store.records.removal import Removal, remove_records
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import refresh_stale
-from pknd.storage.store.settings import get_setting
+from pknd.storage.store.settings import OWNER
 from pknd.storage.store.sources.source_files import forget_sources
 
 
@@ -78,7 +78,7 @@ def apply_retraction(db: sqlite3.Connection, retraction: Record, item: Cid) -> R
         " ON CONFLICT (item, author) DO UPDATE SET owner = max(owner, excluded.owner)",
         (item, retraction.author, retraction.id, owner),
     )
-    if get_setting(db, OWNER) == retraction.author:
+    if OWNER.get(db) == retraction.author:
         rows = db.execute(
             "SELECT rowid FROM record WHERE item = ? AND kind <> 'retraction'", (item,)
         ).fetchall()

@@ -11,7 +11,7 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.paths import FRONT_RANK, TOP
 from pkn_protocol.records.rosters import name_in
 from pknd.storage.store.records.folder_settings import OWN_TREE, setting_of, settings_in, split_path
-from pknd.storage.store.records.lookup import OWNER, Filter, filter_clauses
+from pknd.storage.store.records.lookup import Filter, filter_clauses
 from pknd.storage.store.records.places import (
     FRONT,
     FRONT_NAMES,
@@ -21,7 +21,7 @@ from pknd.storage.store.records.places import (
     name_order,
     position_of,
 )
-from pknd.storage.store.settings import get_setting
+from pknd.storage.store.settings import OWNER
 
 _AFTER_FRONTS = f"{RANKED}{FRONT_RANK}!"
 """All possible front pages have a lesser `position`."""
@@ -83,7 +83,7 @@ class TreeReader:
     ) -> None:
         self._db = db
         circle = wanted.audience if name_in(wanted.audience or "") is not None else None
-        is_own = wanted.private and owner is not None and owner == get_setting(db, OWNER)
+        is_own = wanted.private and owner is not None and owner == OWNER.get(db)
         self.tree = circle or (OWN_TREE if is_own else None)
         members = {column: one for column, one in (("circle", circle), ("owner", owner)) if one is not None}
         self._members = (*members.values(), *without)

@@ -32,7 +32,7 @@ from pknd.storage.store.index.index import add_document, remove_document
 from pknd.storage.store.records.admins import has_admin_right
 from pknd.storage.store.records.audience_changes import hand_over_files
 from pknd.storage.store.records.late_versions import put_late_versions
-from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, OWNER, Held, get, held_of_row
+from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, Held, get, held_of_row
 from pknd.storage.store.records.owners import proven_owner
 from pknd.storage.store.records.places import put_state
 from pknd.storage.store.records.states import state_of
@@ -45,7 +45,7 @@ from pknd.storage.store.records.version_list import (
     recent_history,
     retire_version,
 )
-from pknd.storage.store.settings import get_setting
+from pknd.storage.store.settings import OWNER
 from pknd.storage.store.sources.web_pages import reindex_web_pages
 
 PUBLIC_SCOPE = b""
@@ -202,7 +202,7 @@ def level_of(db: sqlite3.Connection, state: ItemState, bases: Collection[Cid]) -
 
 def knowledge(db: sqlite3.Connection, item: Cid, near: Collection[AuthorId] = ()) -> Knowledge:
     """Offer the facts beside an item's records, for one computation."""
-    me = get_setting(db, OWNER)
+    me = OWNER.get(db)
 
     @cache
     def is_near(author: AuthorId) -> bool:

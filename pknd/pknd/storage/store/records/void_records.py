@@ -8,15 +8,11 @@ from pkn_protocol.records.device_removal import removal_part
 from pkn_protocol.records.ids import AuthorId, DeviceId
 from pkn_protocol.records.model import DeviceRetraction, Record, Retraction
 from pknd.storage.store.engine.erasure import erasure_needed
-from pknd.storage.store.index.doubted_authors import doubted_key
 from pknd.storage.store.records.lookup import decoded
 from pknd.storage.store.records.removal import Removal, remove_records
 from pknd.storage.store.records.removed_devices import is_complete, remaining_ids
 from pknd.storage.store.records.retract import undo_retraction
-from pknd.storage.store.settings import get_setting, put_setting, remove_setting
-
-_OWN_KEY = "own-key:"
-"""Settings that name the device keys which this home has had."""
+from pknd.storage.store.settings import DOUBTED_AUTHOR, OWN_KEY
 
 
 def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, device: DeviceId) -> Removal:
@@ -32,7 +28,7 @@ def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, 
     )
     if was_complete or not is_complete(db, record.author, device):
         return Removal()
-    if get_setting(db, _OWN_KEY + device.hex()) is not None:
+    if OWN_KEY.of(device).exists(db):
         # This is the removed machine or its backup, which may have the only copies.
         return Removal()
     return delete_void(db, record.author, device)
@@ -40,7 +36,7 @@ def apply_device_retraction(db: sqlite3.Connection, rowid: int, record: Record, 
 
 def resume_removals(db: sqlite3.Connection, own: DeviceId) -> None:
     """Note this home's device key, and apply the retractions that an earlier program kept without effect."""
-    put_setting(db, _OWN_KEY + own.hex(), b"")
+    OWN_KEY.of(own).put(db, b"")
     rows = db.execute(
         "SELECT rowid, block FROM record WHERE kind = 'retraction' AND wire AND understood AND +item IS NULL"
         " AND rowid NOT IN (SELECT record FROM device_retraction)"
@@ -57,7 +53,7 @@ def delete_void(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> R
     remaining.update(cid for (cid,) in db.execute("SELECT id FROM listed_record WHERE author = ?", (author,)))
     rows = db.execute("SELECT rowid, id, inner FROM record WHERE author = ?", (author,)).fetchall()
     valid = {row for rowid, cid, inner in rows if cid in remaining for row in (rowid, inner)}
-    doubt = get_setting(db, doubted_key(author))
+    doubt = DOUBTED_AUTHOR.of(author).get(db)
     void: list[int] = []
     retractions: list[Record] = []
     for rowid, cid, _ in rows:
@@ -66,7 +62,7 @@ def delete_void(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> R
             if isinstance(record.body, Retraction):
                 retractions.append(record)
             if cid == doubt:
-                remove_setting(db, doubted_key(author))
+                DOUBTED_AUTHOR.of(author).remove(db)
     removal = remove_records(db, void)
     for retraction in retractions:
         undo_retraction(db, retraction)

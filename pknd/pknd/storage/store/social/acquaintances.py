@@ -8,15 +8,12 @@ from collections.abc import Iterable
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.recovery import BLOCKED
-from pknd.storage.store.settings import put_setting
+from pknd.storage.store.settings import ACQUAINTANCE
 from pknd.storage.store.social.circle_members import noted_circles
 from pknd.storage.store.social.circles import choices_of_circles, circles_of, rosters
 from pknd.storage.store.social.teams import (
     teams,
 )
-
-_NOTED = "acquaintance:"
-"""Settings for acquaintances that no other table may show."""
 
 
 def acquaintances(db: sqlite3.Connection, me: AuthorId) -> set[AuthorId]:
@@ -33,11 +30,10 @@ def acquaintances(db: sqlite3.Connection, me: AuthorId) -> set[AuthorId]:
         if team.owner in owners or circle in chosen or circle in noted_circles(db, me):
             found |= team.people | team.former
     found.update(filter(None, map(only_member, circles_of(db, me))))
-    noted = db.execute("SELECT value FROM setting WHERE key GLOB ?", (_NOTED + "*",))
-    return found.union(one for (one,) in noted) - {me}
+    return found.union(map(AuthorId, ACQUAINTANCE.members(db).values())) - {me}
 
 
 def note_acquaintances(db: sqlite3.Connection, people: Iterable[AuthorId]) -> None:
     """Record people as permanent acquaintances."""
     for person in people:
-        put_setting(db, _NOTED + person.hex(), person)
+        ACQUAINTANCE.of(person).put(db, person)

@@ -14,10 +14,7 @@ from pkn_protocol.records.model import Record
 from pkn_protocol.records.rosters import NamedCircle, Roster, named_circles, open_roster
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import decoded
-from pknd.storage.store.settings import put_setting
-
-_CHOICE, _IN = "circle:", b"in"
-"""Settings with the user's choices about circles of others."""
+from pknd.storage.store.settings import CIRCLE_CHOICE
 
 
 @value_class
@@ -113,15 +110,12 @@ def _read_rosters(db: sqlite3.Connection) -> _Rosters:
 
 def choices_of_circles(db: sqlite3.Connection) -> dict[str, bool]:
     """Map others' circles to whether the user joined or left."""
-    rows = db.execute(
-        "SELECT key, value FROM setting WHERE key >= ? AND key < ?", (_CHOICE, _CHOICE[:-1] + ";")
-    )
-    return {key.removeprefix(_CHOICE): value == _IN for key, value in rows}
+    return CIRCLE_CHOICE.members(db)
 
 
 def choose_circle(db: sqlite3.Connection, circle: str, *, is_in: bool) -> None:
     """Note whether the user wants to be in another person's circle."""
-    put_setting(db, _CHOICE + circle, _IN if is_in else b"")
+    CIRCLE_CHOICE.of(circle).put(db, is_in)
 
 
 def _roster(db: sqlite3.Connection, grant: Cid, secret: bytes) -> Roster | None:

@@ -5,15 +5,12 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.records.ids import DeviceId
-from pknd.storage.store.settings import put_setting
-
-_PREFIX = "device-name:"
+from pknd.storage.store.settings import DEVICE_NAME
 
 
 def device_names(db: sqlite3.Connection) -> dict[DeviceId, str]:
-    rows = db.execute("SELECT key, value FROM setting WHERE key GLOB ?", (_PREFIX + "*",))
-    return {DeviceId(bytes.fromhex(key.removeprefix(_PREFIX))): value.decode() for key, value in rows}
+    return {DeviceId(bytes.fromhex(key)): name for key, name in DEVICE_NAME.members(db).items()}
 
 
 def name_device(db: sqlite3.Connection, device: DeviceId, name: str) -> None:
-    put_setting(db, _PREFIX + device.hex(), name.encode())
+    DEVICE_NAME.of(device).put(db, name)

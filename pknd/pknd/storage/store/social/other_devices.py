@@ -8,6 +8,7 @@ from pkn_protocol.records.circles import EpochKey
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.recovery import BLOCKED, NEITHER, TRUSTED, KnownEpoch, SelfState
 from pknd.storage.store.records.forgetting import forget_blocked
+from pknd.storage.store.settings import GRANTED
 from pknd.storage.store.social.acquaintances import acquaintances, note_acquaintances
 from pknd.storage.store.social.circles import add_epoch, end_epoch, epoch_of
 
@@ -41,7 +42,7 @@ def take_epoch(db: sqlite3.Connection, owner: AuthorId, epoch: KnownEpoch) -> bo
     add_epoch(db, key, owner, epoch.circle, now=epoch.made, current=False)
     # The grants are written again when a member asks, with this key among the earlier ones.
     db.execute(
-        "DELETE FROM setting WHERE key IN (SELECT 'granted:' || lower(hex(tag)) FROM epoch"
+        f"DELETE FROM setting WHERE key IN (SELECT '{GRANTED.key}' || lower(hex(tag)) FROM epoch"  # noqa: S608
         " WHERE author = ? AND circle = ? AND current AND circle NOT LIKE '%/%')",
         (owner, epoch.circle),
     )

@@ -9,11 +9,8 @@ from pkn_protocol.records.model import Profile, Vouch
 from pkn_protocol.trust.vouches import standing_vouches
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import of_kind
-from pknd.storage.store.settings import put_setting
+from pknd.storage.store.settings import CHOSEN_NAME
 from pknd.storage.store.social.own_settings import shares_state
-
-_CHOSEN = "chosen:"
-"""Settings with the petname that the user last typed for a person."""
 
 
 @value_class
@@ -68,13 +65,12 @@ def forget_opinion(db: sqlite3.Connection, author: AuthorId) -> None:
 
 def choose_petname(db: sqlite3.Connection, author: AuthorId, petname: str) -> None:
     """Note that the user typed a petname. Others come from claimed names."""
-    put_setting(db, _CHOSEN + author.hex(), petname.encode())
+    CHOSEN_NAME.of(author).put(db, petname)
 
 
 def chosen_petnames(db: sqlite3.Connection) -> dict[AuthorId, str]:
     """Return the petname last typed for each person, which may be outdated."""
-    rows = db.execute("SELECT key, value FROM setting WHERE key GLOB ?", (_CHOSEN + "*",))
-    return {AuthorId(bytes.fromhex(key.removeprefix(_CHOSEN))): value.decode() for key, value in rows}
+    return {AuthorId(bytes.fromhex(key)): name for key, name in CHOSEN_NAME.members(db).items()}
 
 
 def holder_of_petname(db: sqlite3.Connection, petname: str) -> AuthorId | None:

@@ -22,19 +22,13 @@ from pkn_protocol.records.recovery import (
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import of_kind
-from pknd.storage.store.settings import get_setting, put_setting, remove_setting
+from pknd.storage.store.settings import STATE_CAME_BACK, STATES_READ
 from pknd.storage.store.social.circles import add_epoch, end_epoch, rostered_circles
 from pknd.storage.store.social.other_devices import take_state
 from pknd.storage.store.social.own_settings import shares_state
 from pknd.storage.store.social.people import holder_of_petname, set_opinion
 
 _CIRCLE = "trusted"
-OWN_STATE = "own-state"
-"""Setting with the digest of the last written state."""
-_CAME_BACK = "own-state-came-back"
-"""Setting with the time of the last restoration, in decimal digits."""
-_READ = "own-states-read"
-"""The setting with the first bytes of the ids of recovery records that were read."""
 _MARK_BYTES = 8
 _MOST_READ = 64
 """Only the newest recovery records are read, since they repeat older keys and opinions."""
@@ -60,14 +54,14 @@ class RecoveryProgress:
 
 def recovery_progress(db: sqlite3.Connection) -> RecoveryProgress | None:
     row = db.execute("SELECT began, applied FROM recovery").fetchone()
-    return None if row is None else RecoveryProgress(row[0], row[1], int(get_setting(db, _CAME_BACK) or 0))
+    return None if row is None else RecoveryProgress(row[0], row[1], STATE_CAME_BACK.get(db) or 0)
 
 
 def begin_recovery(db: sqlite3.Connection, now: int) -> None:
     """Start a recovery, which accepts the user's states from before `now`."""
     db.execute("INSERT OR REPLACE INTO recovery (one, began) VALUES (1, ?)", (now,))
-    remove_setting(db, _CAME_BACK)
-    remove_setting(db, _READ)
+    STATE_CAME_BACK.remove(db)
+    STATES_READ.remove(db)
 
 
 def state_is_back(db: sqlite3.Connection, *, now: int, by_words: bool) -> None:
@@ -158,10 +152,10 @@ def put_back_state(
         if record.by != keys[0].public or record.time <= back.began
     ][:_MOST_READ]
     marks = {cid_digest(record.id)[:_MARK_BYTES] for record in records}
-    read = get_setting(db, _READ) or b""
+    read = STATES_READ.get(db) or b""
     if marks <= {read[at : at + _MARK_BYTES] for at in range(0, len(read), _MARK_BYTES)}:
         return False
-    put_setting(db, _READ, b"".join(sorted(marks)))
+    STATES_READ.put(db, b"".join(sorted(marks)))
     opened = [(record, state) for record in records if (state := _opened(record, keys)) is not None]
     if not opened:
         return False
@@ -179,7 +173,7 @@ def put_back_state(
     newest = max(states, key=lambda one: one.time)
     # No state is written until this one is complete, since it would lack people.
     db.execute("UPDATE recovery SET applied = ?", (newest.time if newest.whole else 0,))
-    put_setting(db, _CAME_BACK, b"%d" % now)
+    STATE_CAME_BACK.put(db, now)
     return changed > 0
 
 
@@ -201,7 +195,7 @@ def forget_states(
     db.executemany(
         "DELETE FROM person WHERE author = ? AND trust = ? AND since = ?", said[True] - said[False]
     )
-    remove_setting(db, _READ)
+    STATES_READ.remove(db)
 
 
 def _take_states_of_devices(
@@ -227,7 +221,7 @@ def _take_states_of_devices(
 
 def _note_applied(db: sqlite3.Connection, now: int) -> None:
     if db.execute("UPDATE recovery SET applied = ? WHERE NOT applied", (now,)).rowcount:
-        put_setting(db, _CAME_BACK, b"%d" % now)
+        STATE_CAME_BACK.put(db, now)
 
 
 def _opened(record: Record, keys: Sequence[Ed25519Key]) -> SelfState | None:

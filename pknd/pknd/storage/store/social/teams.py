@@ -15,11 +15,8 @@ from pkn_protocol.records.rosters import NamedCircle
 from pkn_protocol.teams.changes import Change, Key, OldEpoch, epoch_key, read_change, secret_hash
 from pkn_protocol.teams.log import ORIGINAL, ChangeLog
 from pkn_protocol.teams.team import AnyCircle, Team
-from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.settings import CONTINUED
 from pknd.storage.store.social.circles import add_epoch, rostered_circles, rosters
-
-_ROOT = "continued:"
-"""Settings with the root that the user follows in a circle."""
 
 
 class _Snapshot(NamedTuple):
@@ -34,17 +31,16 @@ class _Snapshot(NamedTuple):
 def team_of(db: sqlite3.Connection, circle: str) -> Team | None:
     """Read a circle that has changes, from those that the user follows."""
     # Another device's choice may come before the changes.
-    root = get_setting(db, _ROOT + circle)
+    root = CONTINUED.of(circle).get(db)
     return (team_from(db, circle, root) if root else None) or team_from(db, circle, ORIGINAL)
 
 
 def choose_root(db: sqlite3.Connection, circle: str, root: bytes) -> None:
-    put_setting(db, _ROOT + circle, root)
+    CONTINUED.of(circle).put(db, root)
 
 
 def chosen_roots(db: sqlite3.Connection) -> dict[str, bytes]:
-    rows = db.execute("SELECT key, value FROM setting WHERE key GLOB ?", (_ROOT + "*",))
-    return {key.removeprefix(_ROOT): root for key, root in rows if root}
+    return {circle: root for circle, root in CONTINUED.members(db).items() if root}
 
 
 def continuations(db: sqlite3.Connection) -> list[Team]:

@@ -9,9 +9,7 @@ from pathlib import Path
 
 from pkn_protocol.values import value_class
 from pknd.storage.store.rows import insert_rows
-from pknd.storage.store.settings import get_setting, put_setting, remove_setting
-
-_PAGES = "folder-pages:{}"
+from pknd.storage.store.settings import FOLDER_PAGES
 
 
 @value_class
@@ -40,7 +38,7 @@ def followed_folders(db: sqlite3.Connection) -> list[FollowedFolder]:
             usual,
             rest,
             bool(mount),
-            get_setting(db, _PAGES.format(number)) is not None,
+            FOLDER_PAGES.of(number).exists(db),
         )
         for number, path, audience, usual, rest, mount in rows
     ]
@@ -53,8 +51,8 @@ def follow_folder(db: sqlite3.Connection, folder: FollowedFolder, stamps: Iterab
         "INSERT INTO followed_folder (path, audience, usual, rest, mount) VALUES (?, ?, ?, ?, ?)",
         (os.fsencode(folder.path), folder.audience, folder.usual, folder.rest, folder.is_mount),
     )
-    if folder.pages:
-        put_setting(db, _PAGES.format(_number(db, folder.path)), b"")
+    if folder.pages and (number := _number(db, folder.path)) is not None:
+        FOLDER_PAGES.of(number).put(db, b"")
     note_stamps(db, folder.path, stamps)
 
 
@@ -63,7 +61,7 @@ def unfollow_folder(db: sqlite3.Connection, path: Path) -> None:
     number = _number(db, path)
     if number is not None:
         db.execute("DELETE FROM followed_file WHERE folder = ?", (number,))
-        remove_setting(db, _PAGES.format(number))
+        FOLDER_PAGES.of(number).remove(db)
         db.execute("DELETE FROM followed_folder WHERE number = ?", (number,))
 
 

@@ -9,9 +9,7 @@ from pathlib import Path
 
 from pkn_protocol.records.ids import Cid
 from pknd.storage.store.rows import select_in
-from pknd.storage.store.settings import get_setting, put_setting, remove_setting
-
-_LEFT = "left-item:"
+from pknd.storage.store.settings import LEFT_ITEM
 
 
 def note_left(db: sqlite3.Connection, files: Sequence[tuple[Path, Cid]]) -> None:
@@ -22,15 +20,14 @@ def note_left(db: sqlite3.Connection, files: Sequence[tuple[Path, Cid]]) -> None
     for name, item in items:
         before = known.get(name)
         if isinstance(before, bytes) and before != item:
-            put_setting(db, _LEFT + before.hex(), name)
+            LEFT_ITEM.of(before).put(db, name)
 
 
 def left_below(db: sqlite3.Connection, place: Path) -> list[tuple[Cid, Path]]:
     """List (item, file) for former items of files at or below a path, if they have no file now."""
-    rows = db.execute("SELECT key, value FROM setting WHERE key >= ? AND key < ?", (_LEFT, _LEFT + "g"))
     left = [
-        (Cid(bytes.fromhex(key.removeprefix(_LEFT))), path)
-        for key, name in rows
+        (Cid(bytes.fromhex(key)), path)
+        for key, name in LEFT_ITEM.members(db).items()
         if (path := Path(os.fsdecode(name))).is_relative_to(place)
     ]
     has_file = "SELECT 1 FROM source WHERE item = ? LIMIT 1"
@@ -38,9 +35,9 @@ def left_below(db: sqlite3.Connection, place: Path) -> list[tuple[Cid, Path]]:
 
 
 def is_left(db: sqlite3.Connection, item: Cid) -> bool:
-    return get_setting(db, _LEFT + item.hex()) is not None
+    return LEFT_ITEM.of(item).exists(db)
 
 
 def forget_left(db: sqlite3.Connection, item: Cid) -> None:
     """Forget a retracted item, and with it the path of its file."""
-    remove_setting(db, _LEFT + item.hex())
+    LEFT_ITEM.of(item).remove(db)

@@ -14,14 +14,12 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.records.links import LINKING
 from pknd.storage.store.records.states import OF_ITEM
 from pknd.storage.store.rows import insert_rows
-from pknd.storage.store.settings import get_setting, put_setting, settings_below
+from pknd.storage.store.settings import DOUBTED_SOURCE, RETRACTED_SOURCE, Setting
 from pknd.storage.store.sources.imports import forget_imported
 from pknd.storage.store.sources.left_items import forget_left, note_left
 from pknd.storage.store.sources.standalone import forget_standalone
 
 # Prefix of the settings that mark retracted files. They hold hashes, since path and text must be erased.
-_RETRACTED = "retracted-source:"
-_DOUBTED = "doubted-source:"
 _MARK_BYTES = 16
 _COLUMNS = "path, digest, item, record, content, names"
 
@@ -141,10 +139,9 @@ def paths_of(db: sqlite3.Connection, items: Collection[Cid]) -> dict[Cid, list[P
 def put_sources(db: sqlite3.Connection, sources: Sequence[Source]) -> None:
     """Store sources, and clear the marks of their earlier retraction."""
     if was_any_retracted(db):
-        db.executemany(
-            "DELETE FROM setting WHERE key = ?",
-            [(mark,) for one in sources for mark in _marks(one.file)],
-        )
+        for source in sources:
+            for mark in _marks(source.file):
+                mark.remove(db)
     note_left(db, [(one.path, one.item) for one in sources])
     insert_rows(
         db,
@@ -180,10 +177,9 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
     """Replace a retracted item's sources with marks that keep its files out of imports."""
     found = _sources(db, "item = ?", item)
     for one in found:
-        db.executemany(
-            "INSERT OR REPLACE INTO setting (key, value) VALUES (?, ?)",
-            [(mark, b"") for mark in (*_marks(one.file), _marks(one.file)[0] + item.hex())],
-        )
+        marks = _marks(one.file)
+        for mark in (*marks, marks[0].of(item)):
+            mark.put(db, b"")
     db.execute("DELETE FROM source WHERE item = ?", (item,))
     forget_left(db, item)
     forget_standalone(db, item)
@@ -192,45 +188,46 @@ def forget_sources(db: sqlite3.Connection, item: Cid) -> None:
 
 def was_retracted(db: sqlite3.Connection, file: SourceFile) -> bool:
     """Tell whether a retracted item had this path or content."""
-    return any(get_setting(db, mark) is not None for mark in _marks(file))
+    return any(mark.exists(db) for mark in _marks(file))
 
 
 def note_doubted(db: sqlite3.Connection, files: Iterable[SourceFile]) -> None:
     """Mark files that may have been retracted, so that an edit or a new name does not end the doubt."""
-    marks = [(mark,) for file in files for mark in _marks(file, _DOUBTED)]
-    db.executemany("INSERT OR IGNORE INTO setting (key, value) VALUES (?, x'')", marks)
+    for file in files:
+        for mark in _marks(file, DOUBTED_SOURCE):
+            mark.put(db, b"")
 
 
 def was_doubted(db: sqlite3.Connection, file: SourceFile) -> bool:
     """Tell whether `note_doubted` has marked this path or content."""
-    return any(get_setting(db, mark) is not None for mark in _marks(file, _DOUBTED))
+    return any(mark.exists(db) for mark in _marks(file, DOUBTED_SOURCE))
 
 
 def retracted_sources(db: sqlite3.Connection, file: SourceFile) -> list[Source]:
     """List the retracted items that had this path. Their digests are known only if the file is unchanged."""
     of_path, of_digest = _marks(file)[:2]
-    if get_setting(db, of_path) is None:
+    if of_path.get(db) is None:
         return []
-    then = SourceFile(file.path, b"", b"") if get_setting(db, of_digest) is None else file
-    items = [Cid(bytes.fromhex(digits)) for digits, _ in settings_below(db, of_path) if digits]
+    then = SourceFile(file.path, b"", b"") if of_digest.get(db) is None else file
+    items = [Cid(bytes.fromhex(digits)) for digits in of_path.members(db) if digits]
     return [Source(then, item, item) for item in items]
 
 
 def note_retracted_text(db: sqlite3.Connection, file: SourceFile, fingerprint: bytes) -> None:
     """Keep the fingerprint of a retracted file's text, until that file is published again."""
-    put_setting(db, _marks(file)[0], fingerprint)
+    _marks(file)[0].put(db, fingerprint)
 
 
 def retracted_texts(db: sqlite3.Connection) -> list[bytes]:
     """List the fingerprints of retracted files."""
-    return [value for _, value in settings_below(db, _RETRACTED) if value]
+    return [value for value in RETRACTED_SOURCE.members(db).values() if value]
 
 
 def copy_retracted(source: sqlite3.Connection, target: sqlite3.Connection) -> None:
     """Let another database know which files were retracted, or may have been."""
-    for prefix in (_RETRACTED, _DOUBTED):
-        for digits, value in settings_below(source, prefix):
-            put_setting(target, prefix + digits, value)
+    for family in (RETRACTED_SOURCE, DOUBTED_SOURCE):
+        for digits, value in family.members(source).items():
+            family.of(digits).put(target, value)
 
 
 def sources_of(db: sqlite3.Connection, item: Cid) -> list[Source]:
@@ -238,8 +235,7 @@ def sources_of(db: sqlite3.Connection, item: Cid) -> list[Source]:
 
 
 def was_any_retracted(db: sqlite3.Connection) -> bool:
-    first = "SELECT 1 FROM setting WHERE key >= ? AND key < ? LIMIT 1"
-    return db.execute(first, (_RETRACTED, _RETRACTED + "g")).fetchone() is not None
+    return RETRACTED_SOURCE.has_members(db)
 
 
 def has_sources(db: sqlite3.Connection) -> bool:
@@ -265,9 +261,9 @@ def _names_text(names: Sequence[str]) -> str | None:
     return json.dumps(names, ensure_ascii=False) if names else None
 
 
-def _marks(file: SourceFile, prefix: str = _RETRACTED) -> list[str]:
-    def mark(kind: bytes, data: bytes) -> str:
-        return prefix + blake2b(data, digest_size=_MARK_BYTES, person=kind).hexdigest()
+def _marks(file: SourceFile, family: Setting[bytes] = RETRACTED_SOURCE) -> list[Setting[bytes]]:
+    def mark(kind: bytes, data: bytes) -> Setting[bytes]:
+        return family.of(blake2b(data, digest_size=_MARK_BYTES, person=kind).digest())
 
     marks = [mark(b"path", os.fsencode(file.path)), mark(b"digest", file.digest)]
     # A shorter digest marks content that two files may share by chance.

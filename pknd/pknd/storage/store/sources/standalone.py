@@ -5,18 +5,16 @@ from __future__ import annotations
 import sqlite3
 
 from pkn_protocol.records.ids import Cid
-from pknd.storage.store.settings import get_setting, put_setting, remove_setting
-
-_STANDALONE = "standalone-item:"
+from pknd.storage.store.settings import STANDALONE_ITEM
 
 
 def note_standalone(db: sqlite3.Connection, item: Cid) -> None:
-    put_setting(db, _STANDALONE + item.hex(), b"1")
+    STANDALONE_ITEM.of(item).put(db, True)
 
 
 def is_standalone(db: sqlite3.Connection, item: Cid) -> bool:
-    return get_setting(db, _STANDALONE + item.hex()) == b"1"
+    return STANDALONE_ITEM.of(item).exists(db)
 
 
 def forget_standalone(db: sqlite3.Connection, item: Cid) -> None:
-    remove_setting(db, _STANDALONE + item.hex())
+    STANDALONE_ITEM.of(item).remove(db)
