@@ -26,7 +26,7 @@ from pknd.storage.environment import Environment
 from pknd.storage.keys.words import fingerprint
 from pknd.storage.store.news.unread import count_unseen
 from pknd.storage.store.records.lookup import counts
-from pknd.storage.store.records.retention import usage
+from pknd.storage.store.records.retention import index_bytes, usage
 
 Check = Callable[[], Awaitable[Iterable[Alert]]]
 
@@ -88,8 +88,8 @@ class StatusReport:
         await self._env.store.looked()
         me, now = self._env.keys.author, self._env.now()
         off = self._clocks.off_ms()
-        held, used, news = await self._env.store.read(
-            lambda db: (counts(db), usage(db, me), count_unseen(db, now=now))
+        held, used, indexes, news = await self._env.store.read(
+            lambda db: (counts(db), usage(db, me), index_bytes(db), count_unseen(db, now=now))
         )
         asked = () if self._env.store.is_damaged else (await self._sign_offs.to_read()).requests
         return Status(
@@ -107,7 +107,7 @@ class StatusReport:
             author_secret_on_disk=await self._identity.secret_on_disk(),
             own_bytes=used.own,
             held_bytes=used.others,
-            index_bytes=used.indexes,
+            index_bytes=indexes,
             max_disk_bytes=self._config.config.disk_ceiling(self._env.home),
             pid=os.getpid(),
             fetching=fetching_of(self._sync.progress()),

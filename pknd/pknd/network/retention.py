@@ -20,6 +20,7 @@ from pknd.base.sizes import rounded_size
 from pknd.social.circles.quota import circle_quota
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
+from pknd.storage.store.engine.erasure import release_database_pages
 from pknd.storage.store.records.floors import floors
 from pknd.storage.store.records.forgetting import bytes_of_marks, forget_stranger, trim_blocked, trim_marks
 from pknd.storage.store.records.removal import remove_expired
@@ -28,7 +29,6 @@ from pknd.storage.store.records.retention import (
     Usage,
     drop_payloads,
     halve_records,
-    release_database_pages,
     strangers,
     usage,
 )

@@ -16,7 +16,6 @@ from pkn_protocol.records.model import Device, DeviceRetraction, Grant, Profile,
 from pkn_protocol.records.signing import Ed25519Key
 from pkn_protocol.sync import agreement
 from pkn_protocol.trust.quotas import SMALL_CAP_BYTES
-from pknd.storage.store.engine import erasure
 from pknd.storage.store.records.ingest import ingest
 from tests.support.inside import Inside
 from tests.support.machines import befriend, key, meet
@@ -50,10 +49,7 @@ def held(person: Inside, author: AuthorId) -> dict[str, int]:
     return person.env.store.read_now(lambda db: dict(db.execute(query, (author,))))
 
 
-async def test_each_kind_is_capped_removals_still_count_and_blocking_frees_the_room(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(erasure, "_PAUSE_SECONDS", 0.001)
+async def test_each_kind_is_capped_removals_still_count_and_blocking_frees_the_room(tmp_path: Path) -> None:
     anna, bruno = Inside("Anna", tmp_path), Person("Bruno")
     async with anna.running() as a:
 

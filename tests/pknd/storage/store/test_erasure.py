@@ -16,6 +16,7 @@ from pkn_protocol.records.ids import raw_cid
 from pkn_protocol.records.model import Payload, Record
 from pknd.storage.store.contents.blocks import IN_ROW_BYTES, put_block
 from pknd.storage.store.contents.partials import PartialFile
+from pknd.storage.store.engine.erasure import release_database_pages
 from pknd.storage.store.records.ingest import ingest
 from pknd.storage.store.records.lookup import counts
 from pknd.storage.store.store import Store
@@ -180,3 +181,12 @@ async def test_a_reader_elsewhere_delays_erasure_but_does_not_prevent_it(store: 
     assert holding(store.home, WORD) == set()
     # With the traces went the old backups; there is a new one at once.
     assert list((store.home / "backups").iterdir())
+
+
+def test_one_call_gives_many_free_pages_back(db: sqlite3.Connection) -> None:
+    db.execute("INSERT INTO web_page VALUES (x'', zeroblob(1000000))")
+    db.execute("DELETE FROM web_page")
+    with db:
+        db.execute("BEGIN")
+        release_database_pages(db)
+    assert db.execute("PRAGMA freelist_count").fetchone() == (0,)

@@ -58,6 +58,13 @@ def file_unneeded(db: sqlite3.Connection, cid: bytes) -> None:
     db.execute("INSERT OR IGNORE INTO erasure (cid) VALUES (?)", (cid,))
 
 
+def release_database_pages(db: sqlite3.Connection, most: int = 4 * _FREE_PAGES) -> None:
+    """Shrink the database file by up to `most` free pages, in the caller's transaction."""
+    # Each step of the statement frees one page, and some Pythons step it only once.
+    for _ in range(min(most, db.execute("PRAGMA freelist_count").fetchone()[0])):
+        db.execute("PRAGMA incremental_vacuum(1)").fetchall()
+
+
 class Eraser:
     """Erasure in the writer's thread, between transactions."""
 
@@ -158,7 +165,9 @@ class Eraser:
 
     def _erase_pages(self, begin: int) -> float | None:
         if begin == 0 and self._pragma("freelist_count"):
-            self._connection.execute(f"PRAGMA incremental_vacuum({_FREE_PAGES})").fetchall()
+            with self._connection:
+                self._connection.execute("BEGIN IMMEDIATE")
+                release_database_pages(self._connection, _FREE_PAGES)
         # A page in the log would bring its unused bytes back.
         if not self._fold_log("PASSIVE"):
             return self._wait_for_reader()

@@ -6,8 +6,8 @@ import sqlite3
 
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.trust.quotas import STRANGER_RECORDS
+from pknd.storage.store.engine.erasure import release_database_pages
 from pknd.storage.store.records.removal import remove_records
-from pknd.storage.store.records.retention import release_database_pages
 
 MARK_BYTES = 100
 """Size of a retraction's tombstone row."""

@@ -13,18 +13,16 @@ from pknd.storage.store.records.floors import Floor, forget_below
 from pknd.storage.store.records.removal import drop_payload
 from pknd.storage.store.records.sums import held_of
 
-_DATABASE_PAGES_AT_ONCE = 4096
 BEYOND_HORIZON = 4
 """The distance assigned to strangers."""
 
 
 @value_class
 class Usage:
-    """Bytes on disk for the user's records and blocks, for the rest, and for the indexes in that rest."""
+    """Bytes on disk for the user's records and blocks, and for the rest."""
 
     own: int
     others: int
-    indexes: int
 
 
 @value_class
@@ -41,10 +39,18 @@ class Stranger:
 def usage(db: sqlite3.Connection, me: AuthorId) -> Usage:
     """Measure disk usage, excluding files that are referenced in place."""
     own = bytes_of(db, me)
-    files = db.execute("SELECT coalesce(sum(size), 0) FROM block WHERE place = 1").fetchone()[0]
-    stored = db.execute("SELECT coalesce(sum(bytes), 0) FROM author_total").fetchone()[0]
-    whole = database_bytes(db) + files
-    return Usage(own, max(0, whole - own), max(0, whole - stored))
+    return Usage(own, max(0, _disk_bytes(db) - own))
+
+
+def index_bytes(db: sqlite3.Connection) -> int:
+    """Measure what the home takes beyond its records and blocks."""
+    [stored] = db.execute("SELECT coalesce(sum(bytes), 0) FROM author_total").fetchone()
+    return max(0, _disk_bytes(db) - int(stored))
+
+
+def _disk_bytes(db: sqlite3.Connection) -> int:
+    [files] = db.execute("SELECT coalesce(sum(size), 0) FROM block WHERE place = 1").fetchone()
+    return database_bytes(db) + int(files)
 
 
 def database_bytes(db: sqlite3.Connection) -> int:
@@ -152,8 +158,3 @@ def lift_floors(
             lifted.append((author,))
     db.executemany("DELETE FROM floor WHERE author = ?", lifted)
     return bool(lifted)
-
-
-def release_database_pages(db: sqlite3.Connection, most: int = _DATABASE_PAGES_AT_ONCE) -> None:
-    """Shrink the database file by up to `most` free SQLite pages."""
-    db.execute(f"PRAGMA incremental_vacuum({int(most)})").fetchall()
