@@ -446,7 +446,7 @@ CREATE TABLE late_version (
     record INTEGER PRIMARY KEY REFERENCES record ON DELETE CASCADE,
     item BLOB NOT NULL,
     drafted INTEGER NOT NULL DEFAULT 0
-) STRICT;
+);
 CREATE INDEX late_version_item ON late_version(item);
 
 CREATE TABLE link (

@@ -7,9 +7,8 @@ from pknd.social.people.default_audience import UserSettings
 from pknd.social.people.founding_records import founding_records
 from pknd.social.people.recovery import Recovery
 from pknd.social.people.service import People
-from pknd.storage.store.records.deliveries import DEVICE
 from pknd.storage.store.records.void_records import resume_removals
-from pknd.storage.store.settings import OWNER
+from pknd.storage.store.settings import DEVICE, OWNER
 from pknd.storage.wiring import StorageWing
 
 

@@ -69,6 +69,7 @@ class Setting(NamedTuple, Generic[T]):
 # The home
 OWNER = Setting("owner", BYTES)  # the author whose home this is
 OWNER_SQL = f"(SELECT value FROM setting WHERE key = '{OWNER.key}')"  # noqa: S608
+DEVICE = Setting("device", BYTES)  # this machine's device key
 OWN_KEY = Setting("own-key:", BYTES)  # by device, empty: this home has had that key
 DEVICE_NAME = Setting("device-name:", TEXT)  # by device
 OWN_STATE = Setting("own-state", BYTES)  # the digest of the state in the last recovery records

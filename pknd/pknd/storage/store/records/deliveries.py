@@ -14,9 +14,8 @@ from pkn_protocol.records.copies import KIND as COPIES
 from pkn_protocol.records.copies import read_copies
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
-from pknd.storage.store.records.lookup import OWNER
+from pknd.storage.store.settings import DEVICE, OWNER
 
-DEVICE = "device"
 _PACKED_BYTES = 1024 * 1024
 """A larger payload lies outside the mailbox's packs, so a pack's receipt says nothing of it."""
 _CURRENT = "(record.head OR record.kind = 'comment')"
@@ -44,7 +43,7 @@ def note_written(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) 
         "INSERT OR IGNORE INTO undelivered SELECT ?, ? IS (SELECT value FROM setting WHERE key = ?)"
         " FROM setting WHERE key = ? AND value = ?",
         [
-            (row, record.by, DEVICE, OWNER, record.author)
+            (row, record.by, DEVICE.key, OWNER.key, record.author)
             for row, record in records
             if record.audience not in (None, "private") and (record.is_item or record.kind == "comment")
         ],
