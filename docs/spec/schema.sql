@@ -429,7 +429,8 @@ CREATE TABLE kept_copy (
     item BLOB PRIMARY KEY,
     handle BLOB NOT NULL,
     title TEXT NOT NULL,
-    eraser BLOB NOT NULL
+    eraser BLOB NOT NULL,
+    moved INTEGER NOT NULL DEFAULT 0
 ) WITHOUT ROWID;
 
 CREATE TABLE kept_record (
@@ -443,7 +444,7 @@ CREATE TABLE kept_record (
 CREATE INDEX kept_record_item ON kept_record(item);
 
 CREATE TABLE late_version (
-    record INTEGER PRIMARY KEY REFERENCES record ON DELETE CASCADE,
+    record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,
     item BLOB NOT NULL,
     drafted INTEGER NOT NULL DEFAULT 0
 );

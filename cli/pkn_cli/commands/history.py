@@ -23,6 +23,7 @@ from pkn_protocol.control.sign_offs import RECORD, RequestChoice
 _HIDDEN = {
     "stranger": "hidden: by a stranger",
     "not-author": "hidden: by a person who may not edit it",
+    "late": "hidden: it missed an erasure",
     "newer": "hidden: written by a newer pkn",
 }
 

@@ -129,7 +129,9 @@ def _about(item: ItemDetail) -> Iterator[str]:
     else:
         for line in unshown_lines(item):
             yield from _wrapped(line)
-    if item.trashed is not None:
+    if item.ended:
+        yield from _wrapped("moved to other readers" if item.ended == "moved" else "erased for good")
+    elif item.trashed is not None:
         by = "" if item.trashed_by is None else f" by {name_of(item.trashed_by, own=item.trashed_by.own)}"
         yield from _wrapped(f"moved to the trash{by}, {ago(item.trashed)}")
     if item.size and not item.have_payload:

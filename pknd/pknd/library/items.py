@@ -51,7 +51,7 @@ from pknd.library.deleting.retract import Retracting
 from pknd.library.deleting.service import Deleting
 from pknd.library.editing.attaching import Attaching, WithFiles
 from pknd.library.editing.document_pages import DocumentPages
-from pknd.library.editing.edit import edited, links_after
+from pknd.library.editing.edit import edited
 from pknd.library.editing.file_merges import merge_with_edits
 from pknd.library.editing.placing import place_draft
 from pknd.library.editing.plan import EditPlan, SharedEdit, plan_edit
@@ -62,6 +62,7 @@ from pknd.library.links.service import Linking
 from pknd.library.publishing.attachments import MARKUP
 from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.publisher import Draft, Publisher, RecordDraft
+from pknd.library.publishing.revisions import draft_next
 from pknd.library.publishing.typed_folders import checked_folder, given_folder
 from pknd.library.publishing.web_pages import WebPage, WebPageFetcher
 from pknd.library.reading.bookmarks import BookmarkList
@@ -78,7 +79,7 @@ from pknd.library.sign_offs.ledger import standing_of
 from pknd.library.sources.files import file_of, note_on_edit
 from pknd.library.sources.publish import Unchanged, prepare
 from pknd.library.versions.author_view import own_payload, with_hidden
-from pknd.library.versions.editors import check_may_edit, way_to_edit
+from pknd.library.versions.editors import check_may_edit, check_not_ended, way_to_edit
 from pknd.library.versions.history import history_of
 from pknd.library.versions.item_text import ItemText, held_versions
 from pknd.library.versions.shown_text import fetch_shown, fetch_versions, joined_payload, with_joined
@@ -91,6 +92,7 @@ from pknd.social.trust.references import find_person
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
+from pknd.storage.store.records.late_versions import is_concealed
 from pknd.storage.store.records.lookup import Filter, Held, listed, tag_counts
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import VersionIds, distinct_versions
@@ -231,6 +233,7 @@ class Items:
                 return named, asked, None
             is_head = named.record.id in (*state.heads, *state.readable)
             if state.is_trashed and asked == EditRequest(restore=True) and is_head:
+                check_not_ended(state)
                 return named, asked, place_draft(db, state, Placement(trash=()))
             if asked.folder is not None and asked == EditRequest(folder=asked.folder):
                 check_may_edit(state, view)
@@ -260,15 +263,13 @@ class Items:
         is_same = captured.data is None and captured.path is None and item.payload is not None
         if is_same:
             captured = replace(captured, text=await self._media.text(held))
-        draft = Draft(
-            replace(captured, kind=plan.kind),
-            audience,
-            item=held.record.item_id,
-            replaces=plan.replaces,
-            links=links_after(item, request),
+        has_new_text = not is_same and (request.path is not None or request.text is not None)
+        draft = replace(
+            draft_next(
+                held.record, replace(captured, kind=plan.kind), plan.replaces, has_new_text=has_new_text
+            ),
+            expires=None,  # An edit keeps a feed's entry for good.
             written_at=None if file is None else Path(file),
-            same_as=held.record if is_same else None,
-            derived_from=item.derived_from,
             is_by_others=is_suggested or (plan.shared is not None and plan.shared.is_by_others),
             editors=self._env.keys.device.hex() if (request.kind, audience) == (Kind.PAGE, TRUSTED) else None,
             path=given_folder(request.folder),
@@ -368,7 +369,10 @@ class Items:
     async def show_versions(self, versions: Sequence[str], *, timeout_s: float) -> ItemDetail:
         """Return an item's details as of the given version ids. The texts of several versions are merged."""
         store = self._env.store
-        held = await store.read(lambda db: held_versions(db, [parse_cid(one) for one in versions]))
+        ids = [parse_cid(one) for one in versions]
+        held = await store.read(
+            lambda db: [one for one in held_versions(db, ids) if not is_concealed(db, one)]
+        )
         if not held or len(held) < len(versions):
             raise DomainError(ErrorCode.NO_SUCH_ITEM, "this version is no longer on this machine")
         return await self._described(held[0], await fetch_versions(store, self.contents, held, timeout_s))

@@ -15,6 +15,7 @@ from pknd.base.errors import DomainError
 from pknd.storage.store.records.audience_changes import new_item_of, new_item_within, notice_of
 from pknd.storage.store.records.drops import items_of_dropped
 from pknd.storage.store.records.item_names import titled
+from pknd.storage.store.records.late_versions import is_concealed
 from pknd.storage.store.records.lookup import Held, current, get, with_prefix
 from pknd.storage.store.records.remarks import current_remark, edited_comment
 from pknd.storage.store.records.states import current_version, state_of
@@ -163,7 +164,7 @@ def _by_id(db: sqlite3.Connection, typed: str, *, follow: bool) -> Held:
         raise DomainError(ErrorCode.NO_SUCH_ITEM, f"{typed!r} was removed just now")
     if held.record.kind in ABOUT_KINDS:
         return current_remark(db, held)
-    return _newest(db, held) if number is None else _numbered(db, held, number)
+    return _unconcealed(db, _newest(db, held)) if number is None else _numbered(db, held, number)
 
 
 def find_version(db: sqlite3.Connection, held: Held, typed: str) -> Held:
@@ -191,7 +192,18 @@ def version_before(db: sqlite3.Connection, held: Held) -> Held:
             "there is no version before it to compare it with",
             NextStep(Step.SHOW_HISTORY, {"item": cid_text(held.record.item_id)}),
         )
-    return before
+    return _unconcealed(db, before)
+
+
+def _unconcealed(db: sqlite3.Connection, held: Held) -> Held:
+    if is_concealed(db, held):
+        step = NextStep(Step.SHOW_ITEM, {"item": cid_text(held.record.item_id)})
+        raise DomainError(
+            ErrorCode.NO_SUCH_ITEM,
+            "this version missed an erasure, so only its writer and admins see it",
+            step,
+        )
+    return held
 
 
 def _number_of(version: str, typed: str, reference: str) -> int:
@@ -211,7 +223,7 @@ def _numbered(db: sqlite3.Connection, held: Held, number: int) -> Held:
     found = numbered_versions(db, item, before=number + 1, limit=1)
     newest = found[0][0] if found else 1
     if newest == number:
-        return found[0][1]
+        return _unconcealed(db, found[0][1])
     raise DomainError(
         ErrorCode.NO_SUCH_ITEM,
         f"there is no version {number} of it: the newest is {newest}",
@@ -247,7 +259,7 @@ def _first(db: sqlite3.Connection, held: Held) -> Held:
             "its first version is not on this machine; its author may have dropped it",
             NextStep(Step.SHOW_HISTORY, {"item": cid_text(held.record.id)}),
         )
-    return first
+    return _unconcealed(db, first)
 
 
 def _newest(db: sqlite3.Connection, held: Held) -> Held:

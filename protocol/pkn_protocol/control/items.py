@@ -355,6 +355,8 @@ class ItemDetail:
     trashed: int | None = None
     """The time at which it was put into its circle's trash."""
     trashed_by: Contributor | None = None
+    ended: str | None = field(default=None, kw_only=True)
+    """`erased` or `moved`: an admin has ended it for good, and this is only its placeholder."""
     in_circle: bool = False
     """It is for a named circle that the user is in."""
     admin: bool = False
@@ -383,6 +385,7 @@ class Version:
     `number` counts from the oldest version, 1: ITEM@3 is the third, until an older one arrives. `hidden` says
     why readers here do not see it: `stranger`, since its author is beyond the horizon, `not-author`, since
     only pages can be continued by others, or `newer`, since it has a field that this program does not know.
+    `late`: it missed an erasure of words, and only its writers and admins get it.
     """
 
     id: str

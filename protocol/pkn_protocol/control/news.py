@@ -39,6 +39,8 @@ REMARK_ACTS = {
 TRASHED, RESTORED, REVIVED, OWN_REVIVED = "trashed", "restored", "revived", "revived-by-you"
 ERASED, PARTLY_ERASED, LATE, KEPT, MOVED = "erased", "partly-erased", "late", "kept", "moved"
 MOVED_IN, MOVED_OUT, REFILED = "moved-in", "moved-out", "refiled"
+OWN_LATE, ERASURE_LATE = "late-by-you", "erasure-late"
+MOVED_AWAY, KEPT_AFTER_MOVE = "moved-away", "kept-after-move"
 EVENT_WORDS = {
     MOVED_IN: ("moved", "It is now in a folder that you watch."),
     MOVED_OUT: ("moved", "It has left a folder that you watch."),
@@ -48,12 +50,19 @@ EVENT_WORDS = {
     REVIVED: ("edited", "That brought it back from the trash."),
     OWN_REVIVED: ("had trashed", "Your edit brought it back."),
     ERASED: ("erased a page for good, with its history and comments:", ""),
-    MOVED: ("gave other readers to", "Its history and comments stayed behind."),
+    MOVED: ("gave other readers to", "Its history begins again there."),
+    MOVED_AWAY: ("moved a page to other readers, which leaves only", "Its text and comments are gone here."),
     PARTLY_ERASED: ("erased versions or comments of", ""),
     LATE: (
         "wrote a version of",
-        "It was written on a version that you erased, and may have the erased words.",
+        "It missed an erasure, and may have the erased words.",
     ),
+    OWN_LATE: (
+        "had erased words in",
+        "Your edit missed that, and is not shown. See your drafts, or the history.",
+    ),
+    ERASURE_LATE: ("erased words in", "Another erasure at the same time undid that. Erase them again."),
+    KEPT_AFTER_MOVE: ("moved a page that you wrote on. Your words are in", "This copy is private."),
     KEPT: ("erased words of yours, now in", "This copy is private."),
 }
 """The words between a name and a title, and a sentence after the title, by `NewsLine.event`."""
@@ -92,7 +101,9 @@ class NewsLine:
     `event` says that the person `by` did something else than write: trashed, restored, revived (their edit
     brought back what the user had trashed), revived-by-you (the reverse), erased, partly-erased, late (their
     version may have words that the user erased), moved (into another circle) or kept (they erased the user's
-    words, and `item` is the private copy). Later releases may add others. `event_time` is when, in ms.
+    words, and `item` is the private copy). Likewise late-by-you, erasure-late (a concurrent erasure undid
+    theirs), moved-away (to where the user cannot read) and kept-after-move. Later releases may add others.
+    `event_time` is when, in ms.
 
     `watched`: the user watches the item or its folder. Then moved-in, moved-out and refiled are events too.
     One line stands for all its unread edits. For a text, `since` is the number of the version before them.

@@ -44,12 +44,12 @@ from pknd.library.deleting.annexes import annex_drafts, annexes_of, signed_texts
 from pknd.library.deleting.kept_history import history_drafts
 from pknd.library.deleting.service import Deleting
 from pknd.library.editing.copies import body_of, new_item_draft, notice_draft, stored, with_ids
-from pknd.library.editing.edit import origin_of
 from pknd.library.editing.filing import set_folders
 from pknd.library.editing.item_service import ItemService
 from pknd.library.links.targets import hrefs_of, named_item
 from pknd.library.publishing.drafts import notes_on
 from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.revisions import origin_of
 from pknd.library.versions.shown_text import fetch_shown
 from pknd.social.circles.older_members import refusal_room
 from pknd.social.trust.audiences import check_widening, readers_in_words, widens

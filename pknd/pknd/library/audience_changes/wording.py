@@ -27,7 +27,7 @@ from pknd.library.publishing.attachments import attachments_of
 from pknd.library.remarks.signature_files import signature_file
 from pknd.library.sources.files import file_of
 from pknd.library.versions.suggestions import waiting_suggestions
-from pknd.social.circles.older_members import older_members
+from pknd.social.circles.older_members import older_members, warn_of_undoing
 from pknd.social.trust.audiences import readers_in_words, widens
 from pknd.social.trust.own_circles import PRIVATE, PUBLIC, TRUSTED
 from pknd.social.trust.view import PeopleView
@@ -227,6 +227,7 @@ def _erasure(
             " but keep the versions and notes of others, and old links may not lead on for them;"
             f" that may be {_names(people, older)}"
         )
+    yield from warn_of_undoing(db, people, circle)
     if former := people.former_members(circle):
         yield f"former members may keep a copy: {_names(people, former)}"
 

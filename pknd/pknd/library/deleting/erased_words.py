@@ -50,6 +50,7 @@ class ErasedWords:
         saved: Sequence[Saved],
         me: AuthorId,
         device: DeviceId,
+        safe: Collection[Cid] = (),
     ) -> None:
         self._db, self._files, self._me, self._device = db, files, me, device
         self._saved = {one.record.id: one for one in saved}
@@ -59,8 +60,9 @@ class ErasedWords:
         drops = [read_drop(one) for one in records if one.kind == DROP]
         self._history = History([one for one in records if one.is_item], drops)
         self._is_complete = all(one.about is None or get(db, one.about) for one in drops)
-        self.lost = [one.record for one in saved if self._is_lost(one)]
-        """The user's deleted records."""
+        self.lost = [one.record for one in saved if self._is_lost(one) and one.record.id not in safe]
+        """The user's deleted records, except those whose words are `safe` elsewhere."""
+        self._deleted = [one.record for one in saved if one.record.is_item and self._is_lost(one)]
         self._versions = [one for one in self.lost if one.is_item]
         self._retracted = [
             one for one in self._versions if self.cause_of(one).kind != DROP and not self._is_heir(one)
@@ -174,7 +176,7 @@ class ErasedWords:
         """
         heads = [one for one in self._heads.values() if self._me not in authors_of(one)]
         own = set[str]()
-        for version in (*self._versions, *filter(self._is_heir, heads)) if heads else ():
+        for version in (*self._deleted, *filter(self._is_heir, heads)) if heads else ():
             staying = (_stripped(self._lines(version)[_FIELDS:]) & self._remaining) - own
             if staying and (foreign := self._foreign(version)) is not None:
                 own |= staying - foreign

@@ -10,7 +10,7 @@ from hashlib import blake2b
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import Cid, cid_text
 from pkn_protocol.records.limits import TITLE_BYTES
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import ENDED_MOVED, Record
 from pkn_protocol.records.targets import HANDLE_BYTES
 from pknd.formats.capture.captured import Captured, ItemKind
 from pknd.formats.capture.notes.markdown import capture_markdown
@@ -68,6 +68,8 @@ def _origin(lost: Record, words: ErasedWords, people: PeopleView) -> str:
         re.sub(r"[^\w .-]", "", one)
         for one in (people.name(eraser)[0], audience_label(people, lost.audience or PUBLIC))
     )
+    if words.cause_of(lost).extra.get("ended") == ENDED_MOVED:
+        return f"> {name} moved this page out of {circle}. This copy of your words is private."
     return f"> {name} erased this from {circle}. This copy is private."
 
 

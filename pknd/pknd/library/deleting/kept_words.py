@@ -19,11 +19,15 @@ from pknd.base import log
 from pknd.library.deleting.annexes import kept_signatures
 from pknd.library.deleting.erased_words import ErasedWords
 from pknd.library.deleting.kept_drafts import kept_drafts
+from pknd.library.deleting.missed_edits import MissedEdits, put_missed_drafts
 from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.library.versions.item_text import held_versions
 from pknd.network.sync.service import Sync
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.environment import Environment
 from pknd.storage.store.changes import Topic
+from pknd.storage.store.private_drafts import PrivateDraft
+from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.kept import (
     Saved,
     forget_saved,
@@ -33,9 +37,11 @@ from pknd.storage.store.records.kept import (
     saved_records,
 )
 from pknd.storage.store.records.kept_copies import copy_of, first_copy, note_copy, surplus_copies
+from pknd.storage.store.records.late_versions import late_versions, note_drafted
 from pknd.storage.store.records.lookup import get
 from pknd.storage.store.records.seen import seen_fields
 from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.versions import knowledge
 
 _GATHER_SECONDS = 0.5
 """Delay for batching changes, because one erasure may arrive as several records."""
@@ -60,12 +66,17 @@ class _Plan:
     drafts: Sequence[Draft]
     written: Sequence[tuple[Draft, Cid]]
     borrowed: dict[Cid, list[int]]
+    missed: Sequence[PrivateDraft]
+    late: Sequence[Cid]
+    has_moved: bool = False
 
 
 class KeptWords:
     def __init__(self, env: Environment, publisher: Publisher) -> None:
         self._env = env
         self._publisher = publisher
+        self._is_waiting = False
+        """Whether saved records wait for the version that an erasure has left."""
 
     async def run(self, sync: Sync) -> None:
         """Run the loop that saves the user's erased work as private items.
@@ -74,8 +85,9 @@ class KeptWords:
         """
         store = self._env.store
         changed = store.changes.wakeup(Topic.KEPT)
+        arrived = store.changes.wakeup(Topic.KEPT, Topic.STATES)
         while True:
-            if await store.read(has_losses):
+            if await store.read(lambda db: has_losses(db) or bool(self._late_items(db))):
                 await sync.caught_up(_PATIENCE_SECONDS)
                 await store.changes.until(
                     lambda: store.read(_has_remaining_texts),
@@ -83,10 +95,17 @@ class KeptWords:
                     seconds=_PATIENCE_SECONDS,
                     gather=_GATHER_SECONDS,
                 )
-            is_done = all([await self._try_to_keep(item) for item in await store.read(saved_items)])
+            items = await store.read(lambda db: sorted({*saved_items(db), *self._late_items(db)}))
+            self._is_waiting = False
+            is_done = all([await self._try_to_keep(item) for item in items])
             for surplus, first in await store.read(surplus_copies):
                 await self._delete(surplus, first)
-            await changed.wait(None if is_done else _RETRY_SECONDS, gather=_GATHER_SECONDS)
+            wakeup = arrived if self._is_waiting else changed
+            await wakeup.wait(None if is_done else _RETRY_SECONDS, gather=_GATHER_SECONDS)
+
+    def _late_items(self, db: sqlite3.Connection) -> set[Cid]:
+        versions = (held.record for held in late_versions(db, undrafted=True))
+        return {version.item_id for version in versions if version.by == self._env.keys.device}
 
     async def _try_to_keep(self, item: Cid) -> bool:
         try:
@@ -101,6 +120,9 @@ class KeptWords:
 
     async def _keep(self, item: Cid) -> None:
         plan = await self._env.store.read(partial(self._plan, item=item))
+        if plan is None:
+            self._is_waiting = True
+            return
         made: list[Made] = []
         if plan.drafts:
             epochs = {PRIVATE: await self._publisher.epoch(PRIVATE)}
@@ -113,14 +135,24 @@ class KeptWords:
                 if one.draft.same_as is not None:
                     hand_over_content(db, one.draft.same_as, one.record)
             for draft, copy in (*plan.written, *((one.draft, one.record.id) for one in made)):
-                note_copy(db, copy, draft.handle or b"", draft.captured.title, plan.eraser)
+                note_copy(db, copy, draft.handle or b"", draft.captured.title, plan.eraser, plan.has_moved)
+            put_missed_drafts(db, plan.missed)
+            note_drafted(db, plan.late)
             forget_saved(db, item, plan.borrowed)
 
         await (self._publisher.write(made, along=finish) if made else self._env.store.write(finish))
 
-    def _plan(self, db: sqlite3.Connection, item: Cid) -> _Plan:
+    def _plan(self, db: sqlite3.Connection, item: Cid) -> _Plan | None:
         keys, saved = self._env.keys, saved_records(db, item)
-        words = ErasedWords(db, self._env.store.files, saved, keys.author, keys.device)
+        edits = MissedEdits(db, self._env, item, saved)
+        if edits.is_undecided:
+            return None
+        missed = edits.plan_drafts()
+        if not saved:
+            return _Plan(saved, keys.author, [], [], {}, missed, edits.state.late)
+        words = ErasedWords(
+            db, self._env.store.files, saved, keys.author, keys.device, edits.find_safe(missed)
+        )
         drafts = kept_drafts(words, self._publisher.people)
         drafts += kept_signatures(db, self._env, self._publisher.people, saved)
         causes = (one.record for one in reversed(saved) if one.record.kind in (DROP, "retraction"))
@@ -131,6 +163,9 @@ class KeptWords:
             [draft for draft, copy in found if copy is None],
             [(draft, copy) for draft, copy in found if copy is not None],
             words.borrowed(),
+            missed,
+            edits.state.late,
+            edits.has_moved,
         )
 
     async def _delete(self, surplus: Cid, first: Cid) -> None:
@@ -165,4 +200,8 @@ def _has_remaining_texts(db: sqlite3.Connection) -> bool:
             return False
         if drops and state_of(db, item).wording.awaited:
             return False
+        if (successor := new_item_of(db, item)) is not None:
+            has_text = knowledge(db, successor).has_text
+            if not all(has_text(head.record) for head in held_versions(db, state_of(db, successor).heads)):
+                return False
     return True

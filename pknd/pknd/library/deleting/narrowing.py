@@ -13,8 +13,8 @@ from pknd.library.links.tables import next_targets
 from pknd.library.links.targets import hrefs_of
 from pknd.library.publishing.attachments import Attachment
 from pknd.library.publishing.publisher import Draft, Publisher
+from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.successors import replaced_by
-from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Held, versions
 from pknd.storage.store.sources.source_files import sources_of
@@ -47,15 +47,10 @@ def _relinked(store: Store, note: Held, old: Cid, new: Cid, people: PeopleView) 
             partial(next_targets, hrefs=hrefs_of(captured), path=None, before=[record.id])
         )
         drafts.append(
-            Draft(
-                captured,
-                record.audience or PUBLIC,
-                cid,
-                replaced_by(found, [record.id]),
-                tuple(new if one == old else one for one in item.links),
-                next((one.file for one in sources if one.record == record.id), None),
-                same_as=record if captured.data is None and item.payload is not None else None,
-                derived_from=item.derived_from,
+            replace(
+                draft_next(record, captured, replaced_by(found, [record.id]), has_new_text=False),
+                links=tuple(new if one == old else one for one in item.links),
+                source=next((one.file for one in sources if one.record == record.id), None),
                 targets={href: new if one == old else one for href, one in targets.items()},
             )
         )

@@ -5,10 +5,11 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable
 from dataclasses import replace
-from enum import StrEnum
+from enum import Enum, StrEnum, auto
 
 from pkn_protocol.control.errors import ErrorCode
-from pkn_protocol.control.items import EditRequest, RetractOptions
+from pkn_protocol.control.items import EditRequest
+from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.pages.erasures import PLACEHOLDER_TEXT, PLACEHOLDER_TITLE
 from pkn_protocol.pages.history import History, body_of
 from pkn_protocol.pages.state import PAGE, ItemState
@@ -32,7 +33,9 @@ from pknd.library.deleting.losses import (
 from pknd.library.editing.edit import edited
 from pknd.library.editing.plan import plan_edit
 from pknd.library.publishing.publisher import Draft
-from pknd.library.versions.editors import is_admin, is_own, may_edit
+from pknd.library.publishing.revisions import draft_next
+from pknd.library.sources.file_versions import source_hash_of
+from pknd.library.versions.editors import check_not_ended, is_admin, is_own, may_edit
 from pknd.social.circles.read_only import check_writer
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -48,6 +51,28 @@ from pknd.storage.store.store import Store
 NOT_ERASED = (
     "these, and comments that it lacks, are not erased; wait until they arrive, or ask an admin who has them"
 )
+
+
+class Order(Enum):
+    """The deletion that a user asks for. An `Act` is what comes of it for one item."""
+
+    TRASH = auto()
+    ARCHIVE = auto()
+    """Retract the user's work, but only trash an own page that others wrote on."""
+    RETRACT = auto()
+    ERASE = auto()
+    """Delete other people's work too, as far as the user may."""
+
+
+def order_of(request: RetractRequest, *, is_remark: bool = False) -> Order:
+    """Read the flags of the control API. A remark cannot be archived."""
+    if request.words is not None:
+        return Order.ERASE
+    if request.trash:
+        return Order.TRASH
+    if request.archive and not is_remark:
+        return Order.ARCHIVE
+    return Order.ERASE if request.others else Order.RETRACT
 
 
 class Act(StrEnum):
@@ -118,22 +143,24 @@ def lacks_versions(db: sqlite3.Connection, item: Cid) -> bool:
 
 
 def plan_deletion(
-    db: sqlite3.Connection, held: Held, state: ItemState, view: PeopleView, how: RetractOptions
+    db: sqlite3.Connection, held: Held, state: ItemState, view: PeopleView, order: Order
 ) -> Erasure | None:
     """Plan how to delete `held`, an item or a remark in a circle, such as by trashing or erasing it.
 
     Return None if an ordinary retraction applies, as for an item that only the user wrote.
     """
-    in_circle, erases_others = state.circle in view.circles, how.others and is_admin(state, view)
+    in_circle, erases_others = state.circle in view.circles, order is Order.ERASE and is_admin(state, view)
     if held.record.kind in ABOUT_KINDS:
-        if how.trash:
+        if order is Order.TRASH:
             raise DomainError(
                 ErrorCode.CONFLICT, f"a {held.record.kind} cannot go into the trash", "delete it"
             )
         is_others = held.record.author != view.me and held.record.audience == state.circle
         return _erase_remark(db, held.record, state, view) if erases_others and is_others else None
     check_writer(view, state.circle)
-    if how.trash:
+    if not erases_others:
+        check_not_ended(state)
+    if order is Order.TRASH:
         return _trash(state, view)
     if not in_circle or (is_own(state, view.me) and not is_joint(db, view, state)):
         if not protected_versions(db, state, view):
@@ -142,11 +169,11 @@ def plan_deletion(
             raise DomainError(ErrorCode.NOT_YOURS, SIGNED_STAYS)
         plan = _trash(state, view)
         return replace(plan, warnings=(SIGNED_STAYS,))
-    if erases_others and not how.archive:
+    if erases_others:
         return erase_item(db, state, view)
-    if is_own(state, view.me) and how.archive:
+    if is_own(state, view.me) and order is Order.ARCHIVE:
         return _trash(state, view)
-    if is_own(state, view.me) or (how.others and not how.archive and may_edit(state, view)):
+    if is_own(state, view.me) or (order is Order.ERASE and may_edit(state, view)):
         return _trash_and_drop(db, state, view)
     return _take_back(db, state, view)
 
@@ -161,7 +188,10 @@ def erase_item(db: sqlite3.Connection, state: ItemState, view: PeopleView | None
         title=PLACEHOLDER_TITLE,
     )
     replaces = (state.heads or tuple(one.id for one in reversed(versions)))[:REPLACES]
-    draft = Draft(captured, state.audience or PUBLIC, state.item, replaces)
+    # Unlike a next version, the placeholder keeps no field of the erased ones but the hash of their file.
+    draft = Draft(
+        captured, state.audience or PUBLIC, state.item, replaces, source_hash=source_hash_of(db, state)
+    )
     notes: tuple[str, ...] = ()
     if view is not None:
         notes = (f"erases {described(db, (*versions, *remarks), view)}, for all members",)
@@ -211,19 +241,9 @@ def rewritten(
     def draft(store: Store) -> Draft:
         plan = store.read_now(lambda db: plan_edit(db, store.files, lead, state, request, view))
         captured = edited(store, plan.held, plan.item, plan.request, view, plan.text)
-        is_same = captured.data is None and plan.item.payload is not None
-        return Draft(
-            replace(captured, kind=plan.kind),
-            state.audience or PUBLIC,
-            state.item,
-            plan.replaces,
-            plan.item.links if plan.request.text is None else (),
-            same_as=plan.held.record if is_same else None,
-            derived_from=body_of(plan.held.record).derived_from,
-            is_attached=state.is_attached,
-            annex=body_of(plan.held.record).annex,
-            is_by_others=True,
-        )
+        captured, has_new_text = replace(captured, kind=plan.kind), plan.request.text is not None
+        made = draft_next(plan.held.record, captured, plan.replaces, has_new_text=has_new_text)
+        return replace(made, is_attached=state.is_attached, is_by_others=True)
 
     return draft
 

@@ -23,8 +23,9 @@ from pkn_protocol.control.work import (
 )
 from pkn_protocol.pages.rules import MOVED
 from pkn_protocol.pages.state import ItemState
+from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
-from pkn_protocol.records.model import ABOUT_KINDS, Comment, Item, Retraction
+from pkn_protocol.records.model import ABOUT_KINDS, ENDED_MOVED, Comment, Item, Retraction
 from pkn_protocol.records.rosters import name_in
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
@@ -39,6 +40,7 @@ from pknd.library.editing.copies import restored_draft
 from pknd.library.publishing.attachments import Attachment, attachments_of
 from pknd.library.publishing.publisher import Draft, Publisher
 from pknd.library.sources.carry_over import stored_text
+from pknd.library.sources.file_versions import source_hash_of
 from pknd.library.versions.editors import is_admin
 from pknd.social.trust.audiences import audience_label, readers_in_words
 from pknd.social.trust.former_readers import former_readers
@@ -223,6 +225,8 @@ class Retracting:
     async def _retract(self, one: _Planned, *, replaced: bool = False) -> RetractedItem:
         remember = await self.remembering(one.item)
         seen = await self._env.store.read(lambda db: seen_fields(db, one.item, self._env.keys.author))
+        if replaced and name_in(one.audience or "") is not None:
+            seen |= await self._env.store.read(partial(_move_fields, item=one.item))
         is_kept = replaced and await self._env.store.read(lambda db: is_private_now(db, one.item))
         record, outcome = await self._publisher.write_record(
             "retraction",
@@ -251,6 +255,12 @@ class Retracting:
             elif request.items or _newest(db, one.record.item_id, me):
                 held[one.record.item_id] = _own_version(db, one, self._people.view)
         return [_planned(db, one) for one in sorted(held.values(), key=lambda one: -one.record.time)]
+
+
+def _move_fields(db: sqlite3.Connection, item: Cid) -> dict[str, Value]:
+    """Tell a circle that an item has moved, so that no colleague's import brings it back."""
+    source = source_hash_of(db, state_of(db, item))
+    return {"ended": ENDED_MOVED} if source is None else {"ended": ENDED_MOVED, "source": source}
 
 
 def check_whole(ref: str) -> None:

@@ -34,7 +34,16 @@ from pknd.base.errors import DomainError
 from pknd.library.deleting.annexes import annexes_of
 from pknd.library.deleting.erasing import Erasing
 from pknd.library.deleting.losses import losses_of, protected_versions
-from pknd.library.deleting.plans import Act, Erasure, erase_item, erase_version, is_joint, plan_deletion
+from pknd.library.deleting.plans import (
+    Act,
+    Erasure,
+    Order,
+    erase_item,
+    erase_version,
+    is_joint,
+    order_of,
+    plan_deletion,
+)
 from pknd.library.deleting.retract import Retracting, check_whole, items_from_files
 from pknd.library.deleting.word_search import WordSearch
 from pknd.library.publishing.attachments import is_only_attached, orphaned_attachments
@@ -42,7 +51,7 @@ from pknd.library.publishing.publisher import Publisher
 from pknd.library.references import check_certain, exact_ref, find_record
 from pknd.library.sources.places import canonical
 from pknd.library.versions.editors import is_admin, is_own
-from pknd.social.circles.older_members import older_members, refusal_room
+from pknd.social.circles.older_members import older_members, refusal_room, warn_of_undoing
 from pknd.social.trust.audiences import audience_label
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
@@ -121,11 +130,12 @@ class Deleting:
                 partial(self._plan, request=request, paths=paths)
             )
         dropped = [one for each in deletions for one in each.plan.lost]
-        orphans = await store.read(partial(self._orphans, dropped=dropped, erases_others=_erases(request)))
+        erases = order_of(request) is Order.ERASE
+        orphans = await store.read(partial(self._orphans, dropped=dropped, erases_others=erases))
         if not request.moved:
             ended = [one.plan.state.item for one in deletions if one.plan.is_whole]
             ended += [one.record.item_id for one in retracted if one.record.is_item]
-            orphans += await store.read(partial(self._annexes, pages=ended, erases_others=_erases(request)))
+            orphans += await store.read(partial(self._annexes, pages=ended, erases_others=erases))
         plans = [one.plan for one in deletions] + [plan for _, plan in orphans if isinstance(plan, Erasure)]
         warnings, too_many = await store.read(
             lambda db: (_warnings(db, view, plans), _too_many(db, view, plans))
@@ -204,13 +214,14 @@ class Deleting:
 
         The third list has warnings about items whose history stays in the place that they moved from.
         """
-        view, how = self._publisher.people, RetractOptions(request.archive, request.trash, request.others)
+        view = self._publisher.people
         deletions: dict[str, _Deletion] = {}
         retracted: list[Held] = []
 
         def add(held: Held) -> None:
             record, state = held.record, state_of(db, held.record.item_id)
-            if (plan := plan_deletion(db, held, state, view, how)) is None:
+            order = order_of(request, is_remark=not record.is_item)
+            if (plan := plan_deletion(db, held, state, view, order)) is None:
                 retracted.append(held)
                 return
             ref = cid_text(state.item if record.is_item else name_of(record))
@@ -226,7 +237,7 @@ class Deleting:
             is_one = (is_old and is_admin(state, view)) or (
                 state.circle and split_version(ref)[1] is not None
             )
-            if _erases(request) and held.record.is_item and is_one:
+            if order_of(request) is Order.ERASE and held.record.is_item and is_one:
                 plan, name = erase_version(db, held.record, state, view), exact_ref(held.record)
                 deletions[name] = _Deletion(name, body_of(held.record).title, plan)
             else:
@@ -304,11 +315,6 @@ class Deleting:
                 await self._retracting.alone(act)
 
 
-def _erases(request: RetractRequest) -> bool:
-    """Tell whether a delete request permits erasing other people's work for good."""
-    return request.words is not None or (request.others and not (request.archive or request.trash))
-
-
 def _new_item(db: sqlite3.Connection, done: RetractedItem) -> str | None:
     new = new_item_of(db, parse_cid(done.id)) if done.act == RETRACTED else None
     return None if new is None else cid_text(new)
@@ -332,6 +338,8 @@ def _warnings(db: sqlite3.Connection, view: PeopleView, plans: Sequence[Erasure]
         older = view.listed(older_members(db, view, circle))
         if older and any(one.act is Act.TRASHED for one in mine):
             said.append(f"members with a pkn older than 0.4 see no trash; that may be {older}")
+        if any(one.raises_level or one.ended for one in mine):
+            said += warn_of_undoing(db, view, circle)
         if not others:
             continue
         if authors := {one.author for one in others} & view.members(circle):

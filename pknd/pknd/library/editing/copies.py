@@ -27,12 +27,13 @@ from pknd.library.editing.edit import edited
 from pknd.library.links.tables import handle_of
 from pknd.library.links.targets import hrefs_of
 from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.revisions import draft_next
 from pknd.library.references import version_before
 from pknd.library.sources.files import digest_of
 from pknd.library.versions.item_text import merged_text
 from pknd.library.versions.successors import replaced_by
 from pknd.social.trust.audiences import widens
-from pknd.social.trust.own_circles import PUBLIC, TRUSTED
+from pknd.social.trust.own_circles import TRUSTED
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.contents.reading import read_whole
@@ -111,14 +112,9 @@ def notice_draft(db: sqlite3.Connection, heads: list[Held], new: Cid) -> Draft:
     title = clipped(body_of(heads[0]).title, TITLE_BYTES - len(_MARK)) + _MARK
     text = f"This has moved. [Read it in its new place](pkn:{cid_text(new)}).\n"
     kind = ItemKind.PAGE if record.kind == ItemKind.PAGE else ItemKind.NOTE
-    return Draft(
-        replace(capture_markdown(text, fallback_title=title), kind=kind, title=title),
-        record.audience or PUBLIC,
-        record.item_id,
-        replaced_by(versions(db, record.item_id), [one.record.id for one in heads]),
-        expires=record.expires,
-        is_notice=True,
-    )
+    captured = replace(capture_markdown(text, fallback_title=title), kind=kind, title=title)
+    replaces = replaced_by(versions(db, record.item_id), [one.record.id for one in heads])
+    return replace(draft_next(record, captured, replaces), links=(), derived_from=None, is_notice=True)
 
 
 def restored_draft(store: Store, notice: Held, people: PeopleView) -> Draft:
@@ -130,15 +126,10 @@ def restored_draft(store: Store, notice: Held, people: PeopleView) -> Draft:
     before, found = store.read_now(lambda db: (version_before(db, notice), versions(db, item)))
     captured, body = stored(store, before, people), body_of(before)
     table = unpack_targets(body.targets)
-    return Draft(
-        captured,
-        notice.record.audience or PUBLIC,
-        item,
-        replaced_by(found, [notice.record.id]),
-        body.links,
+    return replace(
+        draft_next(before.record, captured, replaced_by(found, [notice.record.id]), has_new_text=False),
         # Use the old link targets, because the current targets are about to be deleted.
         targets={href: table[key] for href in hrefs_of(captured) if (key := link_key(href)) in table},
-        same_as=before.record if captured.data is None and body.payload is not None else None,
     )
 
 

@@ -9,7 +9,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records import limits
-from pkn_protocol.records.ids import AuthorId, Cid, cid_text
+from pkn_protocol.records.ids import AuthorId, cid_text
 from pkn_protocol.records.model import Item
 from pkn_protocol.records.payload import BadChunk, BadManifest
 from pkn_protocol.records.rosters import name_in
@@ -114,19 +114,6 @@ def _undone(store: Store, held: Held, request: EditRequest, view: PeopleView) ->
     names = view.listed({one.author for one in missed}, " and ")
     said = f"{names} changed it after you got it as a file, and your version replaces that change"
     return (Notice(said, NextStep(Step.SHOW_HISTORY, {"item": cid_text(item)})),)
-
-
-def links_after(item: Item, request: EditRequest) -> tuple[Cid, ...]:
-    """Return the ids of the linked items that carry over to the edited version.
-
-    All carry over if the text is unchanged. Otherwise only an excerpt's link to its source does.
-    """
-    return item.links if request.path is None and request.text is None else origin_of(item)
-
-
-def origin_of(item: Item) -> tuple[Cid, ...]:
-    """Return the id of an excerpt's source item as a 1-tuple, or () if `item` is not an excerpt."""
-    return () if item.derived_from is None else item.links[:1]
 
 
 def _written(item: Item, request: EditRequest) -> Captured:

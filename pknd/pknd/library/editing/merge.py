@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.pages import MergeRequest
@@ -20,10 +21,10 @@ from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.notes.markdown import heading_of
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
-from pknd.library.editing.edit import origin_of
 from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.revisions import draft_next, origin_of
 from pknd.library.references import exact_ref, find_item, find_record
-from pknd.library.versions.editors import check_may_edit
+from pknd.library.versions.editors import check_may_edit, check_not_late
 from pknd.library.versions.item_text import held_versions, read_wording
 from pknd.library.versions.successors import kind_after, replaced_with
 from pknd.social.trust.audiences import widens
@@ -79,6 +80,8 @@ def plan_merge(db: sqlite3.Connection, ref: str, others: Sequence[str], view: Pe
         named = {one.record.id: one for one in held_versions(db, state.readable) or [held]}
     elif len(named) == 1 or all(one.record.item_id != item for one in named.values()):
         named = {held.record.id: held, **named}
+    for version in named.values():
+        check_not_late(state, version.record)
     foreign = [one for one in named.values() if one.record.item_id != item]
     history = recent_history(db, item)
     ancestry: Ancestry[Cid] = history
@@ -163,18 +166,9 @@ def merged_draft(
         url=newest.url,
         links=links_of(without_comments(text)),
     )
-    item = record.item_id
-    sources = tuple(one.record.item_id for one in merging.others)
-    links = (*origin_of(newest), *sources)
-    draft = Draft(
-        captured,
-        merging.audience,
-        item,
-        replaced_with(db, [one.record.id for one in own]),
-        tuple(dict.fromkeys(links)),
-        derived_from=newest.derived_from,
-    )
-    return draft, notes
+    draft = draft_next(record, captured, replaced_with(db, [one.record.id for one in own]))
+    links = (*draft.links, *(one.record.item_id for one in merging.others))
+    return replace(draft, audience=merging.audience, links=tuple(dict.fromkeys(links))), notes
 
 
 def _written_from(held: Held) -> tuple[Cid, ...]:

@@ -17,7 +17,7 @@ from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import ItemKind
 from pknd.library.contents.hidden_comments import stays_hidden
-from pknd.library.versions.editors import check_may_edit, governs
+from pknd.library.versions.editors import check_may_edit, check_not_ended, check_not_late, governs
 from pknd.library.versions.item_text import ItemText, held_versions, read_wording, text_of
 from pknd.library.versions.successors import kind_after, named_versions, replaced_with
 from pknd.social.trust.view import PeopleView
@@ -112,7 +112,10 @@ def _check(
         raise DomainError(
             ErrorCode.CONFLICT, "it has moved", NextStep(Step.SHOW_ITEM, {"item": cid_text(new)})
         )
+    check_not_ended(state)
     check_may_edit(state, view)
+    if request.restore or not (request.shown or request.base):
+        check_not_late(state, named.record)
     if request.kind not in (None, state.kind) and not governs(state, view):
         raise DomainError(ErrorCode.NOT_YOURS, "only the author of a page can change its kind")
     if request == EditRequest(restore=True) and not state.is_trashed:
@@ -143,6 +146,9 @@ def _rebased(
     The edit then becomes a concurrent version, and readers see both wordings.
     """
     if then.ids == state.wording.merged or request.path is not None:
+        return request, then
+    if not set(state.late).isdisjoint(then.ids):
+        # The edit may have copied erased words. It is late too, and becomes a draft.
         return request, then
     if (now := read_wording(db, files, state.wording)) is None:
         return request, then

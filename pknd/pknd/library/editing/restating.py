@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Collection
+from dataclasses import replace
 
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
@@ -11,11 +12,10 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pknd.formats.capture.captured import Captured
 from pknd.formats.capture.syntax.comments import without_comments
 from pknd.formats.capture.syntax.links import links_of
-from pknd.library.editing.edit import origin_of
 from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.item_text import read_wording
 from pknd.library.versions.successors import kind_after, replaced_with
-from pknd.social.trust.own_circles import PUBLIC
 from pknd.storage.store.contents.files import BlockFiles
 
 
@@ -49,13 +49,5 @@ def restated(
         url=item.url,
         links=links_of(now.text),
     )
-    return Draft(
-        captured,
-        record.audience or PUBLIC,
-        state.item,
-        replaced_with(db, (*now.ids, *discarded)),
-        origin_of(item),
-        derived_from=item.derived_from,
-        expires=record.expires,
-        is_by_others=any(one.record.author != me for one in now.versions),
-    )
+    draft = draft_next(record, captured, replaced_with(db, (*now.ids, *discarded)))
+    return replace(draft, is_by_others=any(one.record.author != me for one in now.versions))

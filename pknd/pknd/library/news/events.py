@@ -8,26 +8,33 @@ from typing import NamedTuple
 
 from pkn_protocol.control.news import (
     ERASED,
+    ERASURE_LATE,
     KEPT,
+    KEPT_AFTER_MOVE,
     LATE,
     MOVED,
+    MOVED_AWAY,
+    OWN_LATE,
     OWN_REVIVED,
     PARTLY_ERASED,
     RESTORED,
     REVIVED,
     TRASHED,
 )
+from pkn_protocol.pages.history import authors_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.drops import Drop
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import ITEM_KINDS, Record
+from pkn_protocol.records.limits import REPLACES
+from pkn_protocol.records.model import ENDED_MOVED, ITEM_KINDS, Record
 from pkn_protocol.records.places import KIND as PLACE
 from pknd.library.versions.item_text import held_versions, whole_history
 from pknd.storage.store.news.arrivals import Came
 from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.drops import drops_of
 from pknd.storage.store.records.kept_copies import copy_of
+from pknd.storage.store.records.late_versions import is_concealed, is_late
 from pknd.storage.store.records.lookup import get_row
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import number_of
@@ -49,11 +56,11 @@ def event_of(db: sqlite3.Connection, came: Came, me: AuthorId) -> Event | None:
         return None
     if not came.later:
         copy = copy_of(db, came.item) if came.author == me else None
-        return None if copy is None else Event(KEPT, copy.eraser)
+        return None if copy is None else Event(KEPT_AFTER_MOVE if copy.has_moved else KEPT, copy.eraser)
     if came.is_join or (held := get_row(db, came.rowid)) is None:
         return None
     record, state = held.record, state_of(db, came.item)
-    if record.is_item and _is_late(db, record, me):
+    if record.is_item and _missed_own_drop(db, record, me):
         return Event(LATE, record.author)
     if not record.is_item and record.id != state.trash.id:
         return None
@@ -64,6 +71,25 @@ def event_of(db: sqlite3.Connection, came: Came, me: AuthorId) -> Event | None:
     return Event(TRASHED if state.trash.heads else RESTORED, record.author)
 
 
+def late_event(db: sqlite3.Connection, came: Came, me: AuthorId) -> Event | None:
+    """Tell its writers and the admins of a late version, unless its author has written a later one."""
+    held = get_row(db, came.rowid) if came.kind in ITEM_KINDS else None
+    if held is None or not is_late(db, held) or is_concealed(db, held):
+        return None
+    version, state = held.record, state_of(db, came.item)
+    erasures = [drop for drop in drops_of(db, came.item, by_admins=True) if drop.cleaned]
+    if any(drop.about == version.id and drop.record.author == version.author for drop in erasures):
+        return Event(ERASURE_LATE, version.author)
+    later = (one.record for one in held_versions(db, state.late[: state.late.index(version.id)][-REPLACES:]))
+    if any(one.author == version.author and version.id in one.replaces for one in later):
+        return None
+    if me not in authors_of(version):
+        return Event(LATE, version.author)
+    # The drops may still be on their way.
+    erasers = [drop.record for drop in erasures] or [head.record for head in held_versions(db, state.heads)]
+    return Event(OWN_LATE, erasers[-1].author)
+
+
 def as_it_is_now(db: sqlite3.Connection, event: str, state: ItemState) -> tuple[str, Cid]:
     """Correct a stored news event by the item's current state. Return the event's name and the item's id.
 
@@ -71,10 +97,12 @@ def as_it_is_now(db: sqlite3.Connection, event: str, state: ItemState) -> tuple[
     """
     if event in (ERASED, TRASHED) and (new := new_item_of(db, state.item)) is not None:
         return MOVED, new
+    if event == ERASED and state.ended == ENDED_MOVED:
+        return MOVED_AWAY, state.item
     return PARTLY_ERASED if event == ERASED and not state.ended else event, state.item
 
 
-def _is_late(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
+def _missed_own_drop(db: sqlite3.Connection, version: Record, me: AuthorId) -> bool:
     """Tell whether a version is an edit of text that the user erased, and so may bring that text back.
 
     An edit that also follows the cleaned version does not count.

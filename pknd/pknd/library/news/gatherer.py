@@ -31,7 +31,7 @@ from pknd.library.news.addressed import (
     is_new_mention,
     other_wordings,
 )
-from pknd.library.news.events import Event, event_of
+from pknd.library.news.events import Event, event_of, late_event
 from pknd.library.news.questions import Question, Questions
 from pknd.library.news.watched_changes import Concern, WatchedChanges
 from pknd.library.reading.summaries import Holders, fields_of, summary_of
@@ -202,6 +202,10 @@ class Gatherer:
         told: list[tuple[Watcher, WatchMatch]] = []
         for came in arrivals:
             is_act = came.kind in (DROP, PLACE)
+            if not came.shown and (late := late_event(db, came, view.me)) is not None:
+                news.append(
+                    FoundNews(came.seq, came.rowid, Reason.VERSION, event=late.name, actor=late.actor)
+                )
             if not (came.shown or is_act) or came.author in blocked:
                 continue
             try:

@@ -103,12 +103,13 @@ def detail_of(
         in_circle=item_state.circle in view.circles,
         awaited=tuple(Contributor(*named(view, one), own=one == view.me) for one in awaited),
         trashed=item_state.trash.time if item_state.is_trashed else None,
+        ended=item_state.ended,
         trashed_by=trasher(item_state, view),
-        versions=count_versions(db, record.item_id),
+        versions=count_versions(db, record.item_id) - (len(item_state.late) if held.shown else 0),
         contributors=tuple(
             Contributor(*name, own=author == view.me) for author, name in contributors.items()
         ),
-        comments=comments_of(db, talk.comments, view, versions=VersionIds(db, record.item_id)),
+        comments=comments_of(db, talk.comments, view, versions=VersionIds(db, record.item_id), files=files),
         comment_count=talk.count,
         ratings=ratings_of(said, view),
         backlinks=incoming.backlinks,

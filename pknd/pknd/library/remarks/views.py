@@ -20,6 +20,7 @@ from pkn_protocol.records.ids import AuthorId, Cid, cid_text, did_key
 from pkn_protocol.records.quotes import is_resolved, own_words
 from pknd.library.contents.hidden_comments import as_written
 from pknd.library.links.mention_names import mentions_in
+from pknd.library.remarks.erased_quotes import QuoteFilter
 from pknd.library.remarks.quotes import in_reply
 from pknd.library.remarks.resolving import thread_marks
 from pknd.library.remarks.verdicts import verdicts_on
@@ -29,6 +30,7 @@ from pknd.library.versions.item_text import held_versions
 from pknd.library.versions.suggestion_views import with_suggestions
 from pknd.library.versions.suggestions import waiting_suggestions
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.audience_changes import earlier_items
 from pknd.storage.store.records.drops import dropped_versions
 from pknd.storage.store.records.lookup import Held
@@ -37,9 +39,17 @@ from pknd.storage.store.records.states import state_of
 
 
 def comments_of(
-    db: sqlite3.Connection, comments: Sequence[Held], view: PeopleView, *, versions: Container[Cid]
+    db: sqlite3.Connection,
+    comments: Sequence[Held],
+    view: PeopleView,
+    *,
+    versions: Container[Cid],
+    files: BlockFiles | None = None,
 ) -> tuple[Comment, ...]:
-    """Convert an item's comments to the API's format, oldest first."""
+    """Convert an item's comments to the API's format, oldest first. `files` is for `QuoteFilter`."""
+    if not comments:
+        return ()
+    quotes = QuoteFilter(db, files, comments[0].record.item_id)
     newest: dict[tuple[AuthorId, Cid], model.Record] = {}
     names: dict[Cid, Cid] = {}
     for held in comments:
@@ -76,7 +86,7 @@ def comments_of(
             in_circle=record.audience in view.circles,
             mentions=mentions_in(view, record.body.text, record.body.mentions, record.audience),
             mark=record.body.mark if record.body.mark in MARK_TEXTS else None,
-            quote=None if record.body.quote is None else in_reply(record.body.quote),
+            quote=in_reply(quote) if (quote := quotes.quote_of(record.body)) else None,
             resolved=is_resolved(thread_marks(db, record, view)) if about not in names else False,
         )
         shown.append(comment)

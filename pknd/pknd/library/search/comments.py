@@ -18,6 +18,7 @@ from pkn_protocol.control.query import MOST_FOUND_COMMENTS, FoundComment, Mark
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Comment, Item
+from pkn_protocol.records.quotes import own_words
 from pkn_protocol.search.comments import language_of_comments, may_bring_up
 from pkn_protocol.search.passages import best_passage
 from pkn_protocol.search.phrases import has_any_phrase, has_phrases
@@ -184,7 +185,7 @@ def _comment(db: sqlite3.Connection, one: ScoredComment, query: Query) -> Held |
     held = get_row(db, one.rowid)
     if held is None or not isinstance(held.record.body, Comment):
         return None
-    text = held.record.body.text
+    text = own_words(held.record.body)
     matches = has_phrases(text, query.phrases) and not has_any_phrase(text, query.excluded_phrases)
     return held if matches else None
 

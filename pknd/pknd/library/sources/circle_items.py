@@ -10,23 +10,25 @@ from dataclasses import replace
 from pkn_protocol.pages.history import History, body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
-from pkn_protocol.records.model import Record
+from pkn_protocol.records.model import ENDINGS, Record
 from pkn_protocol.records.paths import TOP
 from pkn_protocol.records.sources import source_hash
 from pkn_protocol.records.targets import former_name, name_key
 from pknd.formats.capture.captured import Captured
 from pknd.library.contents.payloads import content_sizes
-from pknd.library.sources.file_versions import last_from_file
+from pknd.library.sources.file_versions import last_from_file, source_hash_of
 from pknd.library.sources.returned_items import has_content
 from pknd.social.trust.own_circles import PRIVATE
-from pknd.storage.store.records.lookup import versions
+from pknd.storage.store.records.lookup import decoded, versions
 from pknd.storage.store.records.places import key_path
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
 _FEW = 64
 """Up to this number of files, searching the raw bytes of all records is quicker than decoding them."""
-_CIRCLE_ITEMS = "SELECT item, folder, name, live FROM item_state WHERE circle = ? AND folder NOT NULL"
+_CIRCLE_ITEMS = (
+    "SELECT item, folder, name, live FROM item_state WHERE circle = ? AND folder NOT NULL AND ended IS NULL"
+)
 _PRIVATE_ITEMS = (
     "SELECT item_state.item, folder, item_state.name, live FROM item_state"
     " CROSS JOIN record ON record.rowid = item_state.record WHERE audience = ? AND folder NOT NULL"
@@ -50,22 +52,35 @@ def match_files(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[s
     for item, folder, name, _ in rows:
         if name:
             by_name[source_hash(key_path(folder), name)].append(Cid(item))
-    # An erased item has lost its name, and its file must not bring it back as a new one.
-    nameless = [state_of(db, item) for item, _, name, live in rows if not (name or live)]
-    erased = {(one.path or TOP, former): one.item for one in nameless for former in one.names}
-    for number, (folder, name) in files.items() if erased else ():
-        if (former := (folder, former_name(name_key(name)))) in erased:
-            by_name[hashes[number]].append(erased[former])
     found: dict[int, Cid] = {}
     taken = set[Cid]()
     for index in (by_source, by_name):
         for number, wanted in hashes.items():
-            free = [item for item in index.get(wanted, ()) if item not in taken]
+            free = [item for item in index.get(wanted, ()) if item in is_live and item not in taken]
             best = [item for item in free if is_live[item]] or free
             if number not in found and len(best) == 1:
                 found[number] = best[0]
                 taken.add(best[0])
     return found
+
+
+def find_ended(db: sqlite3.Connection, circle: str, files: Mapping[int, tuple[str, str]]) -> set[int]:
+    """Select the files whose items an admin has erased, or that have moved out of the circle."""
+    query = "SELECT item FROM item_state WHERE circle = ? AND ended NOT NULL"
+    states = [state_of(db, item) for (item,) in db.execute(query, (circle,)).fetchall()]
+    query = "SELECT block FROM retracted CROSS JOIN record ON id = retraction WHERE +audience = ?"
+    retractions = (decoded(block).extra for (block,) in db.execute(query, (circle,)))
+    stated = (fields.get("source") for fields in retractions if fields.get("ended") in ENDINGS)
+    hashes = {source_hash_of(db, state) for state in states} | {
+        one for one in stated if isinstance(one, bytes)
+    }
+    # A placeholder of release 0.4 has no `source`, and neither has that of a page written in pkn.
+    names = {(state.path or TOP, former) for state in states for former in state.names[1:]}
+    return {
+        number
+        for number, (folder, name) in (files.items() if hashes else ())
+        if source_hash(folder, name) in hashes or (folder, former_name(name_key(name))) in names
+    }
 
 
 def continued_source(

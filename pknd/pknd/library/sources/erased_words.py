@@ -19,6 +19,7 @@ from pknd.storage.store.records.lookup import get
 from pknd.storage.store.sources.source_files import Source
 
 ERASED = Notice("an admin erased text that the file may still have", code=NoticeCode.ERASED_WORDS)
+ENDED = Notice("its page was erased, or moved to other readers", code=NoticeCode.ERASED_WORDS)
 CHECK_FILE = "check the file, then use import with --again on this file alone"
 
 
@@ -28,6 +29,8 @@ def may_have_erased_words(
     """Tell whether a file may still contain text from a version that an admin has erased."""
     if state.circle is None:
         return False
+    if source.record in state.late or (state.cleaned and not source.file.content):
+        return True
     drops = drops_of(db, state.item, by_admins=True)
     # Other drops name only remarks.
     times = [one.record.time for one in drops if one.over or state.item in one.record.replaces]
@@ -43,3 +46,12 @@ def may_have_erased_words(
     stored = stored_text(db, files, came.record)
     is_other = stored is not None and digest_of_content(stored.data or b"") != source.file.content
     return is_other or body_of(came.record).source is None
+
+
+def level_of_file(db: sqlite3.Connection, state: ItemState) -> int | None:
+    """Give the item's level to a file that `may_have_erased_words` has passed, or that its user has checked.
+
+    A file's version follows the file's last one, however old, and would otherwise be late each time.
+    """
+    drops = drops_of(db, state.item, by_admins=True) if state.level else ()
+    return state.level if any(drop.cleaned == state.level for drop in drops) else None

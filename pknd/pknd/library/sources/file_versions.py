@@ -32,6 +32,9 @@ def replaced_by_file(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, source: Source, me: AuthorId
 ) -> tuple[Cid, ...]:
     """List the versions that a changed file replaces. Text edits made in pkn are left out, to be merged."""
+    if source.record in state.late:
+        earlier = last_from_file(db, source.item)
+        return replaced_with(db, state.wording.merged if earlier is None else [earlier.id])
     if (came := get(db, source.record)) is None:
         earlier = last_from_file(db, source.item)
         return (source.record,) if earlier is None else replaced_with(db, [earlier.id])
@@ -51,6 +54,16 @@ def replaced_by_file(
 def last_from_file(db: sqlite3.Connection, item: Cid) -> Record | None:
     """Find an item's newest stored version that anyone imported from a file. Only circles record this."""
     return next((one.record for one in versions(db, item) if one.shown and body_of(one.record).source), None)
+
+
+def source_hash_of(db: sqlite3.Connection, state: ItemState) -> bytes | None:
+    """Return the hash by which an import would find a circle's item."""
+    if state.circle is None:
+        return None
+    if (version := last_from_file(db, state.item)) is not None:
+        return body_of(version).source
+    names = (body_of(held.record).name for held in held_versions(db, state.heads))
+    return next((source_hash(state.path or TOP, name) for name in names if name), None)
 
 
 def with_source_hash(draft: Draft) -> Draft:

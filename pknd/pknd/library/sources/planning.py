@@ -19,9 +19,10 @@ from pknd.library.contents.payloads import is_content_of
 from pknd.library.links.tables import Targets, lacks_targets
 from pknd.library.publishing.bookmarks import note_of
 from pknd.library.publishing.publisher import Draft
+from pknd.library.publishing.revisions import draft_next
 from pknd.library.sources.carry_over import carried
 from pknd.library.sources.converted_files import is_converted
-from pknd.library.sources.erased_words import may_have_erased_words
+from pknd.library.sources.erased_words import ENDED, level_of_file, may_have_erased_words
 from pknd.library.sources.file_versions import lasting_source_hash, own_heads, replaced_by_file
 from pknd.library.sources.files import ADDED_TO, SHARED_WITH_PLACE, is_here, merges_edits
 from pknd.library.sources.places import EXPORTS
@@ -139,6 +140,11 @@ def plan_file(
         return Plan(file, *readers.audience(None), source)
     state, was = state_of(db, source.item), current.record.audience or PUBLIC
     audience, why = readers.audience(was)
+    if state.ended:
+        # Nothing can follow the placeholder, so only a new item could have the file.
+        if source.digest == file.digest and audience == was:
+            return Plan(file, was, why, source, current.record.id, is_same=True, is_fixed=True, caution=ENDED)
+        return Plan(file, audience, why, is_erased=audience != PRIVATE)
     is_erased = audience != PRIVATE and may_have_erased_words(db, files, state, source)
     if audience != was:
         return Plan(file, audience, why, source, left=was, is_erased=is_erased)
@@ -236,15 +242,8 @@ def next_version(
         own_heads(db, state, people.me),
         captured.title,
     )
-    if plan.is_erased and body_of(came).name is None:
-        # Nothing is left of an item that was erased whole, so there is nothing to carry over or to merge.
-        replaces, named = replaced_with(db, [came.id]), lasting_source_hash(db, state, came, captured.name)
-        kind = (
-            captured.kind if governs(state, people) and state.kind != ItemKind.PAGE else ItemKind(state.kind)
-        )
-        return replace(
-            draft, captured=replace(captured, kind=kind), item=item, replaces=replaces, source_hash=named
-        ), None
+    if came.id in state.late:
+        came = current.record
     newest = own[0] if own else came
     captured = carried(
         db,
@@ -258,7 +257,14 @@ def next_version(
     )
     if state.kind and (captured.kind == newest.kind or not governs(state, people)):
         captured = replace(captured, kind=ItemKind(state.kind))
-    draft = replace(draft, item=item, source_hash=lasting_source_hash(db, state, came, captured.name))
+    draft = replace(
+        draft_next(current.record, captured, ()),
+        source=plan.file,
+        moved_from=plan.moved_from,
+        source_hash=lasting_source_hash(db, state, came, captured.name),
+        cleaned=level_of_file(db, state),
+        expires=None,
+    )
     note: str | None = None
     if source.digest == ADDED_TO:
         captured, note = _added_to(db, files, newest, captured, title=title)
@@ -340,11 +346,9 @@ def with_links(
         lang=item.lang,
         dated=record.dated,
     )
-    return Draft(
-        same,
-        plan.audience,
-        record.item_id,
-        replaced_with(db, [record.id]),
+    return replace(
+        draft_next(record, same, replaced_with(db, [record.id])),
+        cleaned=level_of_file(db, state),
         source=plan.file,
         targets=links,
         source_hash=lasting_source_hash(db, state, record, captured.name),

@@ -30,6 +30,7 @@ from pknd.library.links.targets import names_of
 from pknd.library.publishing.attachments import attachments_of
 from pknd.library.publishing.bookmarks import address_title, bookmark, carried_bookmark, note_of, own_bookmark
 from pknd.library.publishing.publisher import Draft, Made, Publisher
+from pknd.library.publishing.revisions import draft_next
 from pknd.library.publishing.stated_circles import with_circle
 from pknd.library.publishing.typed_folders import given_folder
 from pknd.library.publishing.web_pages import WebPage
@@ -265,15 +266,10 @@ def _bookmark_again(
     if not is_new and _says_all(db, record, request) and web_page.text in ("", web_page_text(db, record)):
         return Unchanged(record, notes=tuple(notes))
     said = carried_bookmark(before, item, request.text or "" if is_new else note, is_new=is_new)
-    draft = Draft(
-        with_fields(said if has_page(record) else _named_by(web_page, said, default_lang), request),
-        was,
-        record.item_id,
-        replaced_with(db, [record.id, *state_of(db, record.item_id).wording.merged]),
-        () if is_new else item.links,
-        web_page_text=web_page.text,
-    )
-    return ToWrite(draft, tuple(notes))
+    captured = with_fields(said if has_page(record) else _named_by(web_page, said, default_lang), request)
+    replaces = replaced_with(db, [record.id, *state_of(db, record.item_id).wording.merged])
+    draft = draft_next(record, captured, replaces, has_new_text=is_new)
+    return ToWrite(replace(draft, expires=None, web_page_text=web_page.text), tuple(notes))
 
 
 def _left_behind(before: Item, new: Captured) -> tuple[str, ...]:

@@ -7,8 +7,10 @@ import sqlite3
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import BY_SUGGESTION, DIRECTLY, NOT_AT_ALL, THROUGH_AUTHOR
 from pkn_protocol.control.steps import NextStep, Step
+from pkn_protocol.pages.history import merged_type
 from pkn_protocol.pages.state import PAGE, ItemState
 from pkn_protocol.records.ids import AuthorId, cid_text
+from pkn_protocol.records.model import ENDED_MOVED, Record
 from pknd.base.errors import DomainError
 from pknd.social.circles.read_only import check_writer, only_reads
 from pknd.social.trust.own_circles import TRUSTED
@@ -73,3 +75,19 @@ def accepting_device(db: sqlite3.Connection, state: ItemState) -> str | None:
         return None
     removed = {device.hex() for author, device in removed_devices(db) if author == state.begun_by}
     return None if state.editors in removed else state.editors
+
+
+def check_not_ended(state: ItemState) -> None:
+    if state.ended:
+        act = "moved it to other readers" if state.ended == ENDED_MOVED else "erased it for good"
+        raise DomainError(ErrorCode.RETRACTED, f"an admin has {act}", "ask an admin of the team")
+
+
+def check_not_late(state: ItemState, version: Record) -> None:
+    """Refuse to publish a late text whole. A file has no draft, so restoring it is the only way."""
+    if version.id in state.late and merged_type(version):
+        raise DomainError(
+            ErrorCode.CONFLICT,
+            "this version missed an erasure, and may have the erased words",
+            "publish its draft, or copy its changes into the current text",
+        )

@@ -10,8 +10,10 @@ from pkn_protocol.control.references import FIRST_VERSION
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import AuthorId, cid_text, did_key
 from pkn_protocol.records.model import Item, Record
+from pknd.library.versions.item_text import held_versions
 from pknd.library.versions.suggestions import accepted_by_version
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.records.late_versions import is_concealed
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.relayed import name_passed_on
 from pknd.storage.store.records.states import state_of
@@ -33,11 +35,13 @@ def history_of(db: sqlite3.Connection, held: Held, view: PeopleView, page: int =
         for version, comment in accepted_by_version(db, item).items()
     }
     state = state_of(db, item)
+    concealed = [version for version in held_versions(db, state.late) if is_concealed(db, version)]
     shapes = (
         replace(version_of(one, number, state, view), suggested_by=writers.get(one.record.id))
         for number, one in found
+        if one not in concealed
     )
-    return History(cid_text(item), tuple(shapes), total)
+    return History(cid_text(item), tuple(shapes), total - len(concealed))
 
 
 def version_of(held: Held, number: int, state: ItemState, view: PeopleView) -> Version:
@@ -60,7 +64,7 @@ def version_of(held: Held, number: int, state: ItemState, view: PeopleView) -> V
         # The first version's id is also the item's id, which as a reference means the newest version.
         ref=cid if state.heads == (record.id,) or record.item is not None else cid + FIRST_VERSION,
         number=number,
-        hidden=None if held.shown else _why_hidden(record, view),
+        hidden=None if held.shown else "late" if record.id in state.late else _why_hidden(record, view),
         writers=tuple(Contributor(*named(view, one), own=one == view.me) for one in item.writers),
     )
 

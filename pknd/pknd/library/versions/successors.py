@@ -85,6 +85,8 @@ def replaced_by(held: Sequence[Held], bases: Iterable[Cid]) -> tuple[Cid, ...]:
 def note_on_others(db: sqlite3.Connection, files: BlockFiles, written: Record) -> tuple[str, ...]:
     """Return a warning if an item's concurrent versions conflict, or cannot be merged."""
     state = state_of(db, written.item_id)
+    if written.id in state.late:
+        return ("an admin has erased words of it meanwhile, so your edit is not shown; it becomes a draft",)
     if len(state.readable) < 2:
         return ()
     step = NextStep(Step.MERGE_VERSIONS, {"item": cid_text(written.item_id)})

@@ -35,6 +35,14 @@ def older_members(db: sqlite3.Connection, view: PeopleView, circle: str) -> list
     return sorted(unseen | seen_older(db, view, members))
 
 
+def warn_of_undoing(db: sqlite3.Connection, view: PeopleView, circle: str) -> list[str]:
+    """Name the members whose pkn may know neither levels nor ended items."""
+    on_04 = {person for person, agent in _agents(db, view) if agent.startswith("pkn/0.4.")}
+    names = view.listed((on_04 & view.members(circle)).union(older_members(db, view, circle)))
+    warning = "members with a pkn older than 0.5 can bring erased text back by an edit or an upload"
+    return [f"{warning}; that may be {names}"] if names else []
+
+
 def refusal_room(db: sqlite3.Connection, view: PeopleView, circle: str) -> int | None:
     """Count how many more records of other people an admin can safely erase in a circle.
 

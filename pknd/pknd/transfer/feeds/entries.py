@@ -5,6 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 
 from pkn_protocol.records import limits
 from pkn_protocol.records.ids import Cid
@@ -17,11 +18,12 @@ from pknd.formats.capture.syntax.html_markdown import link_target, literal
 from pknd.formats.capture.syntax.marks import plain_inline
 from pknd.formats.media.feed_facts import Enclosure, FeedEntry, FeedFacts
 from pknd.library.publishing.publisher import Draft, Made
+from pknd.library.publishing.revisions import draft_next
 from pknd.library.versions.successors import replaced_with
 from pknd.social.trust.own_circles import PRIVATE
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_whole
-from pknd.storage.store.records.lookup import Held, versions
+from pknd.storage.store.records.lookup import Held, get, versions
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.feeds import (
     StoredEnclosure,
@@ -89,14 +91,13 @@ def plan_entries(db: sqlite3.Connection, feed: StoredFeed, facts: FeedFacts, *, 
         stored = StoredEntry(feed.number, guid, address, digest, Cid(b""), Cid(b""), now, now + keep)
         if last is None:
             draft = Draft(one.captured, PRIVATE, expires=stored.expires)
-        elif _is_worth_a_version(last, digest, now=now, keep=keep) and _is_untouched(db, last):
-            draft = Draft(
-                one.captured,
-                PRIVATE,
-                item=last.item,
-                replaces=replaced_with(db, [last.record]),
-                expires=None if last.expires is None else stored.expires,
-            )
+        elif (
+            _is_worth_a_version(last, digest, now=now, keep=keep)
+            and _is_untouched(db, last)
+            and (base := get(db, last.record))
+        ):
+            draft = draft_next(base.record, one.captured, replaced_with(db, [last.record]))
+            draft = replace(draft, expires=None if last.expires is None else stored.expires)
         else:
             continue
         write.append(PlannedEntry(draft, stored, one.entry.enclosures))
@@ -187,13 +188,9 @@ def kept_on(db: sqlite3.Connection, files: BlockFiles, entry: StoredEntry) -> Dr
     if held is None or not isinstance(item := held.record.body, Item) or held.record.expires is None:
         return None
     with suppress(LookupError, ValueError):
-        return Draft(
-            _captured_again(db, files, held, item),
-            PRIVATE,
-            item=entry.item,
-            replaces=replaced_with(db, {held.record.id, *state_of(db, entry.item).heads}),
-            links=item.links,
-        )
+        replaces = replaced_with(db, {held.record.id, *state_of(db, entry.item).heads})
+        captured = _captured_again(db, files, held, item)
+        return replace(draft_next(held.record, captured, replaces, has_new_text=False), expires=None)
     return None
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sqlite3
 from collections import defaultdict
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
@@ -16,7 +16,7 @@ from pkn_protocol.records.rosters import name_in
 from pknd.base.errors import DomainError
 from pknd.formats.capture.files.reading import shown
 from pknd.library.publishing.uploads import is_uploaded
-from pknd.library.sources.circle_items import continued_source, match_files
+from pknd.library.sources.circle_items import continued_source, find_ended, match_files
 from pknd.library.sources.files import file_of
 from pknd.library.sources.places import are_other_entries
 from pknd.library.sources.planning import Plan
@@ -40,6 +40,8 @@ class Continuing:
     matched: dict[int, FileNote] = field(default_factory=dict)
     unconfirmed: list[FileNote] = field(default_factory=list)
     """Files that become new items, because the user has not said yes."""
+    ended: set[int] = field(default_factory=set)
+    """Files that would bring back an erased or moved page."""
 
 
 def continue_items(
@@ -50,10 +52,16 @@ def continue_items(
     people: PeopleView,
     *,
     confirmed: bool,
+    again: bool,
 ) -> Continuing:
     """Give unknown files the sources of the items that they continue; blocking. They need new plans."""
     found, fed = Continuing(), set(survey.items.values())
-    matches = list(_matches(db, survey, plans, placing))
+    matches: list[tuple[int, Cid]] = []
+    for circle, files in _unknown_files(survey, plans, placing).items():
+        matched = match_files(db, circle, files)
+        matches += matched.items()
+        if not again:
+            found.ended |= find_ended(db, circle, files) - matched.keys()
     is_copy = _is_newer_copy(db, survey, plans, matches)
     sources = {}
     for number, item in matches:
@@ -80,6 +88,8 @@ def continue_items(
         if is_upload:
             # It has no path by which it could be known, and an equal file changes nothing.
             is_asked = (is_present or not is_copy) and source.digest != one.file.digest
+        # As a new item, the file would get past the check for erased words.
+        is_asked = is_asked and (again or not state.cleaned or source.digest == one.file.digest)
         if is_asked and not confirmed and (may_edit(state, people) or source.digest == one.file.digest):
             found.unconfirmed.append(said)
             continue
@@ -134,9 +144,9 @@ def leave_in_place(placing: Placing, continued: Mapping[int, FileNote]) -> None:
     placing.doubled = [one for one in placing.doubled if one.path not in paths]
 
 
-def _matches(
-    db: sqlite3.Connection, survey: Survey, plans: Mapping[int, Plan], placing: Placing
-) -> Iterator[tuple[int, Cid]]:
+def _unknown_files(
+    survey: Survey, plans: Mapping[int, Plan], placing: Placing
+) -> dict[str, dict[int, tuple[str, str]]]:
     unknown = defaultdict[str, dict[int, tuple[str, str]]](dict)
     is_upload = _is_upload(survey)
     for number, plan in plans.items():
@@ -146,5 +156,4 @@ def _matches(
                 placing.paths.get(number, TOP),
                 survey.unfolded.conversions.name_of(survey.path(number)),
             )
-    for circle, files in unknown.items():
-        yield from match_files(db, circle, files).items()
+    return unknown

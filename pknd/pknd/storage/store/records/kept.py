@@ -12,6 +12,7 @@ from collections.abc import Collection, Mapping, Sequence
 from pkn_protocol.control.sign_offs import READ
 from pkn_protocol.pages.history import authors_of, body_of, merged_type
 from pkn_protocol.records.drops import KIND as DROP
+from pkn_protocol.records.drops import read_drop
 from pkn_protocol.records.hidden import KIND as HIDDEN
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Record
@@ -97,7 +98,11 @@ def save_before_drop(db: sqlite3.Connection, drop: Record, rows: Collection[int]
         return
     me = OWNER.get(db)
     own = [*_held(db, drop.item_id, _WRITTEN, me), *_cowritten(db, drop.item_id, me)]
-    lost = [one for one in own if one.rowid in rows and drop.author != me]
+    # An ending also deletes what its author wrote on another machine, and has never seen.
+    ends = read_drop(drop).ended is not None
+    lost = [
+        one for one in own if one.rowid in rows and (drop.author != me or (ends and one.record.by != drop.by))
+    ]
     is_based = any(
         one.record.is_item
         and one.rowid not in rows

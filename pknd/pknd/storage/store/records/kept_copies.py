@@ -15,6 +15,7 @@ class KeptCopy(NamedTuple):
     handle: bytes
     title: str
     eraser: AuthorId
+    has_moved: bool
 
 
 def first_copy(db: sqlite3.Connection, handle: bytes, title: str) -> Cid | None:
@@ -27,10 +28,12 @@ def first_copy(db: sqlite3.Connection, handle: bytes, title: str) -> Cid | None:
     return found
 
 
-def note_copy(db: sqlite3.Connection, item: Cid, handle: bytes, title: str, eraser: AuthorId) -> None:
+def note_copy(
+    db: sqlite3.Connection, item: Cid, handle: bytes, title: str, eraser: AuthorId, has_moved: bool = False
+) -> None:
     """Remember a copy, and queue it for the inbox."""
     if db.execute(
-        "INSERT OR IGNORE INTO kept_copy VALUES (?, ?, ?, ?)", (item, handle, title, eraser)
+        "INSERT OR IGNORE INTO kept_copy VALUES (?, ?, ?, ?, ?)", (item, handle, title, eraser, has_moved)
     ).rowcount:
         db.execute("INSERT INTO arrival (record) SELECT rowid FROM record WHERE id = ?", (item,))
 
@@ -46,7 +49,7 @@ def surplus_copies(db: sqlite3.Connection) -> list[tuple[Cid, Cid]]:
 
 
 def copy_of(db: sqlite3.Connection, item: Cid) -> KeptCopy | None:
-    row = db.execute("SELECT handle, title, eraser FROM kept_copy WHERE item = ?", (item,)).fetchone()
+    row = db.execute("SELECT handle, title, eraser, moved FROM kept_copy WHERE item = ?", (item,)).fetchone()
     return None if row is None else KeptCopy(*row)
 
 

@@ -20,7 +20,9 @@ def put_late_versions(db: sqlite3.Connection, item: Cid, rows: set[int]) -> None
         db.execute("DELETE FROM late_version WHERE record = ?", (row,))
     for row in rows - known:
         db.execute("INSERT INTO late_version (record, item) VALUES (?, ?)", (row, item))
-        # The version may have been stored before the erasure arrived.
+    # The version may have been news of another kind before.
+    for row in sorted(rows ^ known):
+        db.execute("DELETE FROM news WHERE record = ?", (row,))
         db.execute("INSERT INTO arrival (record) VALUES (?)", (row,))
 
 

@@ -125,9 +125,14 @@ def has_drops(db: sqlite3.Connection, item: Cid) -> bool:
     return db.execute(query, (item, DROP)).fetchone() is not None
 
 
-def version_numbers(held: Sequence[Held], item: Cid) -> dict[Cid, int]:
+def version_numbers(held: Sequence[Held], item: Cid, late: Collection[Cid] = ()) -> dict[Cid, int]:
     """Number an item's versions, oldest first, and each behind those that it replaces."""
-    ages = {one.record.id: _age(one) for one in held if one.record.id != item}
+    # Late versions come last, so that readers who do not see them find no gap.
+    ages = {
+        one.record.id: (one.record.time + _NO_LIMIT * (one.record.id in late), bytes(one.record.id))
+        for one in held
+        if one.record.id != item
+    }
     ordered = Ancestry({one.record.id: one.record.replaces for one in held}).in_order(ages, ages.__getitem__)
     return {item: 1, **{cid: number for number, cid in enumerate(ordered, 2)}}
 
@@ -138,9 +143,10 @@ def list_versions(
     held: Sequence[Held],
     counting: Collection[Cid],
     current: Collection[Cid],
+    late: Collection[Cid],
 ) -> None:
     """Write an item's list from all its versions."""
-    numbers, alike = version_numbers(held, item), defaultdict[bytes, list[Held]](list)
+    numbers, alike = version_numbers(held, item, late), defaultdict[bytes, list[Held]](list)
     for one in held:
         alike[_facts(one.record, one.record.id in counting)].append(one)
     query = "SELECT record, item, number, facts, is_distinct FROM version WHERE item = ?"

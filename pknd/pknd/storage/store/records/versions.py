@@ -78,8 +78,8 @@ def refresh_item(
         default=None,
     )
     current = {*state.heads, *([] if lead is None else [lead.record.id])}
-    list_versions(db, item, [one for one in held if one.record.is_item], counting, current)
     late = set(state.late)
+    list_versions(db, item, [one for one in held if one.record.is_item], counting, current, late)
     put_late_versions(db, item, {one.rowid for one in held if one.record.id in late})
     _put(db, state, lead)
 

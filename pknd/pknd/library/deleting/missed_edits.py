@@ -1,0 +1,148 @@
+"""Private drafts of the user's edits that missed an erasure or a move (SPEC, Pages, Levels and Ended items).
+
+The version that such an edit began with is usually deleted. The store saves it until the draft is made.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+from contextlib import suppress
+
+from pkn_protocol.live.drafts import Content
+from pkn_protocol.pages.history import History, body_of, merged_type
+from pkn_protocol.pages.missed import find_missed_edits
+from pkn_protocol.records.hidden import KIND as HIDDEN
+from pkn_protocol.records.hidden import about_of, inserted, read_insertions
+from pkn_protocol.records.ids import Cid, cid_text
+from pkn_protocol.records.model import ENDED_MOVED, Record
+from pkn_protocol.text.ancestry import run_merge
+from pkn_protocol.text.matching import TooDifferent
+from pknd.library.deleting.annexes import annexes_of
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.reading import SHOWN_TEXT_BYTES, read_text
+from pknd.storage.store.private_drafts import (
+    Base,
+    Cause,
+    PrivateDraft,
+    private_drafts,
+    put_private_draft,
+)
+from pknd.storage.store.records.audience_changes import new_item_of
+from pknd.storage.store.records.drops import drops_of
+from pknd.storage.store.records.hidden import hidden_records
+from pknd.storage.store.records.kept import Saved
+from pknd.storage.store.records.late_versions import late_versions
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.records.states import state_of
+from pknd.storage.store.records.versions import level_of, records_of
+
+
+class MissedEdits:
+    """Finder of the user's missed edits of one item. Use an instance within one transaction."""
+
+    def __init__(self, db: sqlite3.Connection, env: Environment, item: Cid, saved: Sequence[Saved]) -> None:
+        self._db, self._env, self._saved = db, env, saved
+        self.state = state_of(db, item)
+        self._drops = drops_of(db, item)
+        self._held = [held.record for held in records_of(db, item) if held.record.is_item]
+        copies = [copy.record for copy in saved]
+        self._history = History([*(record for record in copies if record.is_item), *self._held], self._drops)
+        causes = {copy.cause for copy in saved}
+        self.has_moved = any(
+            record.id in causes and record.extra.get("ended") == ENDED_MOVED for record in copies
+        )
+        self._successor = new_item_of(db, item) if self.has_moved else None
+        self._lost = {copy.record.id: copy.record for copy in saved if copy.cause is not None}
+        if self.state.ended:
+            named = (cid for drop in self._drops if drop.ended for cid in drop.record.replaces)
+            self._seen = self._history.upto([*self.state.heads, *named])
+        elif self.has_moved:
+            # A retraction: its author knew of no other writer.
+            retractors = {record.author for record in copies if record.id in causes}
+            versions = self._history.versions.values()
+            self._seen = {one.id for one in versions if one.author in retractors} - self._lost.keys()
+        else:
+            self._seen = self._history.upto(self.state.heads)
+
+    @property
+    def is_undecided(self) -> bool:
+        """Whether a version of the user may turn out late, once the version that stays has arrived."""
+        if self.state.cleaned <= self.state.level:
+            return False
+        followed = self._history.upto(
+            drop.about for drop in self._drops if drop.about and drop.cleaned == self.state.cleaned
+        )
+        return any(
+            version.by == self._env.keys.device and version.id not in followed for version in self._held
+        )
+
+    def plan_drafts(self) -> list[PrivateDraft]:
+        db, keys, history = self._db, self._env.keys, self._history
+        if self._successor is not None:
+            missed = new = (self._lost.keys() & history.versions.keys()) - self._seen
+        else:
+            missed, new = set(self.state.late), {held.record.id for held in late_versions(db, undrafted=True)}
+        drafts = []
+        for edit in find_missed_edits(history, missed, self._seen, keys.author, keys.device):
+            if edit.head in new and (present := self._content([edit.head])) is not None:
+                level = level_of(db, self.state, [edit.head]) if self.state.late else 0
+                base = Base(self.state.item, edit.bases, level, self._content(edit.bases))
+                drafts.append(
+                    PrivateDraft(
+                        cid_text(edit.head), base, present, self._env.now(), Cause.LATE, edit.versions
+                    )
+                )
+        return drafts
+
+    def find_safe(self, drafts: Sequence[PrivateDraft]) -> set[Cid]:
+        """Select the user's deleted records that need no private copy."""
+        me = self._env.keys.author
+        safe = {cid for draft in drafts for cid in draft.late}
+        if any(drop.ended and drop.record.author == me for drop in self._drops):
+            return safe | self._seen
+        if self._successor is None:
+            return safe
+        # The page's new copy has their text. It lacks hidden comments, and comments without an annex.
+        has_annex = any(held.record.author != me for held in annexes_of(self._db, self._successor))
+        seen = (record for cid, record in self._lost.items() if cid in self._seen)
+        return safe | {one.id for one in seen if (one.is_item or has_annex) and not self._hidden(one.id)}
+
+    def _content(self, versions: Sequence[Cid]) -> Content | None:
+        """Merge some versions. A single one gets the user's hidden comments back."""
+        if not versions or any(self._text(cid) is None for cid in versions):
+            return None
+        if len(versions) == 1:
+            body, text = body_of(self._history.versions[versions[0]]), self._text(versions[0]) or ""
+            data = inserted(text.encode(), read_insertions(self._hidden(versions[0])))
+            return Content(body.title, body.tags, data.decode("utf-8", "replace"))
+        wording = self._history.wording(
+            versions, versions[0], lambda version: self._text(version.id) is not None
+        )
+        with suppress(TooDifferent):
+            if not wording.beside:
+                return Content(wording.title, wording.tags, run_merge(wording.plan, self._text).merged.text)
+        return None
+
+    def _text(self, cid: Cid) -> str | None:
+        if (version := self._history.versions.get(cid)) is None or not merged_type(version):
+            return None
+        return read_text(
+            self._db, self._env.store.files, Held(0, version, 0, False, False, b""), most=SHOWN_TEXT_BYTES
+        )
+
+    def _hidden(self, about: Cid) -> list[Record]:
+        copies = [
+            copy.record
+            for copy in self._saved
+            if copy.record.kind == HIDDEN and about_of(copy.record) == about
+        ]
+        return copies or [held.record for held in hidden_records(self._db, self.state.item, about)]
+
+
+def put_missed_drafts(db: sqlite3.Connection, drafts: Sequence[PrivateDraft]) -> None:
+    """Store the drafts that the user does not have yet. After a repair, the late versions look new."""
+    known = {cid for draft in private_drafts(db) for cid in draft.late} if drafts else set()
+    for draft in drafts:
+        if not known.issuperset(draft.late):
+            put_private_draft(db, draft)

@@ -1,0 +1,38 @@
+"""The one way to draft an item's next version."""
+
+from __future__ import annotations
+
+from pkn_protocol.pages.history import body_of
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Item, Record
+from pknd.formats.capture.captured import Captured
+from pknd.library.publishing.publisher import Draft
+from pknd.social.trust.own_circles import PUBLIC
+
+
+def draft_next(
+    base: Record, captured: Captured, replaces: tuple[Cid, ...], *, has_new_text: bool = True
+) -> Draft:
+    """Draft the version after `base`, with all its fields. A caller that wants otherwise replaces them.
+
+    A new text brings its own links. If `captured` has no content, that of `base` stays. The publisher adds
+    the fields that follow from the item's state, such as its folder and level.
+    """
+    body = body_of(base)
+    keeps_content = captured.data is None and captured.path is None and body.payload is not None
+    return Draft(
+        captured,
+        base.audience or PUBLIC,
+        base.item_id,
+        replaces,
+        origin_of(body) if has_new_text else body.links,
+        same_as=base if keeps_content and not has_new_text else None,
+        derived_from=body.derived_from,
+        annex=body.annex,
+        expires=base.expires,
+    )
+
+
+def origin_of(item: Item) -> tuple[Cid, ...]:
+    """Return the id of an excerpt's source item as a 1-tuple, or () if `item` is not an excerpt."""
+    return () if item.derived_from is None else item.links[:1]

@@ -1,0 +1,29 @@
+"""The edits that missed an erasure or a move, and the text that each began with (SPEC, Pages, Levels)."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from typing import NamedTuple
+
+from pkn_protocol.pages.history import History
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+
+
+class MissedEdit(NamedTuple):
+    head: Cid
+    versions: tuple[Cid, ...]
+    """The writer's missed versions up to `head`."""
+    bases: tuple[Cid, ...]
+    """The nearest versions before `head` that the surviving text follows too, newest first."""
+
+
+def find_missed_edits(
+    history: History, missed: Collection[Cid], seen: set[Cid], me: AuthorId, device: DeviceId
+) -> Iterator[MissedEdit]:
+    """Find the edits that this device makes drafts of. The surviving text follows the versions in `seen`."""
+    own = sorted((cid for cid in missed if history.versions[cid].author == me), key=history.age)
+    for head in history.newest(own):
+        if history.versions[head].by == device:
+            past = history.upto([head])
+            bases = sorted(history.newest(past & seen), key=history.age, reverse=True)
+            yield MissedEdit(head, tuple(cid for cid in own if cid in past), tuple(bases))
