@@ -10,6 +10,7 @@ from pknd.faces.review import SharingReview
 from pknd.faces.services import Services
 from pknd.faces.status import StatusReport
 from pknd.faces.web.interface import WebInterface
+from pknd.library.deleting.missed_edits import missed_edit_alerts
 from pknd.library.wiring import LibraryWing
 from pknd.network.wiring import NetworkWing
 from pknd.social.wiring import SocialWing
@@ -50,6 +51,7 @@ class FacesWing:
         report.add_check(library.items.old_versions.alerts, slow=True)
         report.add_check(lambda: library.media.alerts(env.keys.author), slow=True)
         report.add_check(LogHistory().alerts, slow=True)
+        report.add_check(lambda: env.store.read(missed_edit_alerts))
         report.add_check(library.meaning.alerts)
         report.add_check(library.repeated_audience_changes.alerts)
         report.add_check(self.review.alerts)

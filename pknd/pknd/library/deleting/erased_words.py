@@ -65,7 +65,9 @@ class ErasedWords:
         self._deleted = [one.record for one in saved if one.record.is_item and self._is_lost(one)]
         self._versions = [one for one in self.lost if one.is_item]
         self._retracted = [
-            one for one in self._versions if self.cause_of(one).kind != DROP and not self._is_heir(one)
+            one
+            for one in self._versions
+            if self.cause_of(one).kind != DROP and not self._is_heir(one) and not self._has_moved_away(one)
         ]
         present = [self.item, *later_items(db, self.item)]
         self._states = [state for item in present if (state := state_of(db, item)).heads]
@@ -185,6 +187,11 @@ class ErasedWords:
             for one in heads
             if own & _stripped(lines := self._lines(one))
         }
+
+    def _has_moved_away(self, version: Record) -> bool:
+        """Tell whether another person has restricted the item, so that only the user's lines are kept."""
+        cause = self.cause_of(version)
+        return cause.author != self._me and "ended" in cause.extra
 
     def _is_heir(self, version: Record) -> bool:
         saved = self._saved.get(version.id)

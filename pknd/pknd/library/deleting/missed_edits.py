@@ -9,6 +9,7 @@ import sqlite3
 from collections.abc import Sequence
 from contextlib import suppress
 
+from pkn_protocol.control.status import Alert
 from pkn_protocol.live.drafts import Content
 from pkn_protocol.pages.history import History, body_of, merged_type
 from pkn_protocol.pages.missed import find_missed_edits
@@ -25,6 +26,7 @@ from pknd.storage.store.private_drafts import (
     Base,
     Cause,
     PrivateDraft,
+    private_draft,
     private_drafts,
     put_private_draft,
 )
@@ -36,6 +38,8 @@ from pknd.storage.store.records.late_versions import late_versions
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.versions import level_of, records_of
+
+_MOST_NAMED = 5
 
 
 class MissedEdits:
@@ -141,8 +145,13 @@ class MissedEdits:
 
 
 def put_missed_drafts(db: sqlite3.Connection, drafts: Sequence[PrivateDraft]) -> None:
-    """Store the drafts that the user does not have yet. After a repair, the late versions look new."""
-    known = {cid for draft in private_drafts(db) for cid in draft.late} if drafts else set()
+    """Store the drafts that the user does not have yet, and may have typed in."""
     for draft in drafts:
-        if not known.issuperset(draft.late):
+        if private_draft(db, draft.id) is None:
             put_private_draft(db, draft)
+
+
+def missed_edit_alerts(db: sqlite3.Connection) -> list[Alert]:
+    missed = [draft for draft in private_drafts(db) if draft.cause in (Cause.LATE, Cause.MOVED)]
+    text = "your edit of {!r} missed an erasure or a move, and is among your drafts"
+    return [Alert("missed-edit", text.format(draft.present.title)) for draft in missed[:_MOST_NAMED]]

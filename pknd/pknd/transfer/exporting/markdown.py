@@ -166,7 +166,7 @@ class MarkdownExport:
             aliases=one.aliases,
             links=others,
         )
-        remarks = _remarks_text(db, one.item, view, now=self._env.now())
+        remarks = _remarks_text(db, files, one.item, view, now=self._env.now())
         if (web_page := web_page_text(db, held.record)) is not None:
             remarks = (remarks or REMARKS_MARK) + _web_page_section(web_page)
         if unshown:
@@ -256,12 +256,12 @@ def _fields(one: Exported, held: Held, item: Item, view: PeopleView) -> NotedFie
     return NotedFields(one.title, record.kind, audience, one.tags, item.lang, record.dated, item.url)
 
 
-def _remarks_text(db: sqlite3.Connection, item: Cid, view: PeopleView, *, now: int) -> str:
+def _remarks_text(db: sqlite3.Connection, files: BlockFiles, item: Cid, view: PeopleView, *, now: int) -> str:
     """Write what was said about an item as Markdown; empty where that is nothing. `now` in ms since 1970."""
     said = remarks_on(db, item, now=now)
     if not said.comments and not said.ratings:
         return ""
-    return REMARKS_MARK + "\n" + "\n\n".join(_remark_parts(db, item, view, now)) + "\n"
+    return REMARKS_MARK + "\n" + "\n\n".join(_remark_parts(db, files, item, view, now)) + "\n"
 
 
 def _web_page_section(text: str) -> str:
@@ -269,12 +269,14 @@ def _web_page_section(text: str) -> str:
     return "\n## Saved page\n\n" + "\n>\n".join(f"> {_escaped(line)}" for line in text.splitlines()) + "\n"
 
 
-def _remark_parts(db: sqlite3.Connection, item: Cid, view: PeopleView, now: int) -> Iterator[str]:
+def _remark_parts(
+    db: sqlite3.Connection, files: BlockFiles, item: Cid, view: PeopleView, now: int
+) -> Iterator[str]:
     said = remarks_on(db, item, now=now)
     if said.comments:
         yield "## Comments"
         held = {one.record.id for one in versions(db, item)}
-        for one in comments_of(db, said.comments, view, versions=held):
+        for one in comments_of(db, said.comments, view, versions=held, files=files):
             yield comment_text(one.author_name, date_text(one.time)[:10], one.quote, one.text)
     if said.ratings:
         yield "## Ratings"

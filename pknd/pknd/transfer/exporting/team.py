@@ -87,10 +87,12 @@ class TeamExport:
         self, team: AnyCircle, sections: Sequence[AnyCircle], db: sqlite3.Connection
     ) -> list[TeamLayout]:
         free, now = FreePaths(), self._env.now()
-        parts = [TeamLayout(db, team, "", free, self._view, now)]
+        parts = [TeamLayout(db, self._env.store.files, team, "", free, self._view, now)]
         for section in sections:
             top = free.take(portable_name(f"Section {section.name}"))
-            parts.append(TeamLayout(db, section, f"{top}/", FreePaths(), self._view, now))
+            parts.append(
+                TeamLayout(db, self._env.store.files, section, f"{top}/", FreePaths(), self._view, now)
+            )
         for part in parts:
             for one in part.items.values():
                 self._layout.add(one)

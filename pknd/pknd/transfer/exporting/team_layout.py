@@ -29,6 +29,7 @@ from pknd.formats.capture.syntax.comments import without_comments
 from pknd.library.reading.shelf import PINS, TEMPLATES
 from pknd.library.remarks.views import comments_of
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.records.folder_settings import setting_of
 from pknd.storage.store.records.links import linking_items
 from pknd.storage.store.records.lookup import Held, versions
@@ -50,9 +51,16 @@ class TeamLayout:
     """One team or section, whose paths begin with `top`. The constructor blocks."""
 
     def __init__(
-        self, db: sqlite3.Connection, team: AnyCircle, top: str, free: FreePaths, view: PeopleView, now: int
+        self,
+        db: sqlite3.Connection,
+        blocks: BlockFiles,
+        team: AnyCircle,
+        top: str,
+        free: FreePaths,
+        view: PeopleView,
+        now: int,
     ) -> None:
-        self.top = top
+        self.top, self._blocks = top, blocks
         self.items: dict[Cid, Exported] = {}
         self.files: dict[Cid, TeamFile] = {}
         self._db, self._team, self._view, self._now = db, team, view, now
@@ -112,7 +120,7 @@ class TeamLayout:
             return
         records = {cid_text(name_of(one.record)): one.record for one in held}
         ids = {one.record.id for one in versions(self._db, item)}
-        for shown in comments_of(self._db, held, self._view, versions=ids):
+        for shown in comments_of(self._db, held, self._view, versions=ids, files=self._blocks):
             # The shown text has the user's hidden words, and the record's has not.
             record = records[shown.id]
             if isinstance(body := record.body, Comment) and body.text != THREAD_MARKS.get(body.mark or ""):

@@ -1,0 +1,51 @@
+"""Erasures and moves beside a member who runs release 0.4.0, and after that member's upgrade."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from tests.support.harness import running, wait_for
+from tests.support.inside_node import InsideNode
+from tests.support.released import ReleasedNode
+
+
+@pytest.mark.long
+@pytest.mark.needs("release")
+def test_syncing_ends_no_edit_is_lost_and_the_admin_is_warned(tmp_path: Path) -> None:
+    anna, bruno = InsideNode("Anna", tmp_path), ReleasedNode("Bruno", tmp_path, "0.4.0")
+    texts = ["# Router\n\nKey: qqsesame7\n\nRoom 1\n", "# Salaries\n\nIda earns qqninety.\n"]
+    with running(anna):
+        with running(bruno):
+            anna.pkn("team", "new", "aero")
+            bruno.pkn("join", anna.pkn("invite", "--team", "aero")["invitation"])
+            anna.pkn("team", "new", "board", "--in", "aero")
+            router, salaries = pages = [
+                bruno.publish(text, "--to", "aero", "--kind", "page") for text in texts
+            ]
+            wait_for("the pages", lambda: all("qq" in anna.run("show", page).stdout for page in pages))
+        erased = anna.run("retract", "--words", "qqsesame7", "--team", "aero", "--yes")
+        moved = anna.run("edit", salaries, "--to", "board", "--yes", "--others")
+        assert all("older than 0.5" in done.stdout + done.stderr for done in (erased, moved))
+    with running(bruno):
+        for page, text in zip(pages, texts, strict=True):
+            bruno.pkn("edit", page, "-", text=text + "\nWritten on the train.\n")
+        with running(anna):
+            bruno.connect(anna)
+            wait_for("the news", lambda: "missed an erasure" in anna.run("news").stdout)
+            wait_for("the erasure", lambda: "[erased]" in bruno.run("show", router).stdout)
+            wait_for(
+                "the end of syncing", lambda: not any(one.pkn("status")["fetching"] for one in (anna, bruno))
+            )
+            wait_for(
+                "both in step", lambda: all(one.pkn("peers")["peers"][0]["in_step"] for one in (anna, bruno))
+            )
+            assert not anna.titles("train", "--local") and not anna.titles("qqsesame7", "--local")
+            assert len(bruno.titles("train", "--local")) == 2
+
+    with running(upgraded := InsideNode("Bruno", tmp_path)):
+        wait_for("the draft", lambda: "on the train" in str(upgraded.pkn("list", "--drafts")))
+        assert "qqsesame7" not in str(upgraded.pkn("list", "--drafts"))
+        wait_for("the kept line", lambda: upgraded.titles("train", "--local") == ["Salaries (kept)"])
+        assert upgraded.pkn("show", salaries)["ended"] == "moved"
