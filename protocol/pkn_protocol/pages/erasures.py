@@ -6,7 +6,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from pkn_protocol.pages.history import History, body_of
 from pkn_protocol.pages.state import ItemState
-from pkn_protocol.records.cbor import CidLink, Value
+from pkn_protocol.records.cbor import Value
 from pkn_protocol.records.drops import Drop, drop_fields, in_drops
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.limits import TIME_MOST
@@ -69,10 +69,6 @@ def plan_drops(
     linked = [record for record in named if record.id not in unlinked]
     marks: dict[str, Value] = {"ended": ended} if ended else {"cleaned": cleaned} if cleaned else {}
     drops = [(ids, fields | marks) for ids, fields in drop_fields(linked, about, owner)] if about else []
-    if drops and cleaned:
-        # The admin has searched these too, and found nothing.
-        spared = sorted(set(state.wording.beside).difference(record.id for record in named))
-        drops += [((), {"about": CidLink(cid)} | marks) for cid in spared]
     return drops + [(ids, {"owner": owner} if owner else {}) for ids in in_drops(list(unlinked))]
 
 

@@ -38,9 +38,8 @@ def test_syncing_ends_no_edit_is_lost_and_the_admin_is_warned(tmp_path: Path) ->
             wait_for(
                 "the end of syncing", lambda: not any(one.pkn("status")["fetching"] for one in (anna, bruno))
             )
-            wait_for(
-                "both in step", lambda: all(one.pkn("peers")["peers"][0]["in_step"] for one in (anna, bruno))
-            )
+            peers = anna.inside.daemon.network.sync.peers
+            wait_for("both in step", lambda: [peer.in_step.is_set() for peer in peers().values()] == [True])
             assert not anna.titles("train", "--local") and not anna.titles("qqsesame7", "--local")
             assert len(bruno.titles("train", "--local")) == 2
 

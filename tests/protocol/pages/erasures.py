@@ -258,14 +258,9 @@ class ErasureHistory:
         beside = [cid for cid in state.wording.beside if secret in machine.texts.get(cid, "")]
         texts = (machine.text or "", *(machine.texts[cid] for cid in beside))
         lines = dict.fromkeys(line for text in texts for line in text.replace(secret, GAP).splitlines())
-        import os
-
-        if os.environ.get("DESIGN") and len(state.wording.merged) == 1 and secret not in "".join(texts):
-            about = state.wording.merged[0]
-        else:
-            about = self._version(
-                machine, "\n".join([*lines, ""]), (*state.wording.merged, *beside), cleaned=level
-            )
+        about = self._version(
+            machine, "\n".join([*lines, ""]), (*state.wording.merged, *beside), cleaned=level
+        )
         self._drop(machine, plan_drops(state, named, about, cleaned=level))
         self.erased.append(self.secrets.pop(0))
         self.seen["second erasure"] += len(self.erased) > 1

@@ -221,7 +221,7 @@ class ItemReaders:
         if drafts:
             await self._publisher.publish(drafts)
         if ids := tuple(cid_text(one.record.item_id) for one in plan.carried):
-            async for _ in self._items.retract_all(RetractRequest(ids, others=True)):
+            async for _ in self._deleting.several(RetractRequest(ids, others=True)):
                 pass
 
     async def _erase(self, plan: AudienceChangePlan) -> None:

@@ -11,7 +11,7 @@ from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.work import RetractRequest
 from pkn_protocol.pages.erasures import PLACEHOLDER_TEXT, PLACEHOLDER_TITLE
-from pkn_protocol.pages.history import History, body_of
+from pkn_protocol.pages.history import History, body_of, merged_type
 from pkn_protocol.pages.state import PAGE, ItemState
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import Cid
@@ -39,6 +39,8 @@ from pknd.library.versions.editors import check_not_ended, is_admin, is_own, may
 from pknd.social.circles.read_only import check_writer
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
+from pknd.storage.store.contents.blocks import is_complete
+from pknd.storage.store.records.audience_changes import new_item_of
 from pknd.storage.store.records.distinct import distinct_records
 from pknd.storage.store.records.drops import dropped_versions, drops_of
 from pknd.storage.store.records.lookup import Held, get
@@ -225,9 +227,21 @@ def with_survivor(db: sqlite3.Connection, plan: Erasure, view: PeopleView) -> Er
     A text merged from concurrent versions is saved as a new version, since their ancestor may get deleted.
     """
     state = plan.state
+    if plan.raises_level and len(state.wording.merged) == 1 and _has_own_text(db, state):
+        # A colleague may have merged the current version with one that has the words. That must be late.
+        copy = rewritten(db, state, view, EditRequest())
+        return replace(plan, version=lambda store: replace(copy(store), is_join=True))
     if len(state.wording.merged) < 2:
         return replace(plan, about=next(iter(state.wording.merged), None))
     return replace(plan, version=rewritten(db, state, view, EditRequest()))
+
+
+def _has_own_text(db: sqlite3.Connection, state: ItemState) -> bool:
+    """Tell whether an item's text is on this machine, and can get a next version."""
+    held = get(db, state.wording.merged[0])
+    if held is None or state.ended or new_item_of(db, state.item):
+        return False
+    return merged_type(held.record) is not None and is_complete(db, held.rowid)
 
 
 def rewritten(
