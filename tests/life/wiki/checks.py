@@ -128,11 +128,16 @@ def _lost_lines(team: Team):
             if line in words or (page.deleted_by is not None and line in team.forgotten):
                 continue
             if page.deleted_by is None:
+                is_cleaned = any(one.page is page and one.is_erased for one in team.secrets.values())
+                if is_cleaned and (writer not in members or _keeps(members[writer], page, line)):
+                    continue
                 yield f"{line} by {writer} has left {page.id}: {words}"
             elif writer != page.deleted_by and writer in members and not _keeps(members[writer], page, line):
                 yield f"{writer} has no copy of {line}, which {page.deleted_by} erased"
 
 
 def _keeps(node, page, line: str) -> bool:
-    # A late version brings an erased page back, or follows its old id into the trash.
+    if node.asked_of_disk("SELECT 1 FROM private_draft WHERE instr(present, ?)", line):
+        return True
+    # The id of a moved page leads on, also into the trash.
     return _finds(node, line) or ((seen := show(node, page.id)) is not None and line in all_words(node, seen))
