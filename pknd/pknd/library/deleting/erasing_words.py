@@ -187,7 +187,7 @@ def _planned(
 def _late_texts(
     db: sqlite3.Connection, files: BlockFiles, state: ItemState, words: Words, texts: dict[Cid, str | None]
 ) -> dict[Cid, str]:
-    """Select the late edits that missed only an erasure of these same words. Others may have further secrets."""
+    """Select the late edits that missed only an erasure of these words. Others may have more secrets."""
     if not state.late or (now := read_wording(db, files, state.wording)) is None:
         return {}
     levels = {drop.cleaned for drop in drops_of(db, state.item, by_admins=True) if drop.cleaned}
@@ -202,7 +202,7 @@ def _late_texts(
 
 def _unmerged(db: sqlite3.Connection, state: ItemState, versions: Sequence[Record]) -> list[Record]:
     """Select the versions whose changes are not yet in the text that readers see."""
-    if not versions or not state.wording.awaited:
+    if not versions or not (state.wording.awaited or state.late):
         return []
     past = history_of(db, state).upto(state.readable)
     return [one for one in versions if one.id not in past]
