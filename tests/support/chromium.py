@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from functools import cache
 from pathlib import Path
+from typing import Any
 
 import pytest
 from playwright.sync_api import Browser, Error, Page, expect, sync_playwright
@@ -50,7 +51,12 @@ def chromium(pytestconfig: pytest.Config) -> Iterator[Browser]:
 @pytest.fixture
 def whole_chromium(chromium: Browser) -> Iterator[Browser]:
     """A browser for one test that needs more than the shell, which refuses all notifications."""
-    with chromium.browser_type.launch(executable_path=shutil.which("chromium"), args=_flags()) as browser:
+    # Users have the cache for Back, which Playwright turns off.
+    with chromium.browser_type.launch(
+        executable_path=shutil.which("chromium"),
+        args=_flags(),
+        ignore_default_args=["--disable-back-forward-cache"],
+    ) as browser:
         yield browser
 
 
@@ -103,6 +109,24 @@ def slow_daemon(page: Page) -> Iterator[None]:
     page.evaluate(_HOLD)
     yield
     page.evaluate("release()")
+
+
+def requests_of(page: Page) -> list[str]:
+    """Collect from now on the addresses of a page's requests and sockets, unless a cache answers them."""
+    session, asked, sent = page.context.new_cdp_session(page), dict[str, str](), list[str]()
+
+    def received(event: Any) -> None:
+        if asked.pop(event["requestId"], None) and not event["response"].get("fromDiskCache"):
+            sent.append(event["response"]["url"])
+
+    session.on(
+        "Network.requestWillBeSent", lambda one: asked.update({one["requestId"]: one["request"]["url"]})
+    )
+    session.on("Network.requestServedFromCache", lambda one: asked.update({one["requestId"]: ""}))
+    session.on("Network.responseReceived", received)
+    session.on("Network.webSocketCreated", lambda one: sent.append(one["url"]))
+    session.send("Network.enable")
+    return sent
 
 
 class Visit:

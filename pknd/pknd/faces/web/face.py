@@ -50,7 +50,7 @@ from pknd.faces.web.gate import Gate
 from pknd.faces.web.phone.access import PhoneAccess
 from pknd.faces.web.phone.allowed import is_offered
 from pknd.formats.html.renderer import Renderer
-from pknd.storage.store.changes import Changes
+from pknd.storage.store.changes import Changes, Topic
 
 COOKIE = web.RequestKey("cookie", str)
 UNREAD = web.RequestKey("unread", int)
@@ -58,7 +58,12 @@ SHOWN = web.RequestKey("shown", tuple[str, Mapping[str, Any]])
 """The template of the answer and its values, for the sidebar."""
 STAMP = web.RequestKey("stamp", int)
 """The state of the trees before the view was read. Scripts ask whether it has changed."""
+REVISION = web.RequestKey("revision", str)
+"""`Face.revision` before the view was read."""
+SHOWN_TOPICS = (Topic.COMMITS, Topic.WRITING)
 ON_PHONE = web.AppKey("on_phone", bool)
+IN_PLACE = "Pkn-View"
+"""The header with which static/workplace/navigation.js fetches the view that a link leads to."""
 _MOST_DIGITS = 9
 TOKEN_FIELD = "token"  # noqa: S105 - the name of a field
 
@@ -176,6 +181,7 @@ class Face:
         self.random_bytes = random_bytes
         self.changes = changes
         self.port = 0
+        self._run = random_bytes(4).hex()
         self.renderer = Renderer()
         # No text can know the mark, so an embedded note cannot tick the tasks around it.
         self.task_mark = random_bytes(8).hex()
@@ -214,7 +220,6 @@ class Face:
             "static": static_files.address,
             "stage_words": STAGE_WORDS,
             "hue": signs.hue,
-            "writing": services.live.writing,
             "circle_names": services.collections.circle_names,
             "old_trust": services.old_trust,
             "most_uploaded": MOST_COPIED_BYTES,
@@ -226,6 +231,10 @@ class Face:
         shared = ("base", "parts", "sidebar", "icons", "collection/parts", "collection/tree", "verdicts")
         for name in (*shared, "home", "news", "alerts", "search", "found"):
             self._templates.get_template(f"{name}.html")
+
+    def revision(self) -> str:
+        """Name this run and count its changes. A view asks for nothing while this stays the same."""
+        return f"{self._run}-{self.changes.count(*SHOWN_TOPICS)}"
 
     async def near(self) -> Near:
         """The people known here, with the number of their items."""
@@ -277,6 +286,8 @@ class Face:
         return self._templates.get_template(template).render(
             here=context.pop("here", request.path),
             stamp=request.get(STAMP, 0),
+            revision=request.get(REVISION, ""),
+            keeps_frame=IN_PLACE in request.headers,
             on_phone=ON_PHONE in request.app,
             admitted=COOKIE in request,
             unread=request.get(UNREAD, 0),

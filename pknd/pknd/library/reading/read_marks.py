@@ -27,7 +27,7 @@ class ReadMarks:
         if texts[:1] == [list(shown)]:
             return False
         try:
-            await self._store.write(lambda db: _put(db, item, [shown, *texts[:1]]))
+            await self._store.write(lambda db: _put(db, item, [shown, *texts[:1]]), quiet=True)
         except (DiskFull, StoreDamaged) as error:
             # Neither must keep the user from reading.
             log.failure("reading.not_noted", error)

@@ -231,4 +231,4 @@ class Shelf:
 
     async def _save(self, kept: _Kept) -> None:
         data = asdict(kept)
-        await self._env.store.write(lambda db: SHELF.put(db, data))
+        await self._env.store.write(lambda db: SHELF.put(db, data), quiet=True)

@@ -118,16 +118,17 @@ class Store:
                 raise translated(error, home / DATABASE_NAME) from error
             raise
 
-    async def write(self, work: Work[T], *, large: bool = False) -> T:
+    async def write(self, work: Work[T], *, large: bool = False, quiet: bool = False) -> T:
         """Run `work` in the writer's thread, and return its result once it is on disk.
 
         Queued work runs even if its caller is cancelled. `large` work gets its own transaction, since a
-        savepoint slows down with each changed page.
+        savepoint slows down with each changed page. `quiet` work only notes what the user has read, and is
+        not announced as `Topic.COMMITS`, which would make each open view ask again.
 
         Raises StoreDamaged, or DiskFull, which keeps nothing and passes once there is room. An error from
         `work` undoes only its own changes.
         """
-        return await self._writer.write(work, large=large)
+        return await self._writer.write(work, large=large, quiet=quiet)
 
     async def read(self, work: Work[T]) -> T:
         """Run `work` on one read-only snapshot in a reader's thread."""

@@ -9,8 +9,7 @@ from collections.abc import Awaitable, Callable
 from aiohttp import web
 
 from pknd.base.errors import DomainError
-from pknd.faces.web.face import FACE
-from pknd.storage.store.changes import Topic
+from pknd.faces.web.face import FACE, SHOWN_TOPICS
 
 _PAUSE_SECONDS = 1.0
 """An import commits many times a second, and a reader needs none of these states."""
@@ -18,7 +17,7 @@ _PAUSE_SECONDS = 1.0
 
 async def send_changes(request: web.Request, current: Callable[[], Awaitable[str]]) -> web.StreamResponse:
     """Send the digest of what a view shows: at once, and then whenever it changes."""
-    changed = request.app[FACE].changes.wakeup(Topic.COMMITS)
+    changed = request.app[FACE].changes.wakeup(*SHOWN_TOPICS)
     # An item that is gone gets an error status here, and the browser stops asking.
     digest, sent = await current(), None
     response = web.StreamResponse(headers={"Content-Type": "text/event-stream"})

@@ -20,7 +20,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.control.replies import explained
 from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.common.trees import SIDEBAR_ROWS, Root, TreeView
-from pknd.faces.web.face import COOKIE, FACE, SHOWN, STAMP, Face
+from pknd.faces.web.face import COOKIE, FACE, REVISION, SHOWN, STAMP, Face
 from pknd.faces.web.news.inbox import is_read
 from pknd.library.reading.collections import Level
 from pknd.library.reading.shelf import Shelved
@@ -123,6 +123,7 @@ def routes() -> list[web.RouteDef]:
 async def with_sidebar(request: web.Request, handler: Handler) -> web.StreamResponse:
     """Fill in the sidebar after the handler, so that only whole views pay for it."""
     request[STAMP] = request.app[FACE].services.collections.stamp()
+    request[REVISION] = request.app[FACE].revision()
     response = await handler(request)
     body = response.body if isinstance(response, web.Response) and SHOWN in request else None
     if isinstance(response, web.Response) and isinstance(body, bytes) and COOKIE in request and _MARK in body:

@@ -11,8 +11,7 @@ from pkn_protocol.control.news import MOST_LINES, NewsLine
 from pkn_protocol.control.sign_offs import ReadRequest
 from pknd.faces.web.common.events import send_changes
 from pknd.faces.web.common.words import entry
-from pknd.faces.web.face import COOKIE, FACE, UNREAD, digest, number
-from pknd.storage.store.changes import Topic
+from pknd.faces.web.face import COOKIE, FACE, IN_PLACE, UNREAD, digest, number
 
 _LINES, _NOTICES = 50, 20
 _NOTICE_CHARS = 200
@@ -48,7 +47,7 @@ def is_read(request: web.Request) -> bool:
 
 
 def _is_navigation(request: web.Request) -> bool:
-    return request.headers.get("Sec-Fetch-Dest", "document") == "document"
+    return IN_PLACE in request.headers or request.headers.get("Sec-Fetch-Dest", "document") == "document"
 
 
 async def _inbox(request: web.Request) -> web.StreamResponse:
@@ -87,15 +86,14 @@ async def _unread(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
 
     async def current() -> str:
+        state = {"revision": face.revision(), "stamp": face.services.collections.stamp()}
         unread = await face.services.news.unread()
         lines = await face.services.news.personal(limit=_NOTICES, bundled=True) if unread else ()
         to_read = await face.services.news.to_read()
         notices = [_request_notice(one) for one in to_read[:_NOTICES] if one.shut_out or not one.asker.own]
         notices += map(_notice, lines)
         unread += len(to_read)
-        return json.dumps(
-            {"commits": face.changes.count(Topic.COMMITS), "unread": unread, "notices": notices}
-        )
+        return json.dumps({**state, "unread": unread, "notices": notices})
 
     return await send_changes(request, current)
 

@@ -27,6 +27,7 @@ from pknd.faces.web.pages.threads import threads
 from pknd.faces.web.pages.versions import may_edit, note_read, render_about
 from pknd.library.links.resolved import PICTURES, player_of
 from pknd.library.links.targets import named_item
+from pknd.library.live.service import Writer
 
 _FETCH_SECONDS = 5.0
 _CONTENT_SECONDS = 30.0
@@ -74,6 +75,7 @@ async def _item(request: web.Request) -> web.StreamResponse:
     document = await documents.document_of(face, detail)
     text = document.text or await formatted(face, detail, has_byline=True)
     digests, stages = _digests(detail), await face.services.deliveries.of_page(detail)
+    writers = _writers(face, detail)
     suggests = any(one.suggestion for one in detail.comments)
     return face.render(
         request,
@@ -104,7 +106,8 @@ async def _item(request: web.Request) -> web.StreamResponse:
         is_picture=detail.media_type in PICTURES,
         player=player_of(detail.media_type),
         stages=stages,
-        digest=digest((digests, stages)),
+        writers=writers,
+        digest=digest((digests, stages, writers)),
         links_digest=digests[0],
         comments_digest=digests[1],
         may_edit=may_edit(detail),
@@ -146,6 +149,11 @@ async def _similar(request: web.Request) -> web.StreamResponse:
     return face.render(request, "item/similar.html", references=others)
 
 
+def _writers(face: Face, item: ItemDetail) -> list[Writer]:
+    """List the colleagues who have the page open in the editor."""
+    return [] if item.trashed else [one for one in face.services.live.writing(item.item) if not one.own]
+
+
 def _digests(item: ItemDetail) -> tuple[str, str, str]:
     """Digest the links, the comments and the rest of what a view shows."""
     return (
@@ -161,7 +169,9 @@ async def _events(request: web.Request) -> web.StreamResponse:
 
     async def current() -> str:
         detail = await items.show(ref, fetch=False, timeout_s=_FETCH_SECONDS, page=page)
-        return digest((_digests(detail), await request.app[FACE].services.deliveries.of_page(detail)))
+        face = request.app[FACE]
+        stages = await face.services.deliveries.of_page(detail)
+        return digest((_digests(detail), stages, _writers(face, detail)))
 
     return await send_changes(request, current)
 

@@ -1,12 +1,12 @@
 // Copying the link to an item or a heading, and going on from a link that was clicked on another site.
-"use strict";
+import { onView } from "./workplace/view.js";
 
-for (const link of document.querySelectorAll("[data-onward]")) {
-  link.hash = location.hash; // the server never sees the heading
-  if (link.dataset.onward === "now") location.replace(link.href);
-}
-
-if (document.querySelector("#link")) {
+onView((signal) => {
+  for (const link of document.querySelectorAll("[data-onward]")) {
+    link.hash = location.hash; // the server never sees the heading
+    if (link.dataset.onward === "now") location.replace(link.href);
+  }
+  if (!document.querySelector("#link")) return;
   const COPIED_MS = 2000;
   const note = document.querySelector("#note");
 
@@ -44,5 +44,5 @@ if (document.querySelector("#link")) {
       target.setAttribute("aria-label", "Copied");
       setTimeout(() => target.setAttribute("aria-label", target.title), COPIED_MS);
     }
-  });
-}
+  }, { signal });
+});

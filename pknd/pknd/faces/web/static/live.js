@@ -1,13 +1,14 @@
 // What scripts add: results while one types, a few keys, news that appear by themselves.
 // Without this file every view reads, searches, writes and publishes all the same.
-"use strict";
+import { onView, typedIn } from "./workplace/view.js";
 
-const fields = [...document.querySelectorAll("[data-live]")];
-let field = fields.at(-1);
-const main = document.querySelector("main");
 const textAt = (address) => fetch(address).then((answer) => (answer.ok ? answer.text() : "")).catch(() => null);
 
-if (field) {
+onView((signal) => {
+  const fields = [...document.querySelectorAll("[data-live]")];
+  let field = fields.at(-1);
+  if (!field) return;
+  const main = document.querySelector("main");
   // The view makes room for the results and comes back when the field is empty: nothing is lost, nothing jumps.
   const results = document.createElement("main");
   results.className = "sheet found live";
@@ -20,6 +21,10 @@ if (field) {
   results.append(status, list);
   let asking = false;
   let wantsFirst = false;
+  signal.addEventListener("abort", () => {
+    results.remove();
+    for (const one of fields) if (one.value) one.value = "";
+  });
 
   const showFor = async (words) => {
     // A space at the end is sent too: it says that the last word is whole.
@@ -29,6 +34,7 @@ if (field) {
       // This machine answers alone: words half typed never leave it.
       rows = await textAt(`/search?part=list&q=${encodeURIComponent(words)}`);
     }
+    if (signal.aborted) return;
     if (words !== field.value.trimStart()) return showFor(field.value.trimStart());
     results.hidden = !show;
     if (!show) results.remove();
@@ -51,9 +57,9 @@ if (field) {
     showFor(field.value.trimStart()).finally(() => (asking = false));
   };
   for (const one of fields) {
-    one.addEventListener("focus", () => (field = one));
-    one.addEventListener("input", look);
-    one.addEventListener("compositionend", look);
+    one.addEventListener("focus", () => (field = one), { signal });
+    one.addEventListener("input", look, { signal });
+    one.addEventListener("compositionend", look, { signal });
   }
 
   document.addEventListener("keydown", (event) => {
@@ -74,28 +80,30 @@ if (field) {
     else if (event.key === "ArrowUp" && at >= 0) (links[at - 1] || field).focus();
     else return;
     event.preventDefault();
-  });
-}
+  }, { signal });
+});
 
 // New things appear by themselves. A part is replaced when its digest changes, but never while it is in use.
-const followed = document.querySelector("[data-events]");
-if (followed) {
+onView((signal) => {
+  const followed = document.querySelector("[data-events]");
+  if (!followed) return;
+  const address = location.pathname + location.search;
   const AGAIN_MS = 3000;
   let events = null;
   let waiting = 0;
   let asked = 0;
-  const typedIn = (part) => [...part.querySelectorAll("textarea, input:not([type])")].some((one) => one.value !== one.defaultValue);
   const inUse = (part) =>
-    typedIn(part) ||
+    typedIn(part).length ||
     part.querySelector("details[open]:not(.callout, .suggestion, .same), :focus-visible, :active, [aria-busy], [data-dragged]") ||
     [...part.querySelectorAll("audio, video")].some((one) => one.currentTime && !one.ended);
   let isFirstDay = Boolean(document.querySelector("#first"));
   // A reload would cancel the link that the user has just followed.
-  if (isFirstDay) addEventListener("beforeunload", () => (isFirstDay = false));
+  if (isFirstDay) addEventListener("beforeunload", () => (isFirstDay = false), { signal });
   const take = (view) => {
     clearTimeout(waiting);
+    if (signal.aborted) return;
     // The view of the first day becomes another one with the first note.
-    if (isFirstDay && !view.querySelector("#first") && !typedIn(main)) return location.reload();
+    if (isFirstDay && !view.querySelector("#first") && !typedIn(document).length && !window.navigation?.transition) return location.reload();
     let left = false;
     for (const old of document.querySelectorAll("[data-part]")) {
       const fresh = view.getElementById(old.id);
@@ -111,10 +119,10 @@ if (followed) {
     if (left) waiting = setTimeout(take, AGAIN_MS, view);
   };
   const changed = async ({ data }) => {
-    if (data === followed.dataset.digest) return;
+    if (signal.aborted || data === followed.dataset.digest) return;
     followed.dataset.digest = data;
     const mine = ++asked;
-    const text = await textAt(location.pathname + location.search);
+    const text = await textAt(address);
     if (mine !== asked) return;
     if (text) take(new DOMParser().parseFromString(text, "text/html"));
     else followed.dataset.digest = ""; // the next event asks again
@@ -132,10 +140,9 @@ if (followed) {
       if (again) listen();
     };
   };
-  document.addEventListener("pkn:changed", listen);
-  document.addEventListener("visibilitychange", listen);
-  listen();
-}
+  document.addEventListener("pkn:changed", listen, { signal });
+  document.addEventListener("visibilitychange", listen, { signal });
+});
 
 for (const code of navigator.clipboard ? document.querySelectorAll("[data-copy]") : []) {
   const button = Object.assign(document.createElement("button"), { className: "primary after", textContent: "Copy" });

@@ -24,12 +24,13 @@ MOST_SHARING = 256
 
 @dataclass(slots=True, eq=False)
 class Job:
-    """A queued write. An `alone` job runs between transactions. See `Store.write` for `large`."""
+    """A queued write. An `alone` job runs between transactions. See `Store.write` for the others."""
 
     work: Work[Any]
     future: asyncio.Future[Any]
     alone: bool = False
     large: bool = False
+    quiet: bool = False
     result: Any = None
     error: BaseException | None = None
 
@@ -51,7 +52,7 @@ class GroupWriter:
 
     `announce` runs in the event loop before results are delivered. The others run in the writer's thread:
     - `before_commit` ends each group's transaction, and `undone` follows if that fails.
-    - `after_commit` follows a commit, or with False an `alone` job. It returns the seconds until `when_idle`.
+    - `after_commit` gets False after `quiet` or `alone` jobs. It returns the seconds until `when_idle`.
     - `when_idle` returns the same or None, and first runs at the start.
     """
 
@@ -80,13 +81,15 @@ class GroupWriter:
         self._thread = threading.Thread(target=self._loop, name="pkn-write", daemon=True)
         self._thread.start()
 
-    async def write(self, work: Work[T], *, alone: bool = False, large: bool = False) -> T:
+    async def write(
+        self, work: Work[T], *, alone: bool = False, large: bool = False, quiet: bool = False
+    ) -> T:
         """Run `work` in the writer's thread; see `Store.write`."""
         await self._room.acquire()
         if self._closed:
             self._room.release()
             raise RuntimeError("the store is closed")
-        job = Job(work, asyncio.get_running_loop().create_future(), alone, large)
+        job = Job(work, asyncio.get_running_loop().create_future(), alone, large, quiet)
         # Free the slot when the work ends, even if its caller was cancelled earlier.
         job.future.add_done_callback(self._finished)
         self._jobs.put(job)
@@ -191,7 +194,7 @@ class GroupWriter:
             if connection.in_transaction:
                 with contextlib.suppress(sqlite3.Error):
                     connection.execute("ROLLBACK")
-        self._idle_after = self._after_commit(True)
+        self._idle_after = self._after_commit(not all(job.quiet for job in jobs))
 
     def _run(self, job: Job) -> None:
         """Run one job of a group in a savepoint.

@@ -1,7 +1,9 @@
 // What scripts add to the frame of every view: the tree, menus that close, and choices that send their form.
 import "./moving.js";
 import "./naming.js";
+import "./navigation.js";
 import "./tree.js";
+import { onView } from "./view.js";
 
 /** @returns {NodeListOf<HTMLDetailsElement>} */
 const openMenus = () => document.querySelectorAll("details.more[open]");
@@ -31,17 +33,19 @@ let byArrows = false;
 document.addEventListener("pointerdown", () => {
   byArrows = false;
 });
-for (const choice of document.querySelectorAll("select[data-sends]")) {
-  if (!(choice instanceof HTMLSelectElement)) continue;
-  choice.addEventListener("keydown", (event) => {
-    byArrows = event.key !== "Enter";
-    if (!byArrows && !choice.selectedOptions[0]?.defaultSelected) choice.form?.requestSubmit();
-  });
-  choice.addEventListener("change", () => {
-    if (!byArrows) choice.form?.requestSubmit();
-    else
-      for (const button of document.querySelectorAll(`[data-fallback="${choice.form?.id}"]`))
-        button.removeAttribute("hidden");
-  });
-}
-for (const button of document.querySelectorAll("[data-fallback]")) button.setAttribute("hidden", "");
+onView(() => {
+  for (const choice of document.querySelectorAll("select[data-sends]")) {
+    if (!(choice instanceof HTMLSelectElement)) continue;
+    choice.addEventListener("keydown", (event) => {
+      byArrows = event.key !== "Enter";
+      if (!byArrows && !choice.selectedOptions[0]?.defaultSelected) choice.form?.requestSubmit();
+    });
+    choice.addEventListener("change", () => {
+      if (!byArrows) choice.form?.requestSubmit();
+      else
+        for (const button of document.querySelectorAll(`[data-fallback="${choice.form?.id}"]`))
+          button.removeAttribute("hidden");
+    });
+  }
+  for (const button of document.querySelectorAll("[data-fallback]")) button.setAttribute("hidden", "");
+});

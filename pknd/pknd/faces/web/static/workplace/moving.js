@@ -1,12 +1,16 @@
 // Move a page or folder within its tree, by dragging or by keys. A key is a page's id, or a path that ends in "/".
 import { folderOf, unfold } from "./tree.js";
+import { onView } from "./view.js";
 
 /** @typedef {"before" | "after" | "into"} Side */
 
 const UNFOLD_MS = 700;
 const SHOWN_MS = 6000;
 export const toast = Object.assign(document.createElement("p"), { className: "toast", role: "status" });
-document.querySelector(".bar")?.append(toast);
+onView(() => {
+  toast.replaceChildren();
+  document.querySelector(".bar")?.append(toast);
+});
 let toastTimer = 0;
 let unfoldTimer = 0;
 let isMoving = false;
@@ -34,7 +38,7 @@ function rowAt(target) {
 }
 
 /** @param {string} words */
-function say(words) {
+export function say(words) {
   toast.textContent = words;
   clearTimeout(toastTimer);
   toastTimer = window.setTimeout(() => toast.replaceChildren(), SHOWN_MS + 40 * words.length);
@@ -47,6 +51,7 @@ function say(words) {
 async function refresh(address) {
   const answer = await fetch(address);
   const view = new DOMParser().parseFromString(await answer.text(), "text/html");
+  if (address !== location.href) return;
   for (const part of answer.ok ? ["#places", ".bar > .path", "#pages"] : ["#places"]) {
     const fresh = view.querySelector(part);
     if (fresh) document.querySelector(part)?.replaceWith(fresh);

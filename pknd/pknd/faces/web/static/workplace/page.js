@@ -1,4 +1,5 @@
 // What scripts add to a page: similar pages, printing, the place in the contents, and links to old comments.
+import { onView } from "./view.js";
 
 // The server never sees a fragment, and the comment may be on another page of them.
 function findComment() {
@@ -8,12 +9,13 @@ function findComment() {
     location.replace(`?comment=${comment}${location.hash}`);
   }
 }
-findComment();
+onView(findComment);
 addEventListener("hashchange", findComment);
 
 // The search costs more than the whole view, so it waits until the reader comes near.
-const similar = document.querySelector("#similar a");
-if (similar instanceof HTMLAnchorElement) {
+onView((signal) => {
+  const similar = document.querySelector("#similar a");
+  if (!(similar instanceof HTMLAnchorElement)) return;
   const observer = new IntersectionObserver(
     async (entries) => {
       if (!entries.some((one) => one.isIntersecting)) return;
@@ -27,7 +29,8 @@ if (similar instanceof HTMLAnchorElement) {
     { rootMargin: "400px" },
   );
   observer.observe(similar);
-}
+  signal.addEventListener("abort", () => observer.disconnect());
+});
 
 document.addEventListener("click", ({ target }) => {
   const chosen = target instanceof Element ? target.closest("[data-print], .menu.contents a") : null;
@@ -51,5 +54,6 @@ function markHeading() {
   });
   for (const link of links) link.ariaCurrent = link === (current ?? links[0]) ? "location" : null;
 }
-markHeading();
+onView(() => document.querySelector("#contents a")?.setAttribute("aria-current", "location"));
+if (scrollY) markHeading();
 addEventListener("scroll", markHeading, { passive: true });

@@ -1,12 +1,10 @@
 // Selected words of a page get a comment or a link. A highlight leads to its thread, and a link to its passage.
 import { fragmentOf, rangeOf, selectedRange, split } from "./passages.js";
+import { onView } from "./view.js";
 
 const GAP_PX = 8;
 /** The daemon tells equal words apart by so much of the text around them. It keeps much less. */
 const CONTEXT_CHARS = 4000;
-
-const offer = document.querySelector("#quote");
-const form = document.querySelector("#quoting");
 
 /**
  * Put a box below the end of a range, and within the window's width.
@@ -29,9 +27,14 @@ function putBelow(box, range) {
 function highlight(name, range) {
   if (range) CSS.highlights?.set(name, new Highlight(range));
   else CSS.highlights?.delete(name);
+  document.documentElement.classList.toggle("highlights", CSS.highlights?.size > 0);
 }
 
-if (offer instanceof HTMLElement && form instanceof HTMLFormElement) {
+onView((signal) => {
+  const offer = document.querySelector("#quote");
+  const form = document.querySelector("#quoting");
+  if (!(offer instanceof HTMLElement && form instanceof HTMLFormElement)) return;
+  highlight("quoted", null);
   const field = (/** @type {string} */ name) =>
     /** @type {HTMLInputElement} */ (form.elements.namedItem(name));
   const label = offer.querySelector("[name=link] span");
@@ -45,11 +48,15 @@ if (offer instanceof HTMLElement && form instanceof HTMLFormElement) {
     if (quoted?.getClientRects().length) putBelow(form, quoted);
     form.hidden = !quoted;
   };
-  document.addEventListener("selectionchange", () => {
-    if (label) label.textContent = "Copy link";
-    place();
-  });
-  addEventListener("scroll", place, { passive: true });
+  document.addEventListener(
+    "selectionchange",
+    () => {
+      if (label) label.textContent = "Copy link";
+      place();
+    },
+    { signal },
+  );
+  addEventListener("scroll", place, { passive: true, signal });
   // A press would end the selection before the click arrives.
   offer.addEventListener("mousedown", (event) => event.preventDefault());
   offer.querySelector("[name=comment]")?.addEventListener("click", () => {
@@ -87,7 +94,7 @@ if (offer instanceof HTMLElement && form instanceof HTMLFormElement) {
     place();
   });
   form.addEventListener("keydown", ({ key }) => key === "Escape" && !field("text").value && form.reset());
-}
+});
 
 document.addEventListener("click", ({ target }) => {
   if (!(target instanceof Element) || target.closest("a") || !getSelection()?.isCollapsed) return;
@@ -111,5 +118,6 @@ function showLinked() {
     box.open = true;
   if (range) scrollBy(0, range.getBoundingClientRect().top - innerHeight / 3);
 }
-showLinked();
+// The browser's own scrolling comes first.
+onView(() => Promise.resolve(window.navigation?.transition?.finished).then(showLinked, () => {}));
 addEventListener("hashchange", showLinked);

@@ -1,5 +1,6 @@
 // The trees of the sidebar: folders load when they open, arrow keys walk, the place stays in sight,
 // and colleagues' changes appear.
+import { onView } from "./view.js";
 
 const BUSY_MS = 1000;
 const scroller = document.querySelector("#places")?.parentElement;
@@ -66,6 +67,7 @@ function showPlace() {
   }
 }
 showPlace();
+document.addEventListener("pkn:view", () => requestAnimationFrame(showPlace));
 document.querySelector("#sidebar")?.addEventListener("toggle", showPlace);
 scroller?.addEventListener("scroll", () => sessionStorage.setItem("sidebar", String(scroller.scrollTop)), {
   passive: true,
@@ -77,7 +79,7 @@ function loadOpenFolders() {
       unfold(list.parentElement, true);
   }
 }
-loadOpenFolders();
+onView(loadOpenFolders);
 
 /**
  * Replace the trees. What is open stays open, and the focus stays on its row.
@@ -116,5 +118,9 @@ async function renew() {
   if (old.querySelector(":active, [data-drop], [data-dragged]")) setTimeout(renew, BUSY_MS);
   else replacePlaces(old, fresh);
 }
-document.addEventListener("pkn:changed", renew);
+document.addEventListener("pkn:view", () => asked++);
+document.addEventListener("pkn:changed", (event) => {
+  const stamp = event instanceof CustomEvent ? event.detail : null;
+  if (!document.querySelector(`#places[data-again*="?stamp=${stamp}&"]`)) renew();
+});
 document.addEventListener("visibilitychange", renew);

@@ -1,4 +1,4 @@
-// The people who are editing a page, for its readers and for its editor.
+// The people who are editing a page, for its editor.
 
 /** @typedef {{ name: string, hue: string, own: boolean }} Writer */
 
@@ -56,15 +56,4 @@ export function showFaces(place, writers) {
     });
   });
   place.replaceChildren(...faces);
-}
-
-const notice = document.querySelector("[data-writers]");
-if (notice instanceof HTMLElement) {
-  const [faces, words] = notice.children;
-  watchWriters(notice.dataset.writers ?? "", (writers) => {
-    const others = writers.filter((one) => !one.own);
-    notice.hidden = !others.length;
-    showFaces(faces, others);
-    words.textContent = `${namesOf(others)} ${others.length > 1 ? "are" : "is"} writing.`;
-  });
 }

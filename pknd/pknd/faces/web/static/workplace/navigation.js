@@ -1,0 +1,128 @@
+// A link between two views for reading keeps the document, with its styles, scripts and sidebar.
+// The browser's Navigation API sees to history, scrolling, focus and Stop. Without it, each view loads whole.
+// No view is kept: Back asks the daemon too, since the page may have been erased.
+import { layOutAll, layOutLazily } from "./long-texts.js";
+import { say } from "./moving.js";
+import { changeView, typedIn } from "./view.js";
+
+/** All scripts of these views are modules that use `onView`. */
+const FOR_READING = /^\/(|circle|folder|mine|inbox|viewed|recent|search|items\/\w+(\/history|\/changes)?)$/;
+const PICTURES_MS = 500;
+/** @type {Map<string, string>} Unsent words in views that were left by Back or Forward. */
+const unsent = new Map();
+const loadedPictures = new Set();
+let shown = location.pathname + location.search;
+
+/** @param {Document} view @param {string} selector */
+const partOf = (view, selector) => /** @type {HTMLElement} */ (view.querySelector(selector));
+/** @param {Document} view */
+const versionOf = (view) => view.querySelector("link[rel=stylesheet]")?.getAttribute("href");
+/** @param {HTMLInputElement | HTMLTextAreaElement} field */
+const keyOf = (field) => `${shown} ${field.closest("[id]")?.id} ${field.name}`;
+
+/**
+ * Fetch a view. Null: it does not fit this document, as after an upgrade.
+ * @param {NavigateEvent} event
+ */
+async function fetchView({ destination, signal }) {
+  const answer = await fetch(destination.url, { signal, redirect: "manual", headers: { "Pkn-View": "1" } });
+  const view = new DOMParser().parseFromString(await answer.text(), "text/html");
+  return view.querySelector("#sidebar") && versionOf(view) === versionOf(document) ? view : null;
+}
+
+/** @param {Element} old @param {Element} fresh */
+function copyAttributes(old, fresh) {
+  for (const name of old.getAttributeNames()) if (!fresh.hasAttribute(name)) old.removeAttribute(name);
+  for (const { name, value } of fresh.attributes)
+    if (old.getAttribute(name) !== value) old.setAttribute(name, value);
+}
+
+/**
+ * Change only what differs. Most rows of the sidebar stay, and need no new style or layout.
+ * @param {ChildNode} old
+ * @param {ChildNode} fresh
+ */
+function patch(old, fresh) {
+  if (old.isEqualNode(fresh)) return;
+  if (!(old instanceof Element && fresh instanceof Element && old.tagName === fresh.tagName))
+    return old.replaceWith(fresh);
+  copyAttributes(old, fresh);
+  const children = [...fresh.childNodes];
+  if (old.childNodes.length !== children.length) return old.replaceChildren(...children);
+  for (const [at, child] of children.entries()) patch(old.childNodes[at], child);
+}
+
+/** @param {Document} view */
+function replaceParts(view) {
+  for (const field of typedIn(document)) unsent.set(keyOf(field), field.value);
+  shown = location.pathname + location.search;
+  // A document reuses the pictures that it has shown, whatever their headers say.
+  for (const picture of document.images) loadedPictures.add(picture.getAttribute("src"));
+  for (const picture of view.querySelectorAll('img[src^="/items/"]')) {
+    const source = picture.getAttribute("src") ?? "";
+    if (loadedPictures.has(source))
+      picture.setAttribute("src", source.replace(/\?|(?=#)|$/, `?at=${Date.now()}&`));
+  }
+  document.title = view.title;
+  copyAttributes(document.body, view.body);
+  document.querySelector("dialog")?.close();
+  partOf(document, "#sidebar").togglePopover(false);
+  patch(partOf(document, "#sidebar"), partOf(view, "#sidebar"));
+  for (const part of [".bar", "#main"]) partOf(document, part).replaceWith(partOf(view, part));
+  for (const field of unsent.size ? document.querySelectorAll("textarea") : []) {
+    field.value = unsent.get(keyOf(field)) ?? field.value;
+    unsent.delete(keyOf(field));
+  }
+}
+
+/** @param {Document | null} view @param {NavigateEvent} event */
+async function show(view, event) {
+  if (event.signal.aborted) return;
+  if (!view) return location.reload();
+  const scripts = [...view.scripts].map((script) => script.src);
+  const isReturn = event.navigationType === "traverse";
+  const isAtTop = !(isReturn || location.hash);
+  if (!isReturn) scrollTo(0, 0);
+  changeView(() => replaceParts(view));
+  if (isAtTop) layOutLazily();
+  await Promise.all(scripts.map((script) => import(script)));
+  if (isAtTop) return;
+  // The browser scrolls next, and pictures move the place.
+  const pictures = Promise.allSettled([...document.images].map((picture) => picture.decode()));
+  await Promise.race([pictures, new Promise((done) => setTimeout(done, PICTURES_MS))]);
+}
+
+/** @param {NavigateEvent} event */
+function follow(event) {
+  const [link, { pathname, search }] = [event.sourceElement, new URL(event.destination.url)];
+  if (!event.canIntercept) return;
+  if (event.hashChange) layOutAll();
+  if (event.navigationType === "traverse") {
+    if (pathname + search === shown) return;
+    return event.intercept({ handler: async () => show(await fetchView(event).catch(() => null), event) });
+  }
+  if (!(link instanceof HTMLAnchorElement && FOR_READING.test(pathname)) || event.hashChange) return;
+  // Only a whole load finds a text fragment, and lets the browser keep what was typed.
+  if (event.destination.sameDocument || link.hash.includes(":~:") || typedIn(document).length) return;
+  /** @type {Document | null} */
+  let view = null;
+  event.intercept({
+    async precommitHandler() {
+      view = await fetchView(event).catch((error) => {
+        if (!event.signal.aborted) say("The page did not open, because pkn gave no answer.");
+        throw error;
+      });
+    },
+    handler: () => show(view, event),
+  });
+}
+
+if ("NavigationPrecommitController" in window && FOR_READING.test(location.pathname)) {
+  navigation.addEventListener("navigate", follow);
+}
+
+// Some browsers keep a whole document for Back, in spite of `no-store`.
+addEventListener("pagehide", ({ persisted }) => {
+  if (persisted) document.body.hidden = true;
+});
+addEventListener("pageshow", ({ persisted }) => persisted && location.reload());

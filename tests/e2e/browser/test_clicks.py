@@ -1,0 +1,137 @@
+"""A click between pages keeps the document, and all else works as after a whole load."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from playwright.sync_api import Browser, Page, expect
+
+import pkn_client
+from pkn_protocol.control.remarks import ADD_COMMENT, CommentRequest
+from tests.support.chromium import Visit, requests_of
+from tests.support.chromium import chromium as chromium
+from tests.support.chromium import whole_chromium as whole_chromium
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+
+pytestmark = [pytest.mark.slow, pytest.mark.needs("chromium")]
+
+WINDOW = {"width": 1400, "height": 500}
+STEPS = "".join(f"## Step {n}\n\n{'Sand the wing with care. ' * 30}End of {n}.\n\n" for n in range(40))
+TOP = "one => Math.round(one.getBoundingClientRect().top)"
+
+
+@pytest.fixture
+def anna(tmp_path: Path) -> Iterator[InsideNode]:
+    with running(node := InsideNode("Anna", tmp_path)):
+        node.pkn("team", "new", "aero")
+        yield node
+
+
+def write(anna: InsideNode, text: str) -> str:
+    return anna.publish(text, "--to", "aero", "--kind", "page")
+
+
+def open_page(page: Page, title: str) -> None:
+    page.locator("#places").get_by_role("link", name=title, exact=True).click()
+    expect(page.locator("h1")).to_have_text(title)
+
+
+def test_a_click_keeps_the_document_and_the_habits(chromium: Browser, anna: InsideNode) -> None:
+    for number in range(10):
+        write(anna, f"# Rib {number}")
+    write(anna, f"# Wing\n\n{STEPS}")
+    wax = write(anna, "# Wax\n\nPolish the mould. See [[Wing#Step 30|the step]].")
+    settle()
+    with closing(Visit(chromium, anna, viewport=WINDOW)) as visit:
+        page = visit.page
+        open_page(page, "Wax")
+        expect(page.locator("#similar")).not_to_contain_text("Find similar")
+        page.evaluate("() => window.isSame = true")
+        row = page.locator("#places").get_by_role("link", name="Wing")
+        row.scroll_into_view_if_needed()
+        place, requests = row.evaluate(TOP), requests_of(page)
+        open_page(page, "Wing")
+        settle()
+        expect(page).to_have_title("Wing – pkn")
+        expect(row).to_have_attribute("aria-current", "page")
+        assert row.evaluate(TOP) == place and page.evaluate("() => places.parentElement.scrollTop") > 0
+        assert [one for one in requests if not one.endswith("/pulse")] == [page.url]
+        page.keyboard.press("Tab")
+        expect(page.get_by_role("link", name="Skip to the text")).to_be_focused()
+
+        page.emulate_media(media="print")
+        assert re.fullmatch(r"Wing\s+Step 0.*End of 39\.\s*", page.inner_text("body"), re.DOTALL)
+        page.emulate_media(media="screen")
+
+        open_page(page, "Wing")
+        found = page.get_by_text("End of 25.")
+        assert page.evaluate("() => find('End of 25.')")
+        expect(page.locator(".lazy")).to_have_count(0)
+        expect(found).to_be_in_viewport()
+        place = found.evaluate(TOP)
+        open_page(page, "Wax")
+        assert page.evaluate("() => scrollY") == 0
+        page.go_back()
+        expect(found).to_be_in_viewport()
+        assert found.evaluate(TOP) == place
+
+        page.go_forward()
+        page.get_by_role("link", name="the step").click()
+        expect(page.locator("h2:target")).to_have_text("Step 30")
+        expect(page.locator("h2:target")).to_be_in_viewport()
+        page.keyboard.press("Tab")
+        expect(page.locator("h2:target .copy-link")).to_be_focused()
+        open_page(page, "Wing")
+        page.locator("#contents").get_by_role("link", name="Step 9").click()
+        expect(page.get_by_text("End of 9.")).to_be_in_viewport()
+        page.go_back()
+        expect(page.locator("h1")).to_be_in_viewport()
+
+        page.get_by_role("searchbox").fill("polish")
+        page.locator(".found h2 a").click()
+        expect(page.locator("main")).to_have_count(1)
+        expect(page.get_by_role("searchbox")).to_be_empty()
+        pkn_client.connect(anna.home).call(ADD_COMMENT.of(wax), CommentRequest("Twice?", quote="the mould"))
+        thread = page.locator("aside.thread")
+        expect(thread).to_contain_text("Twice?")
+        page.get_by_label("Your comment").fill("Unsent words")
+        page.go_back()
+        expect(page.locator("h1")).to_have_text("Wing")
+        expect(page.get_by_label("Your comment")).to_be_empty()
+        page.go_forward()
+        expect(page.get_by_label("Your comment")).to_have_value("Unsent words")
+        assert abs(thread.evaluate(TOP) - page.locator("mark.anchor").evaluate(TOP)) < 10
+        assert page.evaluate("() => window.isSame")
+
+        page.locator("mark.anchor").click(click_count=3)
+        page.get_by_role("button", name="Comment on this").click()
+        page.keyboard.insert_text("Which wax?")
+        page.get_by_role("button", name="Send").click()
+        expect(thread).to_have_count(2)
+
+    with closing(Visit(chromium, anna, viewport=WINDOW, java_script_enabled=False)) as visit:
+        open_page(visit.page, "Wax")
+        visit.page.get_by_role("link", name="the step").click()
+        expect(visit.page.locator("h2:target")).to_have_text("Step 30")
+
+
+def test_back_shows_no_erased_page(whole_chromium: Browser, anna: InsideNode) -> None:
+    """The first page is left within the document, and the second by a whole load."""
+    items = [write(anna, f"# {title}\n\nThe code is zebra.") for title in ("Door", "Safe")]
+    write(anna, "# Wing")
+    page = Visit(whole_chromium, anna).page
+    for item, title, onward in zip(items, ("Door", "Safe"), ("Wing", "Settings"), strict=True):
+        open_page(page, title)
+        page.locator("#sidebar").get_by_role("link", name=onward).click()
+        expect(page.locator("h1")).not_to_have_text(title)
+        anna.pkn("retract", item, "--erase", "--yes")
+        settle()
+        page.evaluate("() => history.back()")
+        expect(page).to_have_url(re.compile(item))
+        expect(page.locator("main")).to_contain_text(re.compile("erased|deleted", re.IGNORECASE))
+        assert "zebra" not in page.content() and title not in page.content()
