@@ -8,13 +8,27 @@ export function layOutLazily() {
   document.querySelector("#note > div.prose:not(:has(.thread))")?.classList.add("lazy");
 }
 
-export const layOutAll = () => document.querySelector(".prose.lazy")?.classList.remove("lazy");
+/** @param {Element} block */
+const bottomOf = (block) => block.getBoundingClientRect().bottom;
+
+export function layOutAll() {
+  const text = document.querySelector(".prose.lazy");
+  if (!text) return;
+  // The middle of the window stays, where the browser shows the words that it has found.
+  const blocks = bottomOf(text) > innerHeight ? [...text.children] : [];
+  const held = blocks.find((block) => bottomOf(block) > innerHeight / 2) ?? text;
+  const before = bottomOf(held);
+  text.classList.remove("lazy");
+  scrollBy(0, bottomOf(held) - before);
+}
 
 addEventListener(
   "scroll",
   () => {
-    if (scrollY - top > 2 * innerHeight) layOutAll();
+    if (scrollY - top > 1.5 * innerHeight) layOutAll();
     top = scrollY;
   },
   { passive: true },
 );
+// These keys announce a search or a jump.
+addEventListener("keydown", ({ key }) => ["Control", "Meta", "End", "F3"].includes(key) && layOutAll());
