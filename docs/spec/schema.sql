@@ -481,6 +481,23 @@ CREATE TABLE live_entry (
     PRIMARY KEY (draft, position)
 ) WITHOUT ROWID;
 
+CREATE TABLE mailbox (
+    number INTEGER PRIMARY KEY,
+    address TEXT NOT NULL,
+    since INTEGER NOT NULL,
+    circle TEXT,
+    name TEXT NOT NULL,
+    invitation TEXT,
+    removal_vanished INTEGER NOT NULL
+);
+
+CREATE TABLE mailbox_file (
+    mailbox INTEGER NOT NULL REFERENCES mailbox(number) ON DELETE CASCADE,
+    name TEXT NOT NULL,
+    entry BLOB NOT NULL,
+    UNIQUE (mailbox, name)
+);
+
 CREATE TABLE moved (
     old BLOB,
     record INTEGER REFERENCES record(rowid) ON DELETE CASCADE,

@@ -19,6 +19,7 @@ from tests.support.site import certificate
 pytestmark = pytest.mark.slow
 
 ON_DEMAND = {
+    *("pkn_protocol.mailbox", "pknd.network.mailbox.service", "pknd.network.mailbox.places"),
     *("puremagic", "tomlkit", "tokenizers", "huggingface_hub", "pknd.formats.embedding", "sqlite_utils"),
     *("jinja2", "markdown_it", "pygments", "nh3", "latex2mathml", "lxml", "trafilatura", "feedparser"),
     *(

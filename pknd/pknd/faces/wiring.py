@@ -59,6 +59,7 @@ class FacesWing:
         report.add_check(social.settings.alerts)
         report.add_check(sync.shares.alerts)
         report.add_check(network.mirror.alerts)
+        report.add_check(network.mailboxes.alerts)
         report.add_check(network.redating.alerts)
         report.add_check(network.discovery.alerts, slow=True)
         report.add_check(lambda: services().folders.alerts())

@@ -8,6 +8,7 @@ from functools import partial
 
 from pkn_protocol.control.people import Announcement
 from pkn_protocol.invitations.invitation import Kind
+from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Record
 from pkn_protocol.records.settings import ADDRESS
 from pknd.base import log
@@ -30,6 +31,8 @@ from pknd.network.invitations.introducers import Introducers
 from pknd.network.invitations.joining import Joining, PersonAcceptance
 from pknd.network.invitations.leaving import SeatRequests
 from pknd.network.invitations.service import InvitationDesk
+from pknd.network.mailbox.state import Surroundings
+from pknd.network.mailboxes import Mailboxes
 from pknd.network.peers.clocks import Clocks
 from pknd.network.peers.conduct import Conduct
 from pknd.network.peers.dialer import Dialer
@@ -66,6 +69,7 @@ async def open_network(storage: StorageWing, social: SocialWing) -> NetworkWing:
     await network.conduct.load()
     await network.sync.start()
     await network.choose_neighbours()
+    await network.mailboxes.load()
     return network
 
 
@@ -135,7 +139,7 @@ class NetworkWing:
             lambda: own_addresses(config.config.listen.host, channel.port),
             self.introducers,
             self.port_mapper,
-            changes.compare,
+            self._compare,
         )
         self.exchange = StateExchange(env, config, self._own_state_changed)
         self.caught_up_with_devices = partial(
@@ -150,14 +154,30 @@ class NetworkWing:
             env, people, channel, self.introducers, changes, ways, reached=self.directory.reached
         )
         self.seats = SeatRequests(env, channel)
+        self.joins = Joins(env, people, self.joining)
+        self.mailboxes = Mailboxes(
+            Surroundings(
+                env,
+                storage.home.keys,
+                lambda: config.config.proxy,
+                people,
+                sync,
+                changes,
+                self.joins,
+                self.joining,
+                fetcher,
+                self.mirror,
+                self.retention,
+            )
+        )
         social.circles = NamedCircles(
             env,
             people,
-            compare=changes.compare,
+            compare=self._compare,
             tell_admins=self.seats.tell,
             ask_for_copies=self.receipts.hurry,
+            take_unread=self.mailboxes.take_unread,
         )
-        self.joins = Joins(env, people, self.joining)
         self.devices = Devices(env, channel.is_connected)
         self.device_removal = DeviceRemoval(env, people, self.devices, sync, changes)
         sync.received.add(self._received)
@@ -173,6 +193,7 @@ class NetworkWing:
             "mirror": self.mirror.run,
             "join": self.joining.run,
             "changes": changes.run,
+            "mailboxes": self.mailboxes.run,
             "seats": self.seats.run,
             "own state": self.exchange.run,
             "redate": self.redating.run,
@@ -183,6 +204,7 @@ class NetworkWing:
             self.loops["mdns"] = lambda: self.discovery.start(config.config.listen.host, channel.port)
 
     async def disconnect(self) -> None:
+        await self.mailboxes.stop()
         await self.discovery.stop()
         await self.channel.stop()
         await self.sync.stop()
@@ -217,6 +239,11 @@ class NetworkWing:
         await self.changes.note_disputes()
         self.dialer.people_changed(self._social.people.view.neighbours | self.changes.uninformed)
 
+    async def _compare(self, circle: str) -> set[AuthorId]:
+        """Exchange a circle's changes in all ways, and return the connected members who took part."""
+        reached, _ = await asyncio.gather(self.changes.compare(circle), self.mailboxes.flush(circle))
+        return reached
+
     async def _keep_maintaining(self) -> None:
         while True:
             await asyncio.sleep(MAINTENANCE_SECONDS)
@@ -241,6 +268,7 @@ class NetworkWing:
             await self.discovery.restart(self._config.config.listen.host, self.channel.port)
         self.dialer.retry_all()
         self.joining.retry_all()
+        self.mailboxes.hurry()
         await self.reach.network_changed()
 
     async def _received(self, taken: Taken, _: object) -> None:

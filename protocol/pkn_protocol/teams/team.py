@@ -85,7 +85,7 @@ class Team:
 
     @cached_property
     def mailbox(self) -> str | None:
-        """The hint of the mailbox: empty if it has ended, None if there never was one. The last act decides."""
+        """The last hint of the mailbox: empty if it has ended, None if there never was one."""
         log = self.log
         said = [
             (log.order(one.id), act.hint) for one, act in log.admin_acts(Mailbox) if not log.is_void(one.id)

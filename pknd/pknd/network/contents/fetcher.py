@@ -123,6 +123,8 @@ class Fetcher:
         """Values of `_news` when records of near people arrived, and when missing contents were listed."""
         self._is_at_new = False
         self.withheld = WithheldTexts(BACKGROUND_EVERY_S)
+        self.from_mailbox: Callable[[Held], Awaitable[bool]] | None = None
+        """Fetches a content that no peer has, while this machine uses a mailbox."""
 
     def _connections(self) -> Sequence[Connection]:
         return list(self._network.connections.values())
@@ -234,10 +236,14 @@ class Fetcher:
         if size > BACKGROUND_BYTES and held.record.author != self._env.keys.author:
             here = await self._env.store.read(lambda db: bytes_used(db, held.rowid))
             await self._room.make_room(max(0, download.total - here))
-        if dial:
-            await self._reach_holder(held.record)
         try:
-            complete = await download.run()
+            # A connected author is the quicker way. Any other may be asleep for days.
+            from_mailbox, is_connected = self.from_mailbox, held.record.author in self._network.authors()
+            complete = from_mailbox is not None and not is_connected and await from_mailbox(held)
+            if dial and not complete:
+                await self._reach_holder(held.record)
+            complete = complete or await download.run()
+            complete = complete or (from_mailbox is not None and is_connected and await from_mailbox(held))
             if complete:
                 self.withheld.forget({held.record.id})
             return complete
@@ -327,6 +333,12 @@ class Fetcher:
         except DomainError as error:
             log.event("fetch.failed", LogLevel.WARNING, error=error.message)
             return []
+
+    async def fetch_unasked(self, held: Held) -> None:
+        """Fetch a content that has become available, if it is current, small enough, and has room."""
+        is_own = held.record.author == self._env.keys.author
+        if held.head and held.shown and (is_own or _size(held.record) <= DOCUMENT_BYTES):
+            await self._download([held])
 
     async def _fits(self, held: Held) -> bool:
         """Tell whether a content may be fetched unasked, beside those that are in progress."""

@@ -111,6 +111,11 @@ class ContentMirror:
             Topic.ITEMS, Topic.REMARKS, Topic.PEOPLE, Topic.SETTINGS, Topic.CONNECTIONS
         )
 
+    def hurry(self) -> None:
+        """Try again soon the contents that no peer had, or that did not fit."""
+        self._retries.hurry()
+        self._wake.set()
+
     async def alerts(self) -> list[Alert]:
         view, full = self._people.view, set(self._without_room.values())
         return await self._env.store.read(lambda db: circle_alerts(db, view, without_room=full))
@@ -118,7 +123,8 @@ class ContentMirror:
     async def run(self) -> None:
         while True:
             has_work = self._config.config.helper or self._people.view.circles
-            wait = await self._turn() if has_work and self._network.connections else None
+            has_sources = self._network.connections or self._fetcher.from_mailbox
+            wait = await self._turn() if has_work and has_sources else None
             await self._wake.wait(wait)
             await asyncio.sleep(self._pause)
 

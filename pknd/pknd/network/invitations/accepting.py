@@ -37,6 +37,8 @@ MOST_JOINS = 32
 """Invitations that are tried or ended. Each is dialled again and again."""
 FIRST_ROUND_SECONDS = 15.0
 """The user waits for the first try for so long."""
+_KNOCKING_SECONDS = 3.0
+"""The same with a mailbox, whose team is seldom reachable."""
 CROWD_SECONDS = 40.0
 """And so much longer for an inviter who is there, and busy with other guests."""
 _FLAWS = {
@@ -55,8 +57,10 @@ class Joins:
         self._people = people
         self._joining = joining
 
-    async def join(self, request: shapes.JoinRequest) -> shapes.Joining:
+    async def join(self, request: shapes.JoinRequest, *, knocks: bool = False) -> shapes.Joining:
         """Accept an invitation, and wait until the inviter was tried once. The daemon goes on trying.
+
+        A guest who `knocks` at a mailbox does not need the addresses of the link.
 
         Raises:
             DomainError: the invitation is none, expired or used, or of this person; then nothing is changed.
@@ -80,7 +84,7 @@ class Joins:
         await self._env.store.pause.allow(f"invitation {saved.number}")
         attempt = self._joining.begin(saved)
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(FIRST_ROUND_SECONDS):
+            async with asyncio.timeout(_KNOCKING_SECONDS if knocks else FIRST_ROUND_SECONDS):
                 await attempt.round_over.wait()
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(CROWD_SECONDS):
@@ -92,7 +96,7 @@ class Joins:
                     # A try that times out in the crowd looks like one to a machine that is off.
                     is_crowded = _has_problem(attempt, NoticeCode.CROWDED, NoticeCode.NO_ANSWER)
         is_foreign = all(NoticeCode.ANOTHER_PERSON.marks(one.problem) for one in attempt.problems)
-        if content.kind is Kind.CIRCLE and attempt.problems and is_foreign and not attempt.admins:
+        if content.kind is Kind.CIRCLE and attempt.problems and is_foreign and not (attempt.admins or knocks):
             await self._joining.give_up(attempt.saved.number)
             raise DomainError(
                 ErrorCode.CONFLICT,
@@ -111,6 +115,11 @@ class Joins:
                 raise DomainError(ErrorCode.CONFLICT, attempt.ended, hint)
             raise _unusable(attempt.ended)
         return shape
+
+    async def renewed(self, shown: shapes.Joining) -> shapes.Joining:
+        """Show the present state of an invitation that was being tried."""
+        attempt = self._joining.attempts.get(shown.number)
+        return shown if attempt is None else await self._shape(attempt.saved, attempt)
 
     async def joins(self) -> shapes.Joins:
         """List the invitations that are still tried, and those that ended in vain."""

@@ -185,8 +185,15 @@ async def enter_circle(
         await GrantKeeper(env, people).take(blocks, host)
     else:
         await changes.pull(host, audience, wanted=True)
+    return audience if await take_seat(env, people, saved, audience, host.peer.author) else None
 
-    def join(db: sqlite3.Connection) -> bool:
+
+async def take_seat(
+    env: Environment, people: People, saved: SavedInvitation, audience: str, host: AuthorId | None
+) -> AuthorId | None:
+    """Join an invitation's circle if it lists the user, and return their admin. Raises NeedsConsent."""
+
+    def join(db: sqlite3.Connection) -> AuthorId | None:
         me, key = env.keys.author, invitation_act(saved).key
         if (rival := rival_of_link(db, me, audience, saved.content, key)) is not None:
             if needs_consent(db, me, audience):
@@ -194,14 +201,14 @@ async def enter_circle(
             follow(db, audience, rival.root)
         circle = known_circle(db, audience)
         # Any other host has added the user to a continuation that was not stored.
-        if circle is None or me not in circle.people or host.peer.author not in circle.removers:
-            return False
+        if circle is None or me not in circle.people or (host and host not in circle.removers):
+            return None
+        admin = host or min(circle.added_by(me))
         choose_circle(db, audience, is_in=True)
         note_circle(db, saved.number, audience)
-        note_joined(db, saved.number, host.peer.author, "", env.now())
-        return True
+        note_joined(db, saved.number, admin, "", env.now())
+        return admin
 
-    if not await env.store.write(join):
-        return None
-    await people.circles_changed(())
-    return audience
+    if admin := await env.store.write(join):
+        await people.circles_changed(())
+    return admin

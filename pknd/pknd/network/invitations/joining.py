@@ -33,7 +33,7 @@ from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
 from pknd.network.invitations.admission import Spend, trust_by_invitation
-from pknd.network.invitations.circles import NeedsConsent, enter_circle, referred_to, was_member
+from pknd.network.invitations.circles import NeedsConsent, enter_circle, referred_to, take_seat, was_member
 from pknd.network.invitations.introducers import Introducers
 from pknd.network.invitations.reaching import (
     ENDED_EARLY,
@@ -186,6 +186,20 @@ class Joining:
         await self._env.store.write(lambda db: remove_invitation(db, number))
         self.attempts.pop(number, None)
 
+    async def enter_unconnected(self, saved: SavedInvitation, circle: str) -> bool:
+        """Join a circle whose changes came through its mailbox. Return whether the tries are over."""
+        attempt = self.attempts.get(saved.number) or self.begin(saved)
+        try:
+            if admin := await take_seat(self._env, self._people, saved, circle, None):
+                attempt.problems, attempt.circle, attempt.inviter = (), circle, admin
+        except NeedsConsent as error:
+            await self._end_at_rival(attempt, error.rival)
+        return attempt.is_over
+
+    async def note_refusal(self, saved: SavedInvitation, state: m.JoinState) -> None:
+        """End the tries, since an admin has refused a knock."""
+        await self._end(self.attempts.get(saved.number) or self.begin(saved), _REASONS[state])
+
     def met(self, connection: Connection) -> None:
         """Note a new connection, which may be to an inviter."""
         for attempt in self.attempts.values():
@@ -309,8 +323,7 @@ class Joining:
         except (ConnectionClosed, TimeoutError):
             raise InviterNotReached((Unreached(join_address(*connection.remote), ENDED_EARLY),)) from None
         except NeedsConsent as error:
-            attempt.rival, name = error.rival, full_circle_name(self._people.view, error.rival)
-            await self._end(attempt, f"this link leads to other admins; to follow them, join the team {name}")
+            await self._end_at_rival(attempt, error.rival)
             return True
         attempt.circle = attempt.circle or circle
         if attempt.circle is not None:
@@ -364,6 +377,10 @@ class Joining:
                 if await self._env.store.read(lambda db: was_member(db, view.me, content)):
                     problem = "you were a member before, so an admin must add you; your request is sent"
         raise InviterNotReached((Unreached(join_address(*connection.remote), problem),))
+
+    async def _end_at_rival(self, attempt: Attempt, rival: AnyCircle) -> None:
+        attempt.rival, name = rival, full_circle_name(self._people.view, rival)
+        await self._end(attempt, f"this link leads to other admins; to follow them, join the team {name}")
 
     async def _end(self, attempt: Attempt, reason: str) -> None:
         await self._env.store.write(lambda db: note_ended(db, attempt.saved.number, reason))

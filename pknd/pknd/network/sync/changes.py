@@ -25,6 +25,7 @@ from pknd.base.tasks import Tasks
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.errors import ConnectionClosed
 from pknd.network.channel.network import Network
+from pknd.social.circles.confirmations import note_confirmed, pending_removals
 from pknd.social.circles.resealing import resealing_due, seal_again
 from pknd.social.circles.sections import automatic_removals, remove_due_people
 from pknd.social.circles.team_pulls import Outcome, Pulled, answer_pull, people_to_tell, take_pulled
@@ -230,6 +231,7 @@ class ChangeExchange:
     async def _tell(self, connection: Connection, circle: str) -> m.Changes | None:
         """Have a peer pull, and return its reply if it did. Raises ConnectionClosed."""
         store, person = self._env.store, connection.peer.author
+        team = self._people.view.teams.get(circle)
         try:
             reply = await connection.request(m.Changed(circle), timeout_s=_PULL_SECONDS)
         except TimeoutError:
@@ -239,6 +241,11 @@ class ChangeExchange:
         if reply.refused != (person in await store.read(lambda db: refusers(db, circle))):
             with suppress(DiskFull):
                 await store.write(partial(note_refuser, circle=circle, person=person, refuses=reply.refused))
+        me = self._env.keys.author
+        if team and (team.mailbox or team.follows) and person in team.people - {me} and not reply.refused:
+            with suppress(DiskFull):
+                if pending := await store.read(lambda db: pending_removals(db, me, team)):
+                    await store.write(lambda db: note_confirmed(db, pending))
         return reply
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import sqlite3
-from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
 from functools import partial
 from weakref import WeakKeyDictionary
 
@@ -156,6 +156,24 @@ class Sync:
         self.announce(taken.added)
         await self._tell_arrival(taken, None)
         return taken
+
+    async def take_posted(
+        self,
+        blocks: Sequence[bytes],
+        authors: Collection[AuthorId],
+        belongs: Callable[[Record, Record | None], bool],
+    ) -> None:
+        """Store records from a mailbox's file. `belongs` judges each, with the record inside."""
+        checked = await self._intake.check(blocks, authors.__contains__, lambda tag, inner: True)
+        passed = [one for one in checked.passed if belongs(one.record, one.inner)]
+
+        async def keep() -> None:
+            taken = await self._intake.keep(Checked(passed, checked.taken))
+            await self._note_people(taken)
+            self.announce(taken.added)
+            await self._tell_arrival(taken, None)
+
+        await self._to_the_end(keep, self._room_to_keep)
 
     def reconnect(self) -> None:
         """End all connections, so that the next ones begin without refused records."""

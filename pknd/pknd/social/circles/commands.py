@@ -47,8 +47,11 @@ class CircleCommands:
         compare: Callable[[str], Awaitable[set[AuthorId]]],
         tell_admins: Callable[[AnyCircle, Seat], Awaitable[JoinState]],  # Asks to leave or return.
         ask_for_copies: Callable[[], None],  # Asks members to copy the user's items.
+        # Takes the records that former members left in a circle's mailbox.
+        take_unread: Callable[[str, Sequence[AuthorId]], Awaitable[None]],
     ) -> None:
         self._compare, self._tell_admins, self._ask_for_copies = compare, tell_admins, ask_for_copies
+        self._take_unread = take_unread
         self._env = env
         self._people = people
 

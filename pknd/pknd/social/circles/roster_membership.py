@@ -78,7 +78,7 @@ class RosterMembership:
 
     def as_team(self, db: Connection, env: Environment) -> TeamMembership:
         """Convert the circle into a team, which can have several admins and more members."""
-        needs = f"a second admin, a reader, or more than {MOST_MEMBERS} members,"
+        needs = f"a second admin, a reader, a mailbox, or more than {MOST_MEMBERS} members,"
         if env.store.pause.is_on:
             raise conflict(f"{needs} must wait while sharing is paused", "review this machine's state first")
         if outdated(db, [env.keys.author]):

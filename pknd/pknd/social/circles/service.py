@@ -183,13 +183,13 @@ class NamedCircles(SectionCommands, Participation):
         """Accept the hidden changes of the named former members or readers, so that all members see them."""
         env, view = self._env, self._people.view
         circle = find_own_circle(view, ref)
+        people = await self.named_people(request)
+        if circle.former.union(readers_of(circle)).issuperset(people):
+            await self._take_unread(circle.id, people)
 
         def work(db: sqlite3.Connection) -> list[Record]:
-            people = found_people(db, view, request.people)
             check_not_waiting(db, view, circle.id)
             key = membership(stored(db, circle)).ensure_key(db, env)
-            if not people:
-                raise DomainError(ErrorCode.BAD_REQUEST, "no person is named")
             if key is None:
                 raise DomainError(
                     ErrorCode.BAD_REQUEST,

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Mapping
+from typing import Protocol
 
 from pkn_protocol.channel import messages as m
 from pkn_protocol.channel.handshake import PeerAuthenticated
 from pkn_protocol.records.bodies import KEY_BYTES
 from pkn_protocol.records.circles import seal_box
-from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.teams.changes import Change, Lost, Remove
 from pkn_protocol.teams.disputes import WITNESS_MS, Judgement, is_witness, judge, must_tell, void_host
 from pkn_protocol.teams.log import MOST_CHANGES, ORIGINAL, ChangeLog, root_begun_by
@@ -35,6 +36,15 @@ from pknd.storage.store.social.teams import (
 
 _MOST_ROOTS = 16
 """Limit on the stored offers to take over one circle."""
+
+
+class Sender(Protocol):
+    """A connected peer, or the signer of a mailbox's letter."""
+
+    @property
+    def author(self) -> AuthorId: ...
+    @property
+    def device(self) -> DeviceId: ...
 
 
 @value_class
@@ -86,11 +96,18 @@ def answer_pull(
 
 
 def take_pulled(
-    db: sqlite3.Connection, env: Environment, peer: PeerAuthenticated, pulled: Pulled, *, wanted: bool
+    db: sqlite3.Connection,
+    env: Environment,
+    peer: Sender,
+    pulled: Pulled,
+    *,
+    wanted: bool,
+    judged_by: ChangeLog | None = None,
 ) -> Outcome:
     """Store the member changes and keys that a peer sent for a circle.
 
     `wanted` means that the user asked for this circle, so the limit on stored circles does not apply.
+    `judged_by` is an earlier log, for answers that count as simultaneous.
     """
     me, now, before = env.keys.author, env.now(), team_of(db, pulled.circle)
     if peer.author != me and peer.author in stored_due(db, before):
@@ -100,8 +117,9 @@ def take_pulled(
     root = next((root_begun_by(one) for one in changes if one.seat is None), followed)
     other = team_from(db, pulled.circle, root)
     held = ChangeLog(pulled.circle, root) if other is None else other.log
-    judged = _judged(db, env, peer, held, changes)
-    log = judged.log
+    basis = judged_by if judged_by is not None and judged_by.root == root else held
+    judged = _judged(db, env, peer, basis, changes)
+    log = judged.log if basis is held else held.extended(judged.log.changes[len(basis.changes) :])
     # `wanted` means that the user asked for this team. Other teams are stored only while there is room.
     if _is_lost(db, log, peer) or not log.all_seats(me) or not (wanted or _has_room(db, len(changes))):
         return Outcome()
@@ -121,7 +139,7 @@ def take_pulled(
             add_secret(db, log, cid, secret, now=now)
     team = team_of(db, pulled.circle)
     is_whole = pulled.member and root == followed and all(one.id in log for one in changes)
-    compared = team is not None and is_whole and _is_informed(db, env, team, peer)
+    compared = team is not None and is_whole and is_informed(db, env, team, peer.author)
     if compared:
         note_compared(db, pulled.circle, now)
     refused = judged.refused if root == followed else ()
@@ -151,7 +169,7 @@ def people_to_tell(db: sqlite3.Connection, env: Environment, team: Team) -> tupl
 
 
 def _judged(
-    db: sqlite3.Connection, env: Environment, peer: PeerAuthenticated, held: ChangeLog, changes: list[Change]
+    db: sqlite3.Connection, env: Environment, peer: Sender, held: ChangeLog, changes: list[Change]
 ) -> Judgement:
     if peer.author == env.keys.author:
         # The other device may not have heard yet that the user forgot them.
@@ -163,11 +181,11 @@ def _judged(
     return judge(held, changes, peer.author, peer.device, is_witness=is_known)
 
 
-def _is_informed(db: sqlite3.Connection, env: Environment, team: Team, peer: PeerAuthenticated) -> bool:
+def is_informed(db: sqlite3.Connection, env: Environment, team: Team, peer: AuthorId) -> bool:
     """Tell whether a sync with this peer proves that a circle's member list is up to date."""
-    seats = [seat for seat, _ in team.log.seats(peer.author)]
+    seats = [seat for seat, _ in team.log.seats(peer)]
     # A peer whom this machine has just admitted knows only what we sent, and so proves nothing.
-    if is_behind(db, env, team) and peer.author not in team.admins:
+    if is_behind(db, env, team) and peer not in team.admins:
         # An own change that came back after a restore has arrived later than it was made.
         since, arrivals = max(compared_at(db, team.id), env.now() - ABSENCE_MS), arrivals_of(db, team.id)
         seats = [
@@ -175,10 +193,10 @@ def _is_informed(db: sqlite3.Connection, env: Environment, team: Team, peer: Pee
             for one in seats
             if one.by != env.keys.device or not since < one.time == arrivals[one.id] <= env.now()
         ]
-    return bool(seats) and peer.author != env.keys.author
+    return bool(seats) and peer != env.keys.author
 
 
-def _is_lost(db: sqlite3.Connection, log: ChangeLog, peer: PeerAuthenticated) -> bool:
+def _is_lost(db: sqlite3.Connection, log: ChangeLog, peer: Sender) -> bool:
     return (peer.author, peer.device) in log.lost or removed_at(db, peer.author, peer.device) is not None
 
 

@@ -21,10 +21,10 @@ from pkn_protocol.records.ids import AuthorId, Cid, dag_cbor_cid, is_record_cid
 from pkn_protocol.records.model import Device
 from pkn_protocol.records.payload import is_manifest
 from pkn_system import system
+from pknd.network.contents.awaited_contents import AwaitedContents
 from pknd.network.sync.intake import NOT_WANTED, SEALED_FOR_OTHERS, Taken
 from pknd.social.trust.view import CurrentView
 from pknd.storage.environment import Environment
-from pknd.transfer.exporting.awaited_contents import AwaitedContents
 
 _BATCH_BYTES, _BATCH_SECTIONS = 8 * 1024 * 1024, 1000
 _HEAD_BYTES = 64

@@ -1,4 +1,4 @@
-"""Contents whose blocks follow their records in a bundle."""
+"""Contents whose blocks follow their records in a bundle or a mailbox."""
 
 from __future__ import annotations
 

@@ -1,0 +1,266 @@
+"""One team's mailbox on this machine: when its rounds run, and how they went."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from dataclasses import replace
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.mailbox.catalogue import HOUR_MS, REPOST_MS, Catalogue, is_within
+from pkn_protocol.mailbox.receipts import has_lost_letter
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.teams.team import Team
+from pknd.base import log
+from pknd.base.errors import DomainError
+from pknd.network.mailbox.entries import read_entries
+from pknd.network.mailbox.large_files import fetch_parts
+from pknd.network.mailbox.letters import LetterReader, Opened
+from pknd.network.mailbox.places.addresses import open_place
+from pknd.network.mailbox.places.place import Failure, Place, PlaceError
+from pknd.network.mailbox.rounds import Rounds
+from pknd.network.mailbox.seats import find_team, knock, take_part
+from pknd.network.mailbox.standpoints import carried_teams, read_stamp
+from pknd.network.mailbox.state import MailboxState, Surroundings, unused_state
+from pknd.network.mailbox.storage import Storage
+from pknd.social.circles.confirmations import pending_removals
+from pknd.storage.keys.logins import read_login
+from pknd.storage.store.changes import Topic
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.social.mailboxes import SavedMailbox, save_mailbox
+from pknd.storage.store.social.people import device_block
+
+ROUND_SECONDS = 60.0
+FLUSH_SECONDS = 10.0
+"""A command waits so long for its round."""
+_GATHER_SECONDS = 0.5
+"""Records that are written in a row share a pack."""
+
+
+class Mailbox:
+    """A mailbox whose `saved.number` is 0 is on trial, and leaves no note in the store."""
+
+    def __init__(self, around: Surroundings, saved: SavedMailbox, place: Place | None = None) -> None:
+        self._around, self._env, self._place = around, around.env, place
+        self.saved = saved
+        self.problem: DomainError | None = None
+        self.failing_since = self.waits_until = 0
+        self._last_round: int | None = None
+        self._opened: tuple[Storage, Rounds] | None = None
+        self._wake = self._env.store.changes.wakeup(Topic.ITEMS, Topic.REMARKS, Topic.REMOVALS, Topic.PEOPLE)
+        self._hurried = asyncio.Event()
+        self._next_round = asyncio.Event()
+        self._lock = asyncio.Lock()
+        self._planned: tuple[object, int] = (None, 0)
+        """The store's stamp at the last round that found nothing to do, and its time."""
+
+    @property
+    def teams(self) -> list[Team]:
+        return carried_teams(self._around.people.view, self.saved.circle)
+
+    @property
+    def team(self) -> Team | None:
+        return self._around.people.view.teams.get(self.saved.circle or "")
+
+    def carries(self, circle: str | None) -> bool:
+        return any(one.id == circle for one in self.teams)
+
+    def hurry(self) -> None:
+        self._hurried.set()
+        self._wake.set()
+
+    async def flush(self) -> None:
+        self.hurry()
+        await _wait(self._next_round, FLUSH_SECONDS)
+
+    async def run(self) -> None:
+        """Run rounds until the mailbox has ended, or the guest is refused."""
+        while True:
+            this_round, self._next_round = self._next_round, asyncio.Event()
+            self._hurried.clear()
+            stamp = await self._stamp()
+            try:
+                async with self._lock:
+                    if not await self._try_round(stamp):
+                        return
+            finally:
+                this_round.set()
+            await self._rest(stamp)
+
+    async def close(self) -> None:
+        self._next_round.set()
+        if self._place:
+            await self._place.close()
+
+    async def read_letters(self) -> None:
+        """List the place, and learn the team's members from it. Raises DomainError."""
+        await self._list()
+        await self._read_letters()
+
+    async def begin(self) -> None:
+        """End the trial. A sync client may still be bringing the packs of those who came earlier."""
+        self.saved = await self._env.store.write(lambda db: save_mailbox(db, self.saved))
+        storage, rounds = await self._open()
+        rounds.turn.wait(self._env.now(), REPOST_MS if any(one.cover for one in storage.entries) else 0)
+
+    async def fetch(self, held: Held) -> bool:
+        """Fetch a large payload. The rounds report a failing storage, and peers may have it too."""
+        with suppress(PlaceError):
+            return self._opened is not None and await fetch_parts(self._env, self._opened[0], held)
+        return False
+
+    async def take_unread(self, circle: str, people: Collection[AuthorId]) -> None:
+        await self.flush()
+        async with self._lock:
+            await (await self._open())[1].take_unread(self._around.people.view.teams[circle], people)
+
+    async def state(self) -> MailboxState:
+        saved, view = self.saved, self._around.people.view
+        pending = {person for _, some in await self._pending() for person in some.values()}
+        state = replace(
+            unused_state(view, self.team) if self.team else MailboxState(saved.circle, saved.name),
+            address=saved.address,
+            last_round=self._last_round,
+            problem=self.problem.line() if self.problem else None,
+            waits_until=self.waits_until or None,
+            pending_removals=tuple(sorted(pending)),
+            removal_vanished=bool(saved.removal_vanished and pending),
+        )
+        if self._opened is None:
+            return state
+        storage, rounds = self._opened
+        sizes = [one.size for one in storage.entries if not one.missing_since]
+        halted_by = tuple(sorted(rounds.halted_by))
+        return replace(
+            state, files=len(sizes), bytes=sum(sizes), halted_by=halted_by, last_receipt=rounds.last_receipt
+        )
+
+    async def _rest(self, stamp: object) -> None:
+        """Wait a minute, or until the team has something new or work is due."""
+        env = self._env
+        due = None if self.problem or not self._opened else self.waits_until or self._opened[1].again_at
+        seconds = ROUND_SECONDS if due is None else min(ROUND_SECONDS, max(due - env.now(), 100) / 1000)
+        until = env.monotonic() + seconds
+        while not self._hurried.is_set() and await self._wake.wait(until - env.monotonic()):
+            await _wait(self._hurried, _GATHER_SECONDS)
+            if env.monotonic() >= until or await self._stamp() != stamp:
+                return
+
+    async def _try_round(self, stamp: object) -> bool:
+        problem: DomainError | None
+        try:
+            storage, _ = await self._open()
+            try:
+                goes_on = await self._round(stamp)
+            finally:
+                await storage.save(self.saved.number)
+            problem, self._last_round = next(iter(storage.failures.values()), None), self._env.now()
+        except DomainError as error:
+            is_passing = not isinstance(error, PlaceError) or error.kind is Failure.UNREACHABLE
+            problem, goes_on = error, is_passing or not (self.team and self.team.mailbox == "")
+        except Exception as error:
+            log.failure("mailbox.fault", error)
+            problem, goes_on = (
+                DomainError(ErrorCode.INTERNAL, "pkn has a fault", "report it with the log"),
+                True,
+            )
+        if problem and not self.problem:
+            self.failing_since = self._env.now()
+            log.event("mailbox.failed", LogLevel.WARNING, error=problem.message)
+        self.problem = problem
+        return goes_on
+
+    async def _round(self, stamp: object) -> bool:
+        (storage, rounds), began = await self._open(), self._env.now()
+        planned, self._planned = self._planned, (None, 0)
+        await self._list()
+        # Only the age of files can make work then, and that needs no haste.
+        if not storage.catalogue.changed and stamp == planned[0] and is_within(planned[1], HOUR_MS, began):
+            self._planned = planned
+            return True
+        rounds.again_at = None
+        await self._read_letters()
+        if self.waits_until:
+            return True
+        if self.saved.invitation:
+            if await knock(self._around, storage, self.saved):
+                return True
+            if self.saved.circle not in self._around.people.view.circles:
+                return False
+            await self._change(replace(self.saved, invitation=None))
+        if self.team is None or self.team.mailbox is None:
+            return True
+        if not self.team.mailbox:
+            await rounds.write_last_letter(self.team)
+            return False
+        await rounds.run(self.teams, began=began)
+        if not (rounds.again_at or storage.catalogue.changed or any(one.failed for one in storage.entries)):
+            self._planned = stamp, began
+        return True
+
+    async def _list(self) -> None:
+        storage, _ = await self._open()
+        lost = await storage.relist()
+        if lost or self.saved.removal_vanished:
+            pending, device = await self._pending(), self._env.keys.device
+            has_vanished = any(
+                self.saved.removal_vanished
+                or has_lost_letter(team.log, device, removal, lost, storage.entries)
+                for team, removals in pending
+                for removal in removals
+            )
+            await self._change(replace(self.saved, removal_vanished=has_vanished))
+
+    async def _read_letters(self) -> None:
+        storage, _ = await self._open()
+        self.waits_until = await LetterReader(self._around, storage, self._find_team).read()
+        if self.saved.name and self.saved.circle and not self.waits_until:
+            await take_part(self._around, storage, self.saved.circle)
+            if self.team:
+                await self._change(replace(self.saved, name=""))
+                # A continuation's letters give their records once it is followed.
+                await self._read_letters()
+
+    async def _find_team(self, letters: Sequence[Opened]) -> str | None:
+        if self.saved.circle is None:
+            view = self._around.people.view
+            circle = find_team(self.saved, [*view.circles, *view.teams], letters, view.me)
+            await self._change(replace(self.saved, circle=circle))
+        return self.saved.circle
+
+    async def _change(self, saved: SavedMailbox) -> None:
+        if saved != self.saved and saved.number:
+            await self._env.store.write(lambda db: save_mailbox(db, saved))
+        self.saved = saved
+
+    async def _pending(self) -> list[tuple[Team, dict[Cid, AuthorId]]]:
+        me, teams = self._env.keys.author, self.teams
+        return await self._env.store.read(lambda db: [(one, pending_removals(db, me, one)) for one in teams])
+
+    async def _stamp(self) -> object:
+        store, teams = self._env.store, self.teams
+        return (
+            store.changes.count(Topic.PEOPLE),
+            store.pause.rollback,
+            await store.read(lambda db: read_stamp(db, teams)),
+        )
+
+    async def _open(self) -> tuple[Storage, Rounds]:
+        if self._opened is None:
+            env, saved = self._env, self.saved
+            if self._place is None:
+                login = await asyncio.to_thread(read_login, self._around.keys_folder, saved.address)
+                self._place = open_place(saved.address, login, env, self._around.proxy)
+            entries = await env.store.read(lambda db: read_entries(db, saved.number))
+            record = await env.store.read(lambda db: device_block(db, env.keys.device))
+            storage = Storage(env, self._place, Catalogue(entries), record or b"")
+            self._opened = storage, Rounds(self._around, storage)
+        return self._opened
+
+
+async def _wait(event: asyncio.Event, seconds: float) -> None:
+    with suppress(TimeoutError):
+        async with asyncio.timeout(seconds):
+            await event.wait()

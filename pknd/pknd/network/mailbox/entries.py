@@ -1,0 +1,66 @@
+"""The form in which the store keeps a catalogue's entries."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+from contextlib import suppress
+from dataclasses import astuple
+
+import cbor2
+
+from pkn_protocol.mailbox.bodies import read_message, write_message
+from pkn_protocol.mailbox.catalogue import Contents, Entry, Status
+from pkn_protocol.mailbox.files import Cover, Kind, Lock
+from pknd.storage.store.social.mailboxes import saved_entries
+
+_PLAIN = ("size", "found", "failed", "missing_since", "void_since", "is_taken", "basis")
+
+
+def encode_entry(entry: Entry) -> bytes:
+    contents = entry.contents
+    bare = list(contents.records - contents.filled)
+    return cbor2.dumps(
+        [
+            entry.kind.value,
+            entry.status.value,
+            [getattr(entry, name) for name in _PLAIN],
+            entry.lock and astuple(entry.lock),
+            entry.cover and astuple(entry.cover),
+            entry.message and write_message(entry.message),
+            [
+                contents.epoch,
+                bare,
+                list(contents.filled),
+                contents.gone,
+                contents.erased,
+                contents.erased_parts,
+            ],
+        ]
+    )
+
+
+def read_entries(db: sqlite3.Connection, mailbox: int) -> Iterable[Entry]:
+    found = []
+    for name, data in saved_entries(db, mailbox):
+        # The file of a damaged entry is fetched again.
+        with suppress(ValueError, TypeError, cbor2.CBORError):
+            found.append(_decode_entry(name, data))
+    return found
+
+
+def _decode_entry(name: str, data: bytes) -> Entry:
+    kind, status, plain, lock, cover, message, (epoch, bare, filled, gone, erased, parts) = cbor2.loads(data)
+    if cover:
+        secret, author, device, time, heads, replaces, digest = cover
+        cover = Cover(secret, author, device, time, tuple(heads), tuple(replaces), digest)
+    return Entry(
+        name,
+        Kind(kind),
+        status=Status(status),
+        lock=lock and Lock(lock[0], tuple(lock[1])),
+        cover=cover,
+        message=message and read_message(Kind(kind), cover, [message]),
+        contents=Contents(epoch, frozenset(bare + filled), frozenset(filled), gone, erased, tuple(parts)),
+        **dict(zip(_PLAIN, plain, strict=True)),
+    )

@@ -1,0 +1,53 @@
+"""Tells the store what a mailbox's files prove: comparisons, receipts and confirmed removals."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+
+from pkn_protocol.mailbox.receipts import (
+    comparisons,
+    delivered_records,
+    last_heard,
+    refusing_members,
+    stored_records,
+    witnesses,
+)
+from pkn_protocol.mailbox.shelf import Shelf
+from pknd.social.circles.confirmations import note_confirmed, pending_removals
+from pknd.social.circles.team_pulls import is_informed
+from pknd.social.circles.team_upkeep import compared_at, note_compared
+from pknd.storage.environment import Environment
+from pknd.storage.store.records.deliveries import note_delivered, note_posted, undelivered_ids
+from pknd.storage.store.social.disputes import note_refuser, refusers
+from pknd.storage.store.social.peers import heard
+
+
+def note_members(db: sqlite3.Connection, env: Environment, shelf: Shelf) -> None:
+    team, files = shelf.here.team, witnesses(shelf)
+    for (author, device), time in last_heard(files).items():
+        heard(db, device, author, time)
+    for (author, _), time in comparisons(shelf).items():
+        # A comparison that lies ahead was noted by a wrong clock.
+        if not time <= compared_at(db, team.id) <= env.now() and is_informed(db, env, team, author):
+            note_compared(db, team.id, min(time, env.now()))
+    if pending := pending_removals(db, shelf.here.me, team):
+        known = team.log.between((), {head for one in files for head in one.cover.heads})
+        note_confirmed(db, pending.keys() & {one.id for one in known})
+    before = refusers(db, team.id)
+    for person, refuses in refusing_members(shelf).items():
+        if refuses != (person in before):
+            note_refuser(db, team.id, person, refuses=refuses)
+
+
+async def note_deliveries(env: Environment, shelf: Shelf) -> None:
+    if not (waiting := await env.store.read(lambda db: undelivered_ids(db, shelf.here.team.id))):
+        return
+    stored, delivered = await asyncio.to_thread(lambda: (stored_records(shelf), delivered_records(shelf)))
+
+    def work(db: sqlite3.Connection) -> None:
+        note_posted(db, waiting & stored)
+        note_posted(db, waiting - stored, is_posted=False)
+        note_delivered(db, waiting & delivered)
+
+    await env.store.write(work)

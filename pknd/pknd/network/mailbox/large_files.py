@@ -1,0 +1,88 @@
+"""Posting and fetching of payloads in parts. One part at a time is in memory."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from dataclasses import replace
+from functools import partial
+
+from pkn_protocol.mailbox.catalogue import Entry, Status
+from pkn_protocol.mailbox.files import Kind
+from pkn_protocol.mailbox.parts import PART_BLOCKS, open_part, part_names, seal_part
+from pkn_protocol.records.car import Section
+from pkn_protocol.records.ids import Cid
+from pkn_protocol.records.model import Payload
+from pkn_protocol.records.payload import decode_manifest, stored_size
+from pkn_protocol.records.walk import PayloadWalk
+from pknd.network.contents.awaited_contents import AwaitedContents
+from pknd.network.mailbox.standpoints import payload_of
+from pknd.network.mailbox.storage import Storage
+from pknd.storage.environment import Environment
+from pknd.storage.store.contents.blocks import get_block
+from pknd.storage.store.contents.originals import OriginalChanged
+from pknd.storage.store.records.lookup import Held, get_row
+
+
+def sealed_in(db: sqlite3.Connection, sealed: Cid) -> Held | None:
+    row = db.execute("SELECT inner FROM record WHERE id = ?", (sealed,)).fetchone()
+    return get_row(db, row[0]) if row else None
+
+
+async def post_parts(env: Environment, storage: Storage, circle: str, sealed: Cid) -> bool:
+    """Write the missing parts of a record's payload. Return False if the store cannot read it."""
+    held = await env.store.read(partial(sealed_in, sealed=sealed))
+    if held is None or (payload := payload_of(held.record)) is None:
+        return False
+
+    def seal(db: sqlite3.Connection, number: int) -> bytes | None:
+        read = partial(get_block, db, env.store.files)
+        if (manifest := read(payload.cid)) is None:
+            return None
+        chunks = decode_manifest(
+            manifest, stored=stored_size(payload.size, sealed=bool(payload.key)), level=1
+        )
+        cids = [payload.cid, *(one.cid for one in chunks)][number * PART_BLOCKS :][:PART_BLOCKS]
+        try:
+            blocks = list(filter(None, map(read, cids)))
+        except OriginalChanged:
+            return None
+        return seal_part(circle, payload, number, blocks) if len(blocks) == len(cids) else None
+
+    for number, name in enumerate(part_names(circle, payload)):
+        if name not in storage.catalogue.entries:
+            if (data := await env.store.read(partial(seal, number=number))) is None:
+                return False
+            await storage.place.write(name, data)
+            storage.catalogue.put(Entry(name, Kind.PART, len(data), env.now(), Status.OPEN))
+    return True
+
+
+async def fetch_parts(env: Environment, storage: Storage, held: Held) -> bool:
+    """Fetch an item's payload, if all its parts are listed. Return whether it is here now."""
+    circle, payload, known = held.record.audience or "", payload_of(held.record), storage.catalogue.entries
+    names = part_names(circle, payload) if payload else ()
+    if not (payload and names and all(one in known and known[one].is_readable(env.now()) for one in names)):
+        return False
+    awaited, walk, complete = AwaitedContents(env), PayloadWalk(payload), list[int]()
+    entries = [known[name] for name in names]
+    await awaited.expect([held.record.id])
+    for number, entry in enumerate(entries):
+        if (data := await storage.fetch(entry)) is None:
+            return False
+        try:
+            sections = await asyncio.to_thread(_verified, circle, payload, walk, number, data)
+        except ValueError:
+            storage.catalogue.put(entry.as_damaged(env.now()))
+            return False
+        storage.catalogue.put(replace(entry, status=Status.OPEN, failed=0))
+        complete, _ = await awaited.take(sections, has_room=True)
+    return bool(complete)
+
+
+def _verified(circle: str, payload: Payload, walk: PayloadWalk, number: int, data: bytes) -> list[Section]:
+    blocks = open_part(circle, payload, number, data)
+    sections = [Section(walk.receive(block).cid, block, 0) for block in blocks if walk.wanted]
+    if walk.wanted and len(sections) < PART_BLOCKS:
+        raise ValueError("blocks are missing")
+    return sections

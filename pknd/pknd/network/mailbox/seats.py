@@ -1,0 +1,136 @@
+"""Coming and going through a mailbox: a guest's knock, a restored home's team, and an admin's answers."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Sequence
+from functools import partial
+
+from pkn_protocol.channel.messages import JoinState
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.invitations.links import link_key, pin_of
+from pkn_protocol.invitations.text import read_invitation
+from pkn_protocol.mailbox.bodies import FINAL_STATES, Knock, Refusal, make_knock
+from pkn_protocol.mailbox.files import Cover, Kind
+from pkn_protocol.mailbox.receipts import leavers, open_knocks, own_knocks
+from pkn_protocol.mailbox.shelf import Shelf
+from pkn_protocol.records.codec import decode_record
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.records.model import Record
+from pkn_protocol.records.rosters import name_in
+from pknd.base.errors import DomainError
+from pknd.network.mailbox.letters import Opened
+from pknd.network.mailbox.state import Surroundings
+from pknd.network.mailbox.storage import Storage
+from pknd.social.circles.continuations import follow
+from pknd.social.circles.seats import admit_guest, let_leave
+from pknd.social.circles.team_membership import Decision
+from pknd.storage.store.records.ingest import ingest
+from pknd.storage.store.social.circles import choices_of_circles, choose_circle
+from pknd.storage.store.social.invitations import note_proved, saved_invitations
+from pknd.storage.store.social.mailboxes import SavedMailbox
+from pknd.storage.store.social.teams import team_from, team_of
+
+
+def find_team(
+    saved: SavedMailbox, known: Sequence[str], letters: Sequence[Opened], me: AuthorId
+) -> str | None:
+    """Find the team of an invitation, or that which the user has named. Raises DomainError."""
+    if saved.invitation:
+        link, circles = read_invitation(saved.invitation), [*known, *(one.letter.circle for one in letters)]
+        return next((one for one in circles if pin_of(link.secret, one) == link.pin), None)
+    named = [one for one in letters if (name_in(one.letter.circle) or "").casefold() == saved.name.casefold()]
+    # Anybody who can write there could invent a team of that name, but no letter of the user's.
+    found = {one.letter.circle for one in [one for one in named if one.cover.author == me] or named}
+    if len(found) > 1:
+        message = f'"{saved.address}" has {len(found)} teams called "{saved.name}"'
+        raise DomainError(ErrorCode.AMBIGUOUS, message, "join with an admin's invitation")
+    return next(iter(found), None)
+
+
+async def take_part(around: Surroundings, storage: Storage, circle: str) -> None:
+    """Enter the team that the user has named, under the admins whom their last letter followed."""
+    me = around.env.keys.author
+    own = [
+        one.cover
+        for one in storage.entries
+        if one.kind is Kind.LETTER and one.cover and one.cover.author == me
+    ]
+
+    def work(db: sqlite3.Connection) -> None:
+        if circle in choices_of_circles(db):
+            return
+        team = team_of(db, circle)
+        for cover in sorted(own, key=lambda one: -one.time):
+            if team and cover.secret in team.log:
+                break
+            if team_from(db, circle, cover.secret):
+                follow(db, circle, cover.secret)
+                return
+        if team and me in team.people:
+            choose_circle(db, circle, is_in=True)
+
+    await around.env.store.write(work)
+    await around.people.circles_changed(())
+
+
+async def knock(around: Surroundings, storage: Storage, mailbox: SavedMailbox) -> bool:
+    """Enter the team of an invitation, or knock until an admin answers. Return whether that goes on."""
+    env, view = around.env, around.people.view
+    invitations = await env.store.read(partial(saved_invitations, own=False))
+    saved = next((one for one in invitations if one.text == mailbox.invitation), None)
+    if saved is None or saved.joined or saved.ended:
+        return False
+    if mailbox.circle and await around.joining.enter_unconnected(saved, mailbox.circle):
+        return False
+    link = saved.content
+    key = link_key(link.secret).public
+    await storage.read_messages([key])
+    knocks = own_knocks(storage.entries, key, env.keys.device)
+    for said in (one.message for one in storage.entries):
+        if (
+            isinstance(said, Refusal)
+            and said.knock in knocks
+            and pin_of(link.secret, said.circle) == link.pin
+        ):
+            await around.joining.note_refusal(saved, said.state)
+            await storage.delete(knocks)
+            return False
+    if not knocks and not env.store.pause.holds(f"invitation {saved.number}"):
+        await env.store.write(lambda db: note_proved(db, saved.number))
+        name, record = view.names.get(view.me, ""), storage.signer.device_record
+        cover = Cover(key, view.me, env.keys.device, env.now())
+        await storage.post_message(
+            Kind.KNOCK, cover, make_knock(link.secret, name, view.me, cover.device, record)
+        )
+    return True
+
+
+async def answer_requests(around: Surroundings, storage: Storage, shelf: Shelf) -> None:
+    """Admit the guests who knock, and let members leave. Guests come first: a leaver ends the links."""
+    env, here, is_changed, records = around.env, shelf.here, False, list[Record]()
+
+    def admit(db: sqlite3.Connection, cover: Cover, said: Knock) -> Decision:
+        decision = admit_guest(db, env, here.team.id, cover.secret, cover.author, said.name)
+        if decision[0] is JoinState.ADMITTED:
+            ingest(db, decode_record(said.device_record), now=env.now())
+        return decision
+
+    try:
+        for name, cover, said in open_knocks(shelf):
+            if cover.author in around.people.view.blocked:
+                continue
+            state, written = await env.store.write(partial(admit, cover=cover, said=said))
+            is_changed, records = is_changed or written is not None, records + (written or [])
+            if state in FINAL_STATES:
+                own = Cover(cover.secret, here.me, here.device, here.now)
+                await storage.post_message(Kind.REFUSAL, own, Refusal(here.team.id, name, state))
+        for person in leavers(shelf):
+            _, written = await env.store.write(
+                partial(let_leave, env=env, audience=here.team.id, person=person)
+            )
+            is_changed, records = is_changed or written is not None, records + (written or [])
+    finally:
+        if is_changed:
+            await around.people.circles_changed(records)
+            await around.people.release_circles([here.team.id])

@@ -1,0 +1,223 @@
+"""The mailboxes that this machine uses: naming a place, joining through one, and stopping."""
+
+from __future__ import annotations
+
+import asyncio
+import sqlite3
+from collections.abc import AsyncIterator, Iterable
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from pathlib import Path
+
+from pkn_protocol.control import invitations as shapes
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.status import Alert
+from pkn_protocol.invitations.invitation import Kind
+from pkn_protocol.invitations.text import write_invitation
+from pkn_protocol.records.model import Record
+from pkn_protocol.teams import changes as acts
+from pkn_protocol.teams.sections import followed_team
+from pkn_protocol.teams.team import AnyCircle
+from pknd.base.errors import DomainError
+from pknd.base.tasks import Tasks, kept_up
+from pknd.network.invitations.accepting import checked_invitation
+from pknd.network.mailbox.alerts import mailbox_alerts
+from pknd.network.mailbox.box import ROUND_SECONDS, Mailbox
+from pknd.network.mailbox.places.addresses import check_address, is_server, open_place
+from pknd.network.mailbox.state import MailboxState, Surroundings, unused_state
+from pknd.social.circles.commands import stored
+from pknd.social.circles.membership import find_own_circle, membership
+from pknd.social.circles.team_membership import conflict
+from pknd.social.circles.team_writer import TeamWriter
+from pknd.social.trust.audiences import circles_called, find_circle
+from pknd.storage.keys.logins import Login, keep_login, read_login
+from pknd.storage.store.records.lookup import Held
+from pknd.storage.store.social.mailboxes import SavedMailbox, remove_mailbox
+
+
+class MailboxService:
+    """`Mailboxes` documents the commands."""
+
+    def __init__(self, around: Surroundings) -> None:
+        self._around, self._env, self._people = around, around.env, around.people
+        self.boxes: dict[Mailbox, asyncio.Task[None] | None] = {}
+        self._tasks = Tasks()
+        self._changing = asyncio.Lock()
+
+    def load(self, saved: Iterable[SavedMailbox]) -> None:
+        self.boxes |= {Mailbox(self._around, one): None for one in saved}
+
+    def start(self) -> None:
+        self._around.fetcher.from_mailbox = self._fetch
+        for box, task in self.boxes.items():
+            self.boxes[box] = task or self._tasks.begin(self._run(box))
+
+    async def stop(self) -> None:
+        await self._tasks.stop()
+        for box in self.boxes:
+            await box.close()
+
+    def find(self, ref: str) -> Mailbox | None:
+        if (circle := self._known_circle(ref)) is None:
+            return next(
+                (one for one in self.boxes if ref and one.saved.name.casefold() == ref.casefold()), None
+            )
+        return next(
+            (one for one in self.boxes if one.saved.circle == (followed_team(circle) or circle.id)), None
+        )
+
+    async def alerts(self) -> list[Alert]:
+        return [
+            alert
+            for box in list(self.boxes)
+            for alert in mailbox_alerts(box, await box.state(), self._people.view, self._env.now())
+        ]
+
+    async def use(self, ref: str, address: str, login: Login | None, hint: str | None) -> MailboxState:
+        circle, me = self._known_circle(ref), self._env.keys.author
+        _check_team(circle)
+        if hint is not None:
+            hint = _checked_hint(hint)
+            find_own_circle(self._people.view, ref)
+        saved = SavedMailbox(
+            0, address, self._env.now(), circle.id if circle else None, " ".join(ref.split())
+        )
+        async with self._trial(saved, login, creates=circle is not None and me in circle.admins) as box:
+            circle, said = (
+                self._people.view.circles.get(box.saved.circle or ""),
+                box.team and box.team.mailbox,
+            )
+            _check_team(circle)
+            if circle is None and not box.waits_until:
+                raise DomainError(
+                    ErrorCode.NO_SUCH_CIRCLE,
+                    f'you are in no team "{ref}", neither here nor in "{box.saved.address}"',
+                    "check the name, and that the place has finished syncing; a newcomer needs an invitation",
+                )
+            if circle is not None and ((not said and not box.waits_until) or hint not in (None, said)):
+                if me not in circle.admins:
+                    admins = self._people.view.listed(circle.admins, " or ") or "an admin"
+                    raise conflict(f"{circle.name} has no mailbox", f"ask {admins} to set one up first")
+                await self._write_act(circle, hint or _usual_hint(box.saved.address))
+        await box.flush()
+        return await box.state()
+
+    async def join(self, request: shapes.JoinRequest, address: str, login: Login | None) -> shapes.Joining:
+        link = checked_invitation(request.invitation)
+        if link.kind is not Kind.CIRCLE:
+            raise DomainError(
+                ErrorCode.BAD_REQUEST, "this invitation is not for a team", "leave out the mailbox"
+            )
+        saved = SavedMailbox(0, address, self._env.now(), invitation=write_invitation(link))
+        async with self._trial(saved, login, creates=False) as box:
+            joining = await self._around.joins.join(request, knocks=True)
+        await box.flush()
+        return await self._around.joins.renewed(joining)
+
+    async def off(self, ref: str) -> MailboxState:
+        async with self._changing:
+            if (box := self.find(ref)) is None:
+                return unused_state(self._people.view, find_circle(self._people.view, ref))
+            _check_team(self._known_circle(ref))
+            await self._remove(box)
+        return unused_state(self._people.view, box.team) if box.team else MailboxState(None, ref)
+
+    async def end(self, ref: str) -> MailboxState:
+        circle = find_own_circle(self._people.view, ref)
+        _check_team(circle)
+        if not unused_state(self._people.view, circle).hint:
+            raise conflict(f"{circle.name} has no mailbox", "nothing was changed")
+        box = self.find(ref)
+        await self._write_act(circle, "")
+        if box:
+            await box.flush()
+        return unused_state(self._people.view, circle)
+
+    @asynccontextmanager
+    async def _trial(
+        self, saved: SavedMailbox, login: Login | None, *, creates: bool
+    ) -> AsyncIterator[Mailbox]:
+        """Read the letters in a place. It replaces the team's present one only if the block succeeds."""
+        keys = self._around.keys_folder
+        address, inside = await asyncio.to_thread(check_address, saved.address, self._env.home)
+        login = login or inside or await asyncio.to_thread(read_login, keys, address)
+        async with self._changing:
+            place = open_place(address, login, self._env, self._around.proxy)
+            box = Mailbox(self._around, replace(saved, address=address), place)
+            try:
+                # A member who mistypes the place must not begin a second mailbox there.
+                if not creates and all(one.saved.address != address for one in self.boxes):
+                    await place.list()
+                await place.create()
+                await box.read_letters()
+                yield box
+                for old in [one for one in self.boxes if _is_same_team(one.saved, box.saved)]:
+                    await self._remove(old)
+                await asyncio.to_thread(keep_login, keys, address, login)
+                await box.begin()
+            except BaseException:
+                await box.close()
+                raise
+            self.boxes[box] = None
+            self.start()
+
+    async def _run(self, box: Mailbox) -> None:
+        await kept_up("mailbox", box.run, pause=ROUND_SECONDS)
+        await self._remove(box)
+
+    async def _remove(self, box: Mailbox) -> None:
+        """Forget a place. Its files stay for the other members."""
+        if box not in self.boxes:
+            return
+        if (task := self.boxes.pop(box)) and task is not asyncio.current_task():
+            task.cancel()
+            await asyncio.wait([task])
+        await box.close()
+        await self._env.store.write(lambda db: remove_mailbox(db, box.saved.number))
+        if all(one.saved.address != box.saved.address for one in self.boxes):
+            await asyncio.to_thread(keep_login, self._around.keys_folder, box.saved.address, None)
+        if not self.boxes:
+            self._around.fetcher.from_mailbox = None
+
+    async def _fetch(self, held: Held) -> bool:
+        box = next((one for one in self.boxes if one.carries(held.record.audience)), None)
+        return box is not None and await box.fetch(held)
+
+    async def _write_act(self, circle: AnyCircle, hint: str) -> None:
+        def work(db: sqlite3.Connection) -> list[Record]:
+            membership(stored(db, circle)).as_team(db, self._env)
+            return TeamWriter(db, self._env, circle.id).finish(acts.Mailbox(hint))
+
+        await self._people.circles_changed(await self._env.store.write(work))
+
+    def _known_circle(self, ref: str) -> AnyCircle | None:
+        view = self._people.view
+        for known in (view.circles, view.offered, view.teams):
+            if circles_called(known, view, " ".join(ref.split())):
+                return find_circle(view, ref, known)
+        return None
+
+
+def _is_same_team(old: SavedMailbox, new: SavedMailbox) -> bool:
+    return bool(
+        (old.circle and old.circle == new.circle) or (old.invitation and old.invitation == new.invitation)
+    )
+
+
+def _check_team(circle: AnyCircle | None) -> None:
+    if circle is not None and followed_team(circle):
+        raise conflict(f"{circle.name} is a section, and uses the mailbox of its team", "name the team")
+
+
+def _checked_hint(hint: str) -> str:
+    hint = " ".join(hint.split())
+    if not hint.isprintable() or not 0 < len(hint.encode()) <= acts.HINT_BYTES:
+        message = f"a hint is one line of at most {acts.HINT_BYTES} bytes"
+        raise DomainError(ErrorCode.BAD_VALUE, message, "say briefly where the members find the place")
+    return hint
+
+
+def _usual_hint(address: str) -> str:
+    """Describe a place for the members. A folder has another path on each of their machines."""
+    hint = address if is_server(address) else f'the shared folder "{Path(address).name or address}"'
+    return hint.encode(errors="replace")[: acts.HINT_BYTES].decode(errors="ignore")

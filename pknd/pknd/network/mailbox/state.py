@@ -1,0 +1,63 @@
+"""A mailbox's state for the faces, and the services that it needs. Every daemon loads this module."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from pathlib import Path
+
+from pkn_protocol.records.ids import AuthorId
+from pkn_protocol.teams.sections import followed_team
+from pkn_protocol.teams.team import AnyCircle, Team
+from pkn_protocol.values import value_class
+from pknd.network.contents.fetcher import Fetcher
+from pknd.network.contents.mirror import ContentMirror
+from pknd.network.invitations.accepting import Joins
+from pknd.network.invitations.joining import Joining
+from pknd.network.retention import Retention
+from pknd.network.sync.changes import ChangeExchange
+from pknd.network.sync.service import Sync
+from pknd.social.people.service import People
+from pknd.social.trust.audiences import circle_label
+from pknd.social.trust.view import PeopleView
+from pknd.storage.environment import Environment
+
+
+@value_class
+class MailboxState:
+    """Times are in ms since 1970. `address` is None if this machine has no place for the mailbox."""
+
+    circle: str | None
+    name: str
+    hint: str | None = None
+    address: str | None = None
+    last_round: int | None = None
+    problem: str | None = None
+    waits_until: int | None = None
+    """A letter removes an admin, and the other letters get until then to arrive."""
+    halted_by: tuple[AuthorId, ...] = ()
+    files: int = 0
+    bytes: int = 0
+    last_receipt: int | None = None
+    pending_removals: tuple[AuthorId, ...] = ()
+    removal_vanished: bool = False
+
+
+@value_class
+class Surroundings:
+    env: Environment
+    keys_folder: Path
+    proxy: Callable[[], str]
+    people: People
+    sync: Sync
+    changes: ChangeExchange
+    joins: Joins
+    joining: Joining
+    fetcher: Fetcher
+    mirror: ContentMirror
+    room: Retention
+
+
+def unused_state(view: PeopleView, circle: AnyCircle) -> MailboxState:
+    """Describe a mailbox by the team's log alone. A section has that of its team."""
+    team = view.circles.get(followed_team(circle) or circle.id, circle)
+    return MailboxState(team.id, circle_label(view, team), team.mailbox if isinstance(team, Team) else None)

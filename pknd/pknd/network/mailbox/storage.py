@@ -1,0 +1,147 @@
+"""A place with its catalogue: every fetch, write and deletion is noted there."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Collection
+from dataclasses import replace
+from typing import TypeVar
+
+from pkn_protocol.control.status import LogLevel
+from pkn_protocol.mailbox.bodies import Message, read_message, write_message
+from pkn_protocol.mailbox.catalogue import Catalogue, Entry, Status
+from pkn_protocol.mailbox.files import BadFile, Cover, Envelope, Kind, Signer, name_of, seal_file
+from pkn_protocol.mailbox.reading import unopened
+from pkn_protocol.records.ids import KEY_BYTES
+from pknd.base import log
+from pknd.network.mailbox.entries import encode_entry
+from pknd.network.mailbox.places.place import Place, PlaceError
+from pknd.storage.environment import Environment
+from pknd.storage.store.social.mailboxes import save_entries
+
+T = TypeVar("T")
+
+_MOST_FAILURES = 3
+"""Failed fetches that end a round. Those files then pause, so the next round reaches the others."""
+
+
+class Storage:
+    def __init__(self, env: Environment, place: Place, catalogue: Catalogue, device_record: bytes) -> None:
+        self._env = env
+        self.place = place
+        self.catalogue = catalogue
+        self.signer = Signer(env.keys.device_key, device_record)
+        self.failures: dict[str, PlaceError] = {}
+        """The listed files that could not be fetched or deleted."""
+        self._failed = 0
+
+    @property
+    def entries(self) -> Collection[Entry]:
+        return list(self.catalogue.entries.values())
+
+    async def relist(self) -> list[Entry]:
+        """List the place, and return the entries of the files that are lost."""
+        sizes = await self.place.list()
+        self._failed, self.failures = 0, {name: one for name, one in self.failures.items() if name in sizes}
+        return self.catalogue.note_listing(sizes, self._env.now())
+
+    async def save(self, mailbox: int) -> None:
+        catalogue = self.catalogue
+        if changed := {name: catalogue.entries.get(name) for name in catalogue.changed}:
+            await self._env.store.write(
+                lambda db: save_entries(
+                    db, mailbox, {name: encode_entry(one) if one else None for name, one in changed.items()}
+                )
+            )
+            catalogue.changed -= {name for name, one in changed.items() if catalogue.entries.get(name) is one}
+
+    async def fetch(self, entry: Entry) -> bytes | None:
+        """Read a file as it was listed; None if that fails for now."""
+        self.failures.pop(entry.name, None)
+        try:
+            data = await self.place.read(entry.name, entry.size)
+        except PlaceError as error:
+            self.catalogue.put(replace(entry, failed=self._env.now()))
+            self.failures[entry.name] = error
+            self._failed += 1
+            if self._failed >= _MOST_FAILURES:
+                raise
+            return None
+        is_whole = data is not None and len(data) == entry.size
+        self.catalogue.put(replace(entry, failed=0 if is_whole else self._env.now()))
+        return data if is_whole else None
+
+    async def open(
+        self, entry: Entry, read: Callable[[Envelope, Entry], tuple[Entry, T | None]]
+    ) -> tuple[Entry, T] | None:
+        """Fetch a file, and let `read` open it in a thread. The caller notes an entry that it gets back."""
+
+        def work(data: bytes) -> tuple[Entry, T | None]:
+            if name_of(entry.kind, data) != entry.name:
+                log.event("mailbox.damaged_file", LogLevel.WARNING, file=entry.name)
+                return entry.as_damaged(self._env.now()), None
+            envelope = Envelope(entry.kind, data)
+            return read(envelope, replace(entry, status=Status.LOCKED, failed=0, lock=envelope.lock))
+
+        if (data := await self.fetch(entry)) is None:
+            return None
+        try:
+            noted, opened = await asyncio.to_thread(work, data)
+        except BadFile as error:
+            self.reject(entry, error)
+            return None
+        if opened is None:
+            self.catalogue.put(noted)
+            return None
+        return replace(noted, status=Status.OPEN), opened
+
+    def reject(self, entry: Entry, error: ValueError) -> None:
+        log.event("mailbox.invalid_file", LogLevel.WARNING, file=entry.name, error=str(error))
+        self.catalogue.put(Entry(entry.name, entry.kind, entry.size, entry.found, Status.FOREIGN))
+
+    async def read_messages(self, covers: Collection[bytes]) -> None:
+        """Read the new receipts, knocks and refusals into the catalogue."""
+
+        def read(envelope: Envelope, entry: Entry) -> tuple[Entry, None]:
+            if (secret := envelope.lock.cover_secret(covers)) is None:
+                return entry, None
+            cover = envelope.open_cover(secret)
+            message = read_message(entry.kind, cover, envelope.open_body(cover))
+            return replace(entry, status=Status.OPEN, cover=cover, message=message), None
+
+        for entry in await self.find_unopened((Kind.RECEIPT, Kind.KNOCK, Kind.REFUSAL), covers):
+            await self.open(entry, read)
+
+    async def find_unopened(
+        self, kinds: Collection[Kind], covers: Collection[bytes], keys: Collection[bytes] = ()
+    ) -> list[Entry]:
+        return await asyncio.to_thread(unopened, self.entries, kinds, covers, keys, self._env.now())
+
+    async def write(self, kind: Kind, cover: Cover, seal: Callable[[Signer, bytes], bytes]) -> Entry:
+        """Seal a file in a thread and write it. The caller completes its entry, and notes it."""
+
+        def work() -> tuple[str, bytes]:
+            data = seal(self.signer, self._env.random_bytes(KEY_BYTES))
+            return name_of(kind, data), data
+
+        name, data = await asyncio.to_thread(work)
+        await self.place.write(name, data)
+        return Entry(name, kind, len(data), self._env.now(), Status.OPEN, is_taken=True, cover=cover)
+
+    async def post_message(self, kind: Kind, cover: Cover, message: Message) -> None:
+        body = [write_message(message)]
+        entry = await self.write(kind, cover, lambda signer, seed: seal_file(kind, cover, body, signer, seed))
+        self.catalogue.put(replace(entry, message=message))
+
+    async def delete(self, names: Collection[str]) -> None:
+        """Delete files. A storage that forbids it still carries new ones."""
+        failed = 0
+        for name in sorted(names, key=self.failures.__contains__):
+            try:
+                await self.place.delete(name)
+            except PlaceError as error:
+                self.failures[name], failed = error, failed + 1
+                if failed >= _MOST_FAILURES:
+                    return
+            else:
+                self.catalogue.forget(name)

@@ -1,0 +1,100 @@
+"""The daemon's entrance to teams' mailboxes. It loads their code when the first one is named."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Collection
+from importlib import import_module
+from typing import TYPE_CHECKING
+
+from pkn_protocol.control import invitations as shapes
+from pkn_protocol.control.status import Alert
+from pkn_protocol.records.ids import AuthorId
+from pknd.network.mailbox.state import MailboxState, Surroundings, unused_state
+from pknd.social.trust.audiences import find_circle
+from pknd.storage.keys.logins import Login
+from pknd.storage.store.social.mailboxes import saved_mailboxes
+
+if TYPE_CHECKING:
+    from pknd.network.mailbox.service import MailboxService
+
+
+class Mailboxes:
+    """The methods that change something raise DomainError."""
+
+    def __init__(self, around: Surroundings) -> None:
+        self._around = around
+        self._service: MailboxService | None = None
+
+    async def load(self) -> None:
+        if saved := await self._around.env.store.read(saved_mailboxes):
+            (await self._loaded()).load(saved)
+
+    async def run(self) -> None:
+        if self._service:
+            self._service.start()
+
+    async def stop(self) -> None:
+        if self._service:
+            await self._service.stop()
+
+    async def use(
+        self, team: str, address: str, *, login: Login | None = None, hint: str | None = None
+    ) -> MailboxState:
+        """Name this machine's place for a team. A team that is unknown here is sought in that place."""
+        return await (await self._loaded()).use(team, address, login, hint)
+
+    async def join(
+        self, request: shapes.JoinRequest, address: str, *, login: Login | None = None
+    ) -> shapes.Joining:
+        """Accept an invitation, and knock at its team's mailbox until an admin answers."""
+        return await (await self._loaded()).join(request, address, login)
+
+    async def off(self, team: str) -> MailboxState:
+        """Stop using a team's mailbox on this machine."""
+        return await (await self._loaded()).off(team)
+
+    async def end(self, team: str) -> MailboxState:
+        """End a team's mailbox for all members."""
+        return await (await self._loaded()).end(team)
+
+    async def state(self, team: str) -> MailboxState:
+        if self._service and (box := self._service.find(team)):
+            return await box.state()
+        view = self._around.people.view
+        return unused_state(view, find_circle(view, team))
+
+    async def states(self) -> list[MailboxState]:
+        """List the mailboxes in use, then those of the user's teams that have no place here."""
+        used = [await one.state() for one in list(self._service.boxes)] if self._service else []
+        view = self._around.people.view
+        others = (view.circles.keys() & view.teams.keys()) - {one.circle for one in used}
+        return used + [
+            unused_state(view, view.teams[one]) for one in sorted(others) if view.teams[one].mailbox
+        ]
+
+    async def alerts(self) -> list[Alert]:
+        return await self._service.alerts() if self._service else []
+
+    def hurry(self) -> None:
+        for box in self._service.boxes if self._service else ():
+            box.hurry()
+
+    async def flush(self, circle: str | None = None) -> None:
+        """Run a round now, for one circle or all, and wait some seconds for it."""
+        if self._service:
+            await asyncio.gather(
+                *(one.flush() for one in self._service.boxes if not circle or one.carries(circle))
+            )
+
+    async def take_unread(self, circle: str, people: Collection[AuthorId]) -> None:
+        """Take the records that former members left in their packs."""
+        for box in list(self._service.boxes) if self._service else ():
+            if box.carries(circle):
+                await box.take_unread(circle, people)
+
+    async def _loaded(self) -> MailboxService:
+        module = await asyncio.to_thread(import_module, "pknd.network.mailbox.service")
+        make: Callable[[Surroundings], MailboxService] = module.MailboxService
+        self._service = self._service or make(self._around)
+        return self._service

@@ -1,0 +1,35 @@
+"""The user's removals that no other member is known to have. A mailbox's storage could hide them."""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.teams.changes import Mailbox, Remove
+from pkn_protocol.teams.team import Team
+from pknd.storage.store.settings import get_setting, put_setting
+from pknd.storage.store.social.teams import team_of
+
+
+def pending_removals(db: sqlite3.Connection, me: AuthorId, team: Team) -> dict[Cid, AuthorId]:
+    """Find the unconfirmed removals from a team or section since the team has had a mailbox."""
+    outer = team_of(db, team.follows) if team.follows else team
+    if outer is None or not outer.mailbox or me not in team.people or len(team.people) == 1:
+        return {}
+    since = min(one.time for one, _ in outer.log.admin_acts(Mailbox))
+    return {
+        one.id: act.person
+        for one, act in team.log.acts(Remove)
+        if one.author == me and one.time >= since and not act.asked and act.person not in team.people
+        if get_setting(db, _key(one.id)) is None
+    }
+
+
+def note_confirmed(db: sqlite3.Connection, removals: Iterable[Cid]) -> None:
+    for removal in removals:
+        put_setting(db, _key(removal), b"")
+
+
+def _key(removal: Cid) -> str:
+    return f"confirmed:{removal.hex()}"

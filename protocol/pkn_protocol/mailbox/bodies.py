@@ -1,0 +1,166 @@
+"""The bodies of a mailbox's files, as lists of frames (SPEC, Mailbox, Bodies). Readers raise BadFile."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import TypeAlias
+
+from pkn_protocol.channel.messages import JoinState
+from pkn_protocol.invitations.links import link_proof, proves_link
+from pkn_protocol.mailbox.files import (
+    MOST_NAMED,
+    NAME_BYTES,
+    BadFile,
+    Cover,
+    Kind,
+    Signer,
+    Slot,
+    decoding,
+    derive,
+    join_frames,
+    read_device,
+    read_fields,
+    seal,
+    seal_file,
+    split_evenly,
+    split_frames,
+    unseal,
+    write_fields,
+)
+from pkn_protocol.records.cbor import CidLink
+from pkn_protocol.records.ids import CID_BYTES, KEY_BYTES, AuthorId, Cid, DeviceId
+from pkn_protocol.records.limits import AUDIENCE_BYTES
+from pkn_protocol.records.rosters import MEMBER_NAME_BYTES, member_name
+from pkn_protocol.records.signing import SIGNATURE_BYTES
+from pkn_protocol.teams.changes import CHANGE_BYTES
+from pkn_protocol.teams.log import MOST_CHANGES
+from pkn_protocol.values import value_class
+
+MOST_GONE = 131_072
+"""Erased records that one pack names. The largest merge has fewer."""
+FINAL_STATES = (JoinState.UNKNOWN, JoinState.EXPIRED, JoinState.SUSPENDED, JoinState.FULL)
+
+
+@value_class
+class Letter:
+    """A letter or notice. `changes` begins with their signers' `device` records."""
+
+    circle: str
+    changes: Sequence[bytes]
+    records: Sequence[bytes] = ()
+
+
+@value_class
+class Pack:
+    """Sealed records, each with its payload's only block or with nothing."""
+
+    records: Sequence[tuple[bytes, bytes]]
+    gone: Mapping[Cid, Cid]
+    """Erased records, each with the change of the key that sealed its erasure."""
+
+
+@value_class
+class Receipt:
+    seen: tuple[str, ...] = ()
+    refused: tuple[AuthorId, ...] = ()
+    """The people whose removals the signer does not take."""
+    leaves: tuple[Cid, ...] = ()
+    """The seats that the signer gives up."""
+    last: tuple[str, ...] = ()
+    """A leaver's packs, which an admin reads first."""
+
+
+@value_class
+class Knock:
+    name: str
+    proof: bytes
+    device_record: bytes
+
+
+@value_class
+class Refusal:
+    circle: str
+    knock: str
+    state: JoinState
+
+
+Message: TypeAlias = Receipt | Knock | Refusal
+"""A body that opens with its cover."""
+
+
+def seal_letter(
+    kind: Kind,
+    cover: Cover,
+    letter: Letter,
+    keys: Mapping[bytes, Mapping[Cid, bytes]],
+    signer: Signer,
+    seed: bytes,
+) -> bytes:
+    """Write a letter or notice. `keys` has the secrets for each recipient's public key."""
+    rings = {to: b"".join(cid + secret for cid, secret in sorted(ring.items())) for to, ring in keys.items()}
+    ring_keys = {ring: derive(b"ring", seed, ring) for ring in set(rings.values())}
+    boxes = sorted(derive(b"ring name", key) + seal(key, ring) for ring, key in ring_keys.items())
+    body = [write_fields(circle=letter.circle), *map(join_frames, (letter.changes, letter.records, boxes))]
+    return seal_file(
+        kind, cover, body, signer, seed, ring_keys={to: ring_keys[ring] for to, ring in rings.items()}
+    )
+
+
+def read_letter(body: Sequence[bytes], slot: Slot) -> tuple[Letter, dict[Cid, bytes]]:
+    """Read a letter, and the secrets that it gives to the holder of a slot."""
+    with decoding():
+        fields, changes, records, boxes = body[:4]
+        circle, name = read_fields(fields).text("circle", AUDIENCE_BYTES), derive(b"ring name", slot.ring_key)
+        [box] = (one[KEY_BYTES:] for one in split_frames(boxes) if one.startswith(name))
+    ring = split_evenly(unseal(slot.ring_key, box), CID_BYTES + KEY_BYTES, MOST_CHANGES)
+    secrets = {Cid(one[:CID_BYTES]): one[CID_BYTES:] for one in ring}
+    return Letter(circle, split_frames(changes), split_frames(records)), secrets
+
+
+def write_pack(pack: Pack) -> list[bytes]:
+    gone = b"".join(record + key for record, key in sorted(pack.gone.items()))
+    return [gone, *(block for pair in pack.records for block in pair)]
+
+
+def read_pack(body: Sequence[bytes]) -> Pack:
+    if len(body) % 2 == 0:
+        raise BadFile("a frame of the pack is missing")
+    gone = split_evenly(body[0], 2 * CID_BYTES, MOST_GONE)
+    records = list(zip(body[1::2], body[2::2], strict=True))
+    return Pack(records, {Cid(one[:CID_BYTES]): Cid(one[CID_BYTES:]) for one in gone})
+
+
+def write_message(message: Message) -> bytes:
+    match message:
+        case Receipt(seen, refused, leaves, last):
+            return write_fields(seen=seen, refused=refused, leaves=[*map(CidLink, leaves)], last=last)
+        case Knock(name, proof, device_record):
+            return write_fields(name=name, proof=proof, device=device_record)
+        case Refusal(circle, knock, state):
+            return write_fields(circle=circle, knock=knock, state=state.value)
+
+
+def read_message(kind: Kind, cover: Cover, body: Sequence[bytes]) -> Message:
+    with decoding():
+        [fields] = map(read_fields, body[:1])
+        if kind is Kind.RECEIPT:
+            return Receipt(
+                fields.texts("seen", MOST_NAMED, NAME_BYTES),
+                fields.authors("refused", MOST_CHANGES),
+                fields.records("leaves", MOST_CHANGES),
+                fields.texts("last", MOST_NAMED, NAME_BYTES),
+            )
+        if kind is Kind.REFUSAL:
+            state = JoinState(fields.integer("state", 0, 255))
+            if state not in FINAL_STATES:
+                raise BadFile("state: no refusal")
+            return Refusal(fields.text("circle", AUDIENCE_BYTES), fields.text("knock", NAME_BYTES), state)
+        proof, record = fields.bytes("proof", SIGNATURE_BYTES), fields.bytes("device", 1, CHANGE_BYTES)
+        guest = cover.author, cover.device
+        if read_device(record) != guest or not proves_link(cover.secret, derive(b"guest", *guest), proof):
+            raise BadFile("the guest has not proved the link")
+        return Knock(member_name(fields.text("name", MEMBER_NAME_BYTES, least=0)), proof, record)
+
+
+def make_knock(link_secret: bytes, name: str, author: AuthorId, device: DeviceId, record: bytes) -> Knock:
+    return Knock(member_name(name), link_proof(link_secret, derive(b"guest", author, device))[1], record)

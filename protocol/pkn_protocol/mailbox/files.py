@@ -1,0 +1,275 @@
+"""The envelope of a mailbox's files: name, header, signed cover and encrypted body (SPEC, Mailbox, Files)."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from enum import StrEnum
+from hashlib import blake2b, sha256, shake_256
+
+from pkn_protocol.records import xchacha
+from pkn_protocol.records.cbor import CidLink, Value, decode, encode
+from pkn_protocol.records.circles import grant_boxes
+from pkn_protocol.records.codec import decode_record, verify_record
+from pkn_protocol.records.fields import Fields
+from pkn_protocol.records.ids import CID_BYTES, KEY_BYTES, AuthorId, Cid, DeviceId
+from pkn_protocol.records.limits import TIME_MOST
+from pkn_protocol.records.model import Device
+from pkn_protocol.records.payload import SEAL_BYTES
+from pkn_protocol.records.signing import SIGNATURE_BYTES, Ed25519Key, SigningKey, is_valid_public_key, verify
+from pkn_protocol.teams.changes import CHANGE_BYTES
+from pkn_protocol.teams.log import MOST_CHANGES
+from pkn_protocol.values import value_class
+
+FILE_BYTES = 32 * 1024 * 1024
+"""Room for a letter with a full log. A larger file is never read."""
+MOST_NAMED = 4096
+"""Files in one list of names."""
+NAME_BYTES = 48
+_MAGIC = b"pkn mailbox 1\n"
+_CONTEXT = b"pkn mailbox cover 1"
+_FIELDS_BYTES = 1024 * 1024
+"""Of one CBOR map. All that is longer lies in frames, which cannot unfold in memory."""
+_MARK_BYTES = 8
+_SLOT_BYTES = CID_BYTES + 2 * KEY_BYTES + SEAL_BYTES
+_MOST_SLOTS = 16_384
+_LENGTH_BYTES = 4
+_ONCE = bytes(24)
+"""The nonce of all boxes. Each key seals one plaintext."""
+
+
+class Kind(StrEnum):
+    LETTER = "letter"
+    NOTICE = "notice"
+    PACK = "pack"
+    RECEIPT = "receipt"
+    KNOCK = "knock"
+    REFUSAL = "refusal"
+    PART = "part"
+
+
+_NAME = re.compile(rf"({'|'.join(Kind)})-[0-9a-f]{{32}}\.pkn")
+
+
+class BadFile(ValueError):
+    """Bytes that are no valid file of a mailbox."""
+
+
+@value_class
+class Lock:
+    """The marks by which a reader finds a file's secrets: that of the cover, then those of a pack's body."""
+
+    nonce: bytes
+    marks: tuple[bytes, ...]
+
+    @staticmethod
+    def of(nonce: bytes, secrets: Iterable[bytes]) -> Lock:
+        return Lock(nonce, tuple(_mark(nonce, one) for one in secrets))
+
+    def cover_secret(self, secrets: Iterable[bytes]) -> bytes | None:
+        return next((one for one in secrets if _mark(self.nonce, one) == self.marks[0]), None)
+
+    def body_secrets(self, secrets: Iterable[bytes]) -> list[bytes] | None:
+        held = {_mark(self.nonce, one): one for one in secrets}
+        return [held[one] for one in self.marks[1:]] if held.keys() >= set(self.marks[1:]) else None
+
+
+@value_class
+class Cover:
+    """The signed facts about a file. `secret` opens it: the log's first change, or a link's public key."""
+
+    secret: bytes
+    author: AuthorId
+    device: DeviceId
+    time: int
+    heads: tuple[Cid, ...] = ()
+    replaces: tuple[str, ...] = ()
+    digest: bytes = b""
+    """Lets the writer of a letter tell whether it is still up to date."""
+
+
+@value_class
+class Slot:
+    """The keys that a letter gives to one recipient."""
+
+    secret: bytes
+    body_key: bytes
+    ring_key: bytes
+
+
+@value_class
+class Signer:
+    key: SigningKey
+    device_record: bytes
+
+
+def kind_of(name: str) -> Kind | None:
+    """Tell a file's kind by its name; None for other programs' files and conflict copies."""
+    found = _NAME.fullmatch(name)
+    return Kind(found[1]) if found else None
+
+
+def name_of(kind: Kind, data: bytes) -> str:
+    return f"{kind}-{sha256(data).hexdigest()[:32]}.pkn"
+
+
+def seal_file(
+    kind: Kind,
+    cover: Cover,
+    body: Sequence[bytes],
+    signer: Signer,
+    seed: bytes,
+    *,
+    secrets: Sequence[bytes] = (),
+    ring_keys: Mapping[bytes, bytes] | None = None,
+) -> bytes:
+    """Write a file from 32 random bytes. A pack has `secrets`, and a letter a ring key for each recipient."""
+    ephemeral = Ed25519Key.from_seed(derive(b"ephemeral", seed))
+    nonce, slots = ephemeral.public, b""
+    body_key = derive(b"body", nonce, cover.secret, *secrets)
+    if ring_keys is not None:
+        body_key = derive(b"letter", seed)
+        slots = _seal_slots(ephemeral, {to: cover.secret + body_key + key for to, key in ring_keys.items()})
+    header = join_frames([nonce, b"".join(Lock.of(nonce, (cover.secret, *secrets)).marks), slots])
+    box = seal(body_key, join_frames(body), cover.author + cover.device)
+    fields = write_fields(
+        device=signer.device_record,
+        time=cover.time,
+        heads=[CidLink(one) for one in cover.heads],
+        replaces=cover.replaces,
+        digest=cover.digest,
+    )
+    signature = signer.key.sign(_signed(kind, cover.secret, header, fields, box))
+    return _MAGIC + join_frames(
+        [header, seal(derive(b"cover", nonce, cover.secret), signature + fields), box]
+    )
+
+
+class Envelope:
+    """A file that is being opened. The constructor and all methods raise BadFile, and nothing else."""
+
+    def __init__(self, kind: Kind, data: bytes) -> None:
+        if not data.startswith(_MAGIC) or len(data) > FILE_BYTES:
+            raise BadFile("no file of this version")
+        with decoding():
+            self._header, self._cover, self._box = split_frames(data, 3, start=len(_MAGIC))
+            nonce, marks, slots = split_frames(self._header, 3)
+        if not is_valid_public_key(nonce) or len(marks) != _MARK_BYTES * (3 if kind is Kind.PACK else 1):
+            raise BadFile("the header does not fit the kind")
+        self.kind = kind
+        self.lock = Lock(nonce, tuple(split_evenly(marks, _MARK_BYTES, 3)))
+        self._slots = split_evenly(slots, _SLOT_BYTES, _MOST_SLOTS)
+
+    def open_slot(self, keys: Iterable[Ed25519Key]) -> Slot | None:
+        for key in keys:
+            shared = derive(b"slot", self.lock.nonce, key.public, key.agree(self.lock.nonce))
+            for slot in self._slots:
+                with suppress(BadFile):
+                    given = unseal(shared, slot)
+                    return Slot(given[:CID_BYTES], given[CID_BYTES:-KEY_BYTES], given[-KEY_BYTES:])
+        return None
+
+    def open_cover(self, secret: bytes) -> Cover:
+        """Verify the signature, which covers all of the file."""
+        opened = unseal(derive(b"cover", self.lock.nonce, secret), self._cover)
+        signature, said = opened[:SIGNATURE_BYTES], opened[SIGNATURE_BYTES:]
+        with decoding():
+            fields = read_fields(said)
+            author, device = read_device(fields.bytes("device", 1, CHANGE_BYTES))
+            if not verify(device, _signed(self.kind, secret, self._header, said, self._box), signature):
+                raise BadFile("the signature is wrong")
+            return Cover(
+                secret,
+                author,
+                device,
+                fields.integer("time", 0, TIME_MOST),
+                fields.records("heads", MOST_CHANGES),
+                fields.texts("replaces", MOST_NAMED, NAME_BYTES),
+                fields.bytes("digest", 0, KEY_BYTES),
+            )
+
+    def open_body(self, cover: Cover, secrets: Sequence[bytes] = (), slot: Slot | None = None) -> list[bytes]:
+        key = slot.body_key if slot else derive(b"body", self.lock.nonce, cover.secret, *secrets)
+        return split_frames(unseal(key, self._box, cover.author + cover.device))
+
+
+def read_device(block: bytes) -> tuple[AuthorId, DeviceId]:
+    """Verify a `device` record. Raises ValueError."""
+    record = decode_record(block)
+    verify_record(record)
+    if not isinstance(record.body, Device) or not record.understood:
+        raise BadFile("a device record is expected")
+    return record.author, record.body.device
+
+
+def derive(label: bytes, *parts: bytes) -> bytes:
+    return blake2b(join_frames([label, *parts]), digest_size=KEY_BYTES, person=b"pkn mailbox key1").digest()
+
+
+def seal(key: bytes, plaintext: bytes, associated: bytes = b"") -> bytes:
+    return xchacha.encrypt(key, _ONCE, plaintext, associated)
+
+
+def unseal(key: bytes, box: bytes, associated: bytes = b"") -> bytes:
+    with decoding():
+        return xchacha.decrypt(key, _ONCE, box, associated)
+
+
+def join_frames(frames: Iterable[bytes]) -> bytes:
+    return b"".join(part for frame in frames for part in (len(frame).to_bytes(_LENGTH_BYTES), frame))
+
+
+def split_frames(data: bytes, most: int = 65_536, *, start: int = 0) -> list[bytes]:
+    frames: list[bytes] = []
+    while start < len(data):
+        begin = start + _LENGTH_BYTES
+        start = begin + int.from_bytes(data[start:begin])
+        if start > len(data) or len(frames) == most:
+            raise BadFile("a frame is cut off, or there are too many")
+        frames.append(data[begin:start])
+    return frames
+
+
+def split_evenly(data: bytes, size: int, most: int) -> list[bytes]:
+    if len(data) % size or len(data) > size * most:
+        raise BadFile("an entry is cut off, or there are too many")
+    return [data[at : at + size] for at in range(0, len(data), size)]
+
+
+def write_fields(**fields: Value) -> bytes:
+    """Encode a map without its empty lists."""
+    return encode({name: value for name, value in fields.items() if value not in ([], ())})
+
+
+def read_fields(frame: bytes) -> Fields:
+    return Fields(decode(frame, most_bytes=_FIELDS_BYTES))
+
+
+@contextmanager
+def decoding() -> Iterator[None]:
+    """Turn the errors of all decoders into BadFile."""
+    try:
+        yield
+    except ValueError as error:
+        raise BadFile(str(error)) from error
+
+
+def _seal_slots(ephemeral: Ed25519Key, given: Mapping[bytes, bytes]) -> bytes:
+    # An admin can add any 32 bytes as a person.
+    slots = [
+        seal(derive(b"slot", ephemeral.public, to, ephemeral.agree(to)), keys)
+        for to, keys in given.items()
+        if is_valid_public_key(to)
+    ]
+    spare = grant_boxes(len(slots)) - len(slots)
+    padding = shake_256(derive(b"padding", ephemeral.seed)).digest(spare * _SLOT_BYTES)
+    return b"".join(sorted([*slots, *split_evenly(padding, _SLOT_BYTES, spare)]))
+
+
+def _mark(nonce: bytes, secret: bytes) -> bytes:
+    return derive(b"mark", nonce, secret)[:_MARK_BYTES]
+
+
+def _signed(kind: Kind, secret: bytes, header: bytes, fields: bytes, box: bytes) -> bytes:
+    return _CONTEXT + derive(kind.encode(), secret, header, fields, sha256(box).digest())

@@ -1,0 +1,38 @@
+"""Payloads of several blocks, which lie beside the packs in parts (SPEC, Mailbox, Parts)."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from pkn_protocol.mailbox.files import Kind, derive, join_frames, name_of, seal, split_frames, unseal
+from pkn_protocol.records.model import Payload
+from pkn_protocol.records.payload import chunk_count, stored_size
+
+LARGEST_BYTES = 100 * 1024 * 1024
+"""Larger payloads would fill the storage, and travel over connections."""
+PART_BLOCKS = 8
+"""A part stays in memory, and an upload that breaks repeats only one."""
+
+
+def part_names(circle: str, payload: Payload) -> tuple[str, ...]:
+    """Name a payload's parts. There are none if it fits into a pack, or is too large."""
+    chunks = chunk_count(stored_size(payload.size, sealed=payload.key is not None))
+    if chunks == 1 or payload.size > LARGEST_BYTES:
+        return ()
+    # The manifest is the first block.
+    numbers = range(chunks // PART_BLOCKS + 1)
+    return tuple(name_of(Kind.PART, _key(circle, payload, number)) for number in numbers)
+
+
+def seal_part(circle: str, payload: Payload, number: int, blocks: Sequence[bytes]) -> bytes:
+    """Write a part. All members write the same bytes, so two at once do no harm."""
+    return seal(_key(circle, payload, number), join_frames(blocks))
+
+
+def open_part(circle: str, payload: Payload, number: int, data: bytes) -> list[bytes]:
+    """Read the blocks of a part, which the caller checks against the payload's tree. Raises BadFile."""
+    return split_frames(unseal(_key(circle, payload, number), data), PART_BLOCKS)
+
+
+def _key(circle: str, payload: Payload, number: int) -> bytes:
+    return derive(b"part", circle.encode(), payload.key or b"", payload.cid, bytes([number]))

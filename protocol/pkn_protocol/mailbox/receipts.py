@@ -1,0 +1,162 @@
+"""Receipts, knocks and leaving, and all that files prove about other members (SPEC, Mailbox, rule 9)."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from pkn_protocol.mailbox.bodies import Knock, Receipt, Refusal
+from pkn_protocol.mailbox.catalogue import DAY_MS, Entry, is_within
+from pkn_protocol.mailbox.files import MOST_NAMED, Cover, Kind
+from pkn_protocol.mailbox.shelf import File, Shelf
+from pkn_protocol.mailbox.writing import posted_records
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
+from pkn_protocol.teams.log import ChangeLog
+
+
+def plan_receipt(shelf: Shelf) -> tuple[Cover, Receipt] | None:
+    """Keep one receipt for this device. It is written again each day, and when it has news."""
+    here = shelf.here
+    # Also while somebody is due: an admin's machine removes them only after a comparison.
+    if not here.is_member or shelf.halted_by or not (here.takes_part or here.is_leaving):
+        return None
+    sound = [one for one in shelf.packs if one.is_sound and one.entry.contents.records]
+    own = [(file, said) for file, said in shelf.receipts if file.cover.device == here.device]
+    named = {
+        name
+        for file, said in shelf.receipts
+        for name in said.seen
+        if name in shelf.files and shelf.files[name].cover.author != file.cover.author
+    }
+    others = [one for one in sound if one.cover.author != here.me]
+    new = [one.name for one in others if one.name not in named and shelf.has_taken(one)]
+    before = {name for _, said in own for name in said.seen}
+    seen = [*(one.name for one in others if one.name in before), *new][:MOST_NAMED]
+    leaves = tuple(sorted(seat.id for seat, _ in shelf.log.seats(here.me))) if here.is_leaving else ()
+    last = sorted(
+        one.name for one in sound if leaves and one.cover.author == here.me and one.name not in named
+    )
+    if len(own) == 1 and is_within(own[0][0].cover.time, DAY_MS, here.now):
+        said = own[0][1]
+        if (said.refused, said.leaves) == (here.refused, leaves) and before.issuperset(seen):
+            return None
+    replaces = tuple(one.name for one in shelf.own(Kind.RECEIPT))[-MOST_NAMED:]
+    return here.make_cover(replaces), Receipt(tuple(seen), here.refused, leaves, tuple(last[:MOST_NAMED]))
+
+
+def witnesses(shelf: Shelf) -> list[File]:
+    """List the sound files of other people."""
+    return [one for one in shelf.files.values() if one.is_sound and one.cover.author != shelf.here.me]
+
+
+def last_heard(files: Iterable[File]) -> dict[tuple[AuthorId, DeviceId], int]:
+    """Find each signer's latest time. A file dated ahead counts from the moment at which it was found."""
+    times = sorted(
+        (min(one.cover.time, one.entry.found), one.cover.author, one.cover.device) for one in files
+    )
+    return {(author, device): time for time, author, device in times}
+
+
+def comparisons(shelf: Shelf) -> dict[tuple[AuthorId, DeviceId], int]:
+    """Find the times at which other members' devices had no change that this machine lacks."""
+    files = [one for one in witnesses(shelf) if one.entry.kind is not Kind.NOTICE]
+    ahead = {one.cover.device for one in files if not shelf.knows_heads(one)}
+    return last_heard(one for one in files if one.cover.device not in ahead)
+
+
+def stored_records(shelf: Shelf) -> set[Cid]:
+    """Find the user's records that lie in the mailbox with their payloads."""
+    held, packs = shelf.here.held, [one for one in shelf.packs if one.is_sound and shelf.is_listed(one.name)]
+    return {
+        cid
+        for cid in posted_records(shelf, packs)
+        if held[cid].is_own and held[cid].is_here is not False and held[cid].parts != ()
+        if all(map(shelf.is_listed, held[cid].parts or ()))
+    }
+
+
+def delivered_records(shelf: Shelf) -> set[Cid]:
+    """Find the user's records that another person has taken or posted."""
+    me, held = shelf.here.me, shelf.here.held
+    seen = {name for file, said in shelf.receipts if file.cover.author != me for name in said.seen}
+    packs = [
+        one
+        for one in shelf.of_kind(Kind.PACK)
+        if one.name in seen or (one.is_sound and one.cover.author != me)
+    ]
+    return {cid for cid in posted_records(shelf, packs) if held[cid].is_own}
+
+
+def refusing_members(shelf: Shelf) -> dict[AuthorId, bool]:
+    """Tell of each other person whether their latest receipt refuses the user's removals."""
+    me, files = shelf.here.me, sorted(shelf.current(Kind.RECEIPT), key=lambda one: one.cover.time)
+    # A void receipt counts too: its signer may be the one whom the user has removed.
+    return {
+        one.cover.author: me in one.entry.message.refused
+        for one in files
+        if isinstance(one.entry.message, Receipt)
+        and one.cover.author != me
+        and shelf.log.all_seats(one.cover.author)
+    }
+
+
+def leavers(shelf: Shelf) -> list[AuthorId]:
+    """List the members whom this admin lets leave now. Their last packs get a day to arrive."""
+    here = shelf.here
+    if not _admits(shelf):
+        return []
+    asking = [(file, said) for file, said in shelf.receipts if said.leaves]
+    taken = [one for one in shelf.of_kind(Kind.PACK) if asking and one.is_sound and shelf.has_taken(one)]
+    names = {name for one in taken for name in (one.name, *one.cover.replaces)}
+    return sorted(
+        {
+            file.cover.author
+            for file, said in asking
+            if file.cover.author not in here.team.admins
+            and all(seat.id in said.leaves for seat, _ in shelf.log.seats(file.cover.author))
+            and (names.issuperset(said.last) or not is_within(file.entry.found, DAY_MS, here.now))
+        }
+    )
+
+
+def open_knocks(shelf: Shelf) -> list[tuple[str, Cover, Knock]]:
+    """List the knocks that this admin has yet to answer."""
+    here, entries = shelf.here, shelf.entries.values() if _admits(shelf) else ()
+    refused = {
+        one.message.knock
+        for one in entries
+        if isinstance(one.message, Refusal) and one.cover and one.cover.author in here.team.admins
+    }
+    return [
+        (one.name, cover, one.message)
+        for one in entries
+        if isinstance(one.message, Knock) and (cover := one.cover) and one.name not in refused
+        if cover.secret in here.team.links and not here.is_removed(cover.author, cover.device)
+        if cover.author not in here.team.people or cover.device not in here.devices.get(cover.author, ())
+    ]
+
+
+def own_knocks(entries: Iterable[Entry], link: bytes, device: DeviceId) -> set[str]:
+    """Name a guest's knocks. A guest without any knocks again."""
+    return {
+        one.name
+        for one in entries
+        if one.kind is Kind.KNOCK and one.cover and (one.cover.secret, one.cover.device) == (link, device)
+    }
+
+
+def has_lost_letter(
+    log: ChangeLog, device: DeviceId, removal: Cid, lost: Iterable[Entry], listed: Iterable[Entry]
+) -> bool:
+    """Tell whether a listing has lost the last of a device's letters that had a removal."""
+
+    def has_removal(entry: Entry) -> bool:
+        cover = entry.cover
+        if entry.kind is not Kind.LETTER or cover is None or cover.device != device:
+            return False
+        return any(one == removal or (one in log and log.knows(one, removal)) for one in cover.heads)
+
+    return any(map(has_removal, lost)) and not any(map(has_removal, listed))
+
+
+def _admits(shelf: Shelf) -> bool:
+    return shelf.may_write and shelf.here.takes_part and shelf.here.me in shelf.here.team.admins

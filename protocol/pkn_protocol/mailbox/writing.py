@@ -1,0 +1,261 @@
+"""The files that a round writes and deletes (SPEC, Mailbox, A round)."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import field, replace
+from typing import TypeVar
+
+from pkn_protocol.mailbox.catalogue import DAY_MS, Entry, Status, is_within
+from pkn_protocol.mailbox.files import MOST_NAMED, Cover, Kind, derive
+from pkn_protocol.mailbox.shelf import File, Shelf, Standpoint
+from pkn_protocol.records.ids import AuthorId, Cid
+from pkn_protocol.values import value_class
+
+T = TypeVar("T")
+
+KEPT_MS = 30 * DAY_MS
+"""Time for which a file waits for the machines that may need it. It outlasts a holiday."""
+TURN_MS = 10_000
+"""For each member: the longest wait before work that any member could do."""
+PACK_BYTES = 4 * 1024 * 1024
+"""Size of a full pack. One erasure makes each member fetch so much again."""
+MERGED = 16
+"""So many packs of one epoch and size become one."""
+_SIZES = (64 * 1024, 512 * 1024)
+"""Limits of the sizes that are merged. So a record is written at most three times."""
+_MOST_DEVICES = 16
+"""Of one person, who must not be able to make all letters too large."""
+
+
+@value_class
+class LetterPlan:
+    """A letter or notice with the changes up to its heads. `keys` has the epochs for each public key."""
+
+    kind: Kind
+    cover: Cover
+    keys: Mapping[bytes, Sequence[bytes]]
+    records: tuple[Cid, ...] = ()
+
+
+@value_class
+class PackPlan:
+    """A pack. Its records come from the packs that it replaces, or else from the store."""
+
+    epoch: bytes
+    records: tuple[Cid, ...]
+    replaces: tuple[str, ...] = ()
+    gone: Mapping[Cid, Cid] = field(default_factory=dict)
+
+
+@value_class
+class Posting:
+    """The packs to write now, and the records whose parts to write. If it `waits`, more is due in turn."""
+
+    packs: Sequence[PackPlan] = ()
+    parts: Sequence[Cid] = ()
+    waits: bool = False
+
+
+class Turn:
+    """A random wait before shared work, so that the members seldom do it twice."""
+
+    def __init__(self) -> None:
+        self._since, self._span = 0, 0
+
+    def wait(self, now: int, span: int) -> None:
+        self._since, self._span = now, span
+
+    def has_come(self, now: int) -> bool:
+        return bool(self._since) and not is_within(self._since, self._span, now)
+
+    def follow(self, now: int, *, waits: bool, members: int, chance: float) -> int | None:
+        """Note whether work waits after the round that began at `now`, and return the time of its turn."""
+        if self.has_come(now):
+            self._since = 0
+        if waits and not self._since:
+            self.wait(now, int(chance * members * TURN_MS))
+        return self._since + self._span if waits else None
+
+
+def plan_letters(shelf: Shelf) -> list[LetterPlan]:
+    """Keep one letter for this device, and a notice for each person whom it removed lately (rule 4)."""
+    here, team = shelf.here, shelf.here.team
+    # Members delete the letter of a machine that is out after a month, and it must not come back.
+    if here.due or not (here.is_member or _is_recent(here, team.log.heads)):
+        return []
+    keys: dict[bytes, Sequence[bytes]] = {}
+    for person in sorted(team.people | {here.me}):
+        gives = here.is_member and person not in here.without_keys
+        keys |= dict.fromkeys(_recipients(here, person), sorted(team.readable_by(person)) if gives else [])
+    records = here.records if here.is_member else ()
+    digest = derive(b"digest", *sorted(team.log.heads), *records, *(to + b"".join(keys[to]) for to in keys))
+    plans = []
+    if [one.cover.digest for one in shelf.current(Kind.LETTER) if one.cover.device == here.device] != [
+        digest
+    ]:
+        own = sorted(shelf.own(Kind.LETTER), key=lambda one: one.entry.found)[-MOST_NAMED:]
+        cover = here.make_cover(tuple(one.name for one in own), digest=digest)
+        plans.append(LetterPlan(Kind.LETTER, cover, keys, records))
+    written = {one.cover.digest for one in shelf.own(Kind.NOTICE)}
+    for person in sorted(team.former) if here.is_member else ():
+        heads = team.log.heads_for(person)
+        if _is_recent(here, [one for one in heads if team.log[one].author == here.me]):
+            digest = derive(b"digest", person, *sorted(heads))
+            if digest not in written:
+                cover = here.make_cover(heads=heads, digest=digest)
+                plans.append(LetterPlan(Kind.NOTICE, cover, dict.fromkeys(_recipients(here, person), ())))
+    return plans
+
+
+def plan_posting(shelf: Shelf, *, has_turn: bool) -> Posting:
+    """Post the records that no sound pack has, and replace packs (rules 6 to 8)."""
+    here, held = shelf.here, shelf.here.held
+    if not shelf.may_write or here.team.writing_tag is None:
+        return Posting()
+    wanted = _postable(shelf)
+    unposted = wanted - posted_records(shelf, [one for one in shelf.packs if one.is_sound])
+    replacements = [] if here.is_paused or not here.takes_part else list(_replacements(shelf))
+    parts = sorted(
+        one
+        for one in wanted
+        if held[one].is_here and any(name not in shelf.entries for name in held[one].parts or ())
+    )
+    waits = False
+    if not has_turn:
+        waits = bool(unposted or replacements or parts)
+        parts = [one for one in parts if held[one].is_own]
+        own = {one for one in unposted if held[one].is_own}
+        # An own record may be an erasure or a removal. Its consequences must be out before the lid closes.
+        void = [one.entry.contents.records for one in shelf.packs if own and not one.is_sound]
+        unposted, replacements = unposted & own.union(*void), replacements if own else []
+    by_epoch = defaultdict(list)
+    unposted = unposted.difference(*(one.records for one in replacements))
+    for cid in filter(unposted.__contains__, held):
+        by_epoch[held[cid].epoch].append(cid)
+    fresh = [
+        PackPlan(epoch, tuple(some))
+        for epoch, records in by_epoch.items()
+        for some in _in_packs(records, lambda one: held[one].size)
+    ]
+    return Posting([*fresh, *replacements], parts, waits)
+
+
+def posted_records(shelf: Shelf, packs: Iterable[File]) -> set[Cid]:
+    """Find the held records to which this machine has nothing to add in some packs."""
+    held, found = shelf.here.held, set()
+    for pack in packs:
+        contents = pack.entry.contents
+        for cid in contents.records:
+            one = held.get(cid)
+            if (
+                one
+                and one.epoch == contents.epoch
+                and (cid in contents.filled or not one.is_here or one.parts is not None)
+            ):
+                found.add(cid)
+    return found
+
+
+def mark_void(shelf: Shelf) -> list[Entry]:
+    """Start or stop the clock of the files that have become void or sound."""
+    return [
+        replace(one.entry, void_since=0 if one.is_sound else shelf.here.now)
+        for one in shelf.files.values()
+        if one.is_sound == bool(one.entry.void_since)
+    ]
+
+
+def plan_deletions(shelf: Shelf) -> list[str]:
+    """List the files that nobody needs any more, parts first (rule 10)."""
+    here, due = shelf.here, set[str]()
+    if not (shelf.may_write and here.takes_part):
+        return []
+    for file in shelf.files.values():
+        entry, is_own = file.entry, file.cover.device == here.device
+        is_old = here.now - entry.found >= KEPT_MS
+        if not file.is_sound:
+            if entry.void_since and here.now - entry.void_since >= KEPT_MS:
+                due.add(file.name)
+        elif entry.kind is Kind.NOTICE:
+            if is_own and is_old:
+                due.add(file.name)
+        # A sync client may carry the writer's deletion before the upload.
+        elif not is_own or is_old or entry.kind is Kind.RECEIPT:
+            due.update(shelf.replaced_by(file))
+    for entry in shelf.entries.values():
+        is_knock = entry.cover and entry.cover.secret in here.team.links
+        is_answered = entry.kind is Kind.KNOCK and entry.cover and entry.cover.device == here.device
+        if entry.status is Status.RUINED or (is_knock and (is_answered or here.now - entry.found >= KEPT_MS)):
+            due.add(entry.name)
+    parts = {
+        name for one in shelf.files.values() if not here.is_paused for name in one.entry.contents.erased_parts
+    }
+    if parts:
+        parts.difference_update(*(one.parts for one in here.held.values() if one.parts))
+    return list(filter(shelf.is_listed, [*sorted(parts), *sorted(due)]))
+
+
+def _postable(shelf: Shelf) -> set[Cid]:
+    """Find the held records, without those whose erasure this machine may not read (rule 8)."""
+    here, log = shelf.here, shelf.log
+    gone = [one.entry.contents.gone for one in shelf.of_kind(Kind.PACK) if one.is_sound]
+    keys = {key for some in gone for key in some.values()}
+    closed = {key for key in keys if key in log and not log.may_read(here.me, key)}
+    hidden = {cid for some in gone for cid, key in some.items() if key in closed}
+    return {cid for cid, one in here.held.items() if here.takes_part or one.is_own} - hidden
+
+
+def _replacements(shelf: Shelf) -> Iterator[PackPlan]:
+    spoiled, small = defaultdict(list), defaultdict(list)
+    for pack in sorted(shelf.packs, key=lambda one: (one.cover.time, one.name)):
+        contents = pack.entry.contents
+        if not pack.entry.is_readable(shelf.here.now) or contents.epoch not in shelf.here.team.epochs:
+            continue
+        if any(one not in shelf.here.held for one in contents.erased):
+            spoiled[contents.epoch].append(pack)
+        elif pack.is_sound and pack.entry.size < _SIZES[-1]:
+            small[contents.epoch, pack.entry.size < _SIZES[0]].append(pack)
+    for packs in spoiled.values():
+        yield from (_replacement(shelf, some) for some in _in_packs(packs, lambda one: one.entry.size))
+    for packs in small.values():
+        for end in range(MERGED, len(packs) + 1, MERGED):
+            yield _replacement(shelf, packs[end - MERGED : end])
+
+
+def _replacement(shelf: Shelf, packs: Sequence[File]) -> PackPlan:
+    """Keep also the records that stand elsewhere: that other pack may be replaced at this moment."""
+    held, records, gone = shelf.here.held, set[Cid](), dict[Cid, Cid]()
+    for pack in packs:
+        contents = pack.entry.contents
+        records.update(
+            one for one in contents.records if one in held or (pack.is_sound and one not in contents.erased)
+        )
+        gone.update(contents.gone if pack.is_sound else {})
+        gone.update({cid: key for cid, key in contents.erased.items() if key and cid not in held})
+    return PackPlan(
+        packs[0].entry.contents.epoch, tuple(sorted(records)), tuple(one.name for one in packs), gone
+    )
+
+
+def _in_packs(things: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
+    some: list[T] = []
+    total = 0
+    for thing in things:
+        if some and (total + size_of(thing) > PACK_BYTES or len(some) == MOST_NAMED):
+            yield some
+            some, total = [], 0
+        some.append(thing)
+        total += size_of(thing)
+    if some:
+        yield some
+
+
+def _recipients(here: Standpoint, person: AuthorId) -> list[bytes]:
+    devices = sorted(one for one in here.devices.get(person, ()) if not here.is_removed(person, one))
+    return [person, *devices[:_MOST_DEVICES]]
+
+
+def _is_recent(here: Standpoint, changes: Iterable[Cid]) -> bool:
+    return any(here.now - here.arrivals.get(one, 0) < KEPT_MS for one in changes)

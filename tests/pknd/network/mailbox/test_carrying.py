@@ -1,0 +1,222 @@
+"""All that a mailbox carries between daemons that never meet."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+
+import pytest
+
+from pkn_protocol.control.circles import CircleRequest
+from pkn_protocol.control.items import PublishRequest
+from pkn_protocol.control.remarks import CommentRequest
+from pkn_protocol.control.sign_offs import AskRequest, SignRequest
+from pkn_protocol.records.ids import parse_cid
+from pknd.storage.store.records.lookup import get
+from pknd.storage.store.social.disputes import refusers
+from tests.support.apart import Apart, alerts, awake, visit
+from tests.support.authoring import refused, text_of
+from tests.support.inside import Inside
+from tests.support.machines import another_machine, readable, write
+from tests.support.settling import settle
+from tests.support.sharing import comments, keys_at, rows, type_words
+from tests.support.titles import titles
+from tests.support.wiki import CIRCLE, change, page
+
+MIB = 1024 * 1024
+
+
+async def publish_file(person: Inside, size: int) -> str:
+    file = person.folder.with_name(f"scan-{size}.bin")
+    file.write_bytes(os.urandom(size))
+    return (await person.daemon.library.items.publish(PublishRequest(path=str(file), audience=CIRCLE))).item
+
+
+async def names(person: Inside) -> set[str]:
+    shown = await person.daemon.social.circles.circle(CIRCLE)
+    return {one.name for one in (shown.owner, *shown.members)}
+
+
+async def test_pages_comments_files_and_signatures_arrive_and_are_confirmed(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna", "Bruno")
+    anna, bruno = await team.found()
+    async with awake(anna) as daemon:
+        await publish_file(anna, MIB + 1)
+        rota = await page(anna, "# Rota of the week\n\nMonday.\n")
+        await daemon.library.sign_offs.ask(rota, AskRequest(people=("Bruno",)))
+        await settle()
+        assert rows(anna, "SELECT stage FROM undelivered") == {(3,)}
+    async with awake(bruno) as daemon:
+        assert len(readable(bruno)) == 2
+        await daemon.library.sign_offs.sign(rota, SignRequest())
+        await change(bruno, rota, "Monday", "Tuesday")
+        await daemon.library.remarks.comment(rota, CommentRequest(text="Moved by a day"))
+        written = rows(bruno, "SELECT id FROM record WHERE kind = 'comment'")
+    async with awake(anna) as daemon:
+        assert await text_of(daemon, rota) == "# Rota of the week\n\nTuesday.\n"
+        assert "Moved by a day" in comments(anna)
+        assert rows(anna, "SELECT id FROM record WHERE kind = 'comment'") == written
+        assert not rows(anna, "SELECT stage FROM undelivered")
+        assert not await alerts(daemon)
+    stored = b"".join(one.read_bytes() for one in team.files())
+    keys = [key for one in (anna, bruno) for key in (one.env.keys.author, one.env.keys.device)]
+    assert not [one for one in (b"Rota of", b"Monday", b"Bruno", b"/aero", *keys) if one in stored]
+
+
+@pytest.mark.slow
+async def test_a_removal_is_pending_until_confirmed_and_shuts_out_of_team_and_section(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna", "Bruno", "Carla")
+    anna, bruno, carla = await team.found()
+    async with awake(anna) as daemon:
+        await daemon.social.circles.new("leads", CircleRequest(("Bruno",), team=CIRCLE))
+        await write(anna, "Salaries", "leads")
+    async with awake(bruno):
+        assert readable(bruno) == {"Salaries"}
+        await write(bruno, "Wifi", CIRCLE)
+        keys = keys_at(bruno)
+    async with awake(anna) as daemon:
+        await daemon.social.circles.remove(CIRCLE, CircleRequest(("Bruno",)))
+        await write(anna, "New locks", CIRCLE)
+        assert await alerts(daemon) == ["mailbox-removal-pending"]
+    for file in team.files("letter") | team.files("notice"):
+        file.unlink()
+    async with awake(bruno):
+        await write(bruno, "Afterthought", CIRCLE)
+    async with awake(anna) as daemon:
+        assert await alerts(daemon) == ["mailbox-removal-vanished"]
+    async with awake(bruno) as daemon:
+        assert not daemon.social.people.view.circles
+        assert keys_at(bruno) == keys
+    async with awake(carla):
+        assert readable(carla) == {"Wifi", "New locks"}
+    async with awake(anna) as daemon:
+        assert not await alerts(daemon)
+        assert "Afterthought" not in titles(anna)
+        await daemon.social.circles.accept(CIRCLE, CircleRequest(("Bruno",)))
+    async with awake(carla):
+        assert "Afterthought" in readable(carla)
+
+
+@pytest.mark.slow
+async def test_erased_pages_and_files_leave_the_storage_and_do_not_return(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna", "Bruno")
+    anna, bruno = await team.found()
+    await visit(anna)
+    async with awake(bruno):
+        scan = await publish_file(bruno, 2 * MIB)
+        await write(bruno, "Wifi", CIRCLE)
+        secret = await page(bruno, "# Door\n\nThe code is 4711.\n" + os.urandom(20_000).hex())
+    old = {one: one.read_bytes() for one in team.files() if one.stat().st_size > 40_000}
+    async with awake(anna) as daemon:
+        for item in (scan, secret):
+            await daemon.library.items.retract(item, others=True)
+    for _ in range(2):
+        await visit(bruno, anna, seconds=30)
+        assert max(one.stat().st_size for one in team.files()) < 40_000
+        team.skip(hours=1)
+        for file, data in old.items():
+            file.write_bytes(data)
+    async with awake(bruno):
+        assert "Wifi" in titles(bruno) and "Door" not in titles(bruno)
+
+
+@pytest.mark.slow
+async def test_a_leaver_hands_in_the_last_page_and_an_old_link_is_refused(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna", "Bruno")
+    anna, bruno = await team.found()
+    await visit(anna)
+    async with awake(bruno) as daemon:
+        await write(bruno, "Handover", CIRCLE)
+        await daemon.social.circles.leave(CIRCLE)
+    async with awake(anna):
+        assert (await names(anna), readable(anna)) == ({"Anna"}, {"Handover"})
+    await team.knock(carla := Inside("Carla", tmp_path))
+    await visit(anna)
+    async with awake(carla) as daemon:
+        [joining] = (await daemon.network.joins.joins()).joins
+        assert "no longer works" in (joining.ended or "")
+        assert not await daemon.network.mailboxes.states()
+
+
+@pytest.mark.slow
+async def test_the_words_and_the_storage_bring_a_team_back(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna", "Bruno")
+    anna, bruno = await team.found()
+    async with awake(anna) as daemon:
+        await daemon.social.circles.new("leads", CircleRequest(team=CIRCLE))
+        await write(anna, "Salaries", "leads")
+        await publish_file(anna, 9 * MIB)
+    async with awake(bruno):
+        await write(bruno, "Wifi", CIRCLE)
+    for lost, count in ((anna, 3), (bruno, 3)):
+        type_words(new := another_machine(lost), lost)
+        async with awake(new) as daemon:
+            await refused(daemon.network.mailboxes.use("aeor", str(team.drive)), "no-such-circle")
+            await daemon.network.mailboxes.use(CIRCLE, str(team.drive))
+            await settle()
+            assert len(readable(new)) == count and ("Salaries" in titles(new)) == (lost is anna)
+            await write(new, f"{lost.name} is back", CIRCLE)
+
+
+@pytest.mark.slow
+async def test_a_continuation_keeps_the_mailbox_and_its_end_reaches_all(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna", "Bruno", "Carla")
+    anna, bruno, carla = await team.found()
+    async with awake(anna):
+        await write(anna, "Handbook", CIRCLE)
+    async with awake(bruno) as daemon:
+        await daemon.social.circles.continue_(CIRCLE, CircleRequest(yes=True))
+        await write(bruno, "Fresh start", CIRCLE)
+    async with awake(carla) as daemon:
+        assert readable(carla) == {"Handbook"}
+        await daemon.social.circles.join(CIRCLE, CircleRequest(yes=True))
+        await settle()
+        assert readable(carla) == {"Handbook", "Fresh start"}
+    type_words(new := another_machine(carla), carla)
+    async with awake(new) as daemon:
+        await daemon.network.mailboxes.use(CIRCLE, str(team.drive))
+        assert "Fresh start" in readable(new)
+    async with awake(bruno) as daemon:
+        await daemon.network.mailboxes.end(CIRCLE)
+    async with awake(carla) as daemon:
+        assert not await daemon.network.mailboxes.states()
+        await refused(daemon.network.mailboxes.use(CIRCLE, str(team.drive)), "conflict")
+
+
+@pytest.mark.slow
+async def test_a_removed_admins_revenge_is_refused_by_a_member_who_has_heard(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna", "Bruno", "Carla")
+    anna, bruno, carla = await team.found()
+    async with awake(anna) as daemon:
+        await daemon.social.circles.admin(CIRCLE, CircleRequest(("Bruno",)))
+    await visit(bruno, carla)
+    async with awake(anna) as daemon:
+        await daemon.social.circles.remove(CIRCLE, CircleRequest(("Bruno",), yes=True))
+    async with awake(carla):
+        assert "Bruno" in await names(carla)
+        await settle(310)
+        assert await names(carla) == {"Anna", "Carla"}
+    for file in team.files("notice"):
+        file.unlink()
+    async with awake(bruno) as daemon:
+        assert await alerts(daemon) == ["mailbox-halted"]
+        await daemon.social.circles.remove(CIRCLE, CircleRequest(("Anna",), yes=True))
+    async with awake(carla):
+        await settle(310)
+        assert await names(carla) == {"Anna", "Carla"}
+    async with awake(bruno) as daemon:
+        [circle] = daemon.social.people.view.teams
+        assert await bruno.env.store.read(lambda db: refusers(db, circle)) == {carla.env.keys.author}
+
+
+@pytest.mark.long
+async def test_a_file_of_100_mib_comes_on_request_and_a_larger_one_stays_home(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna", "Bruno")
+    anna, bruno = await team.found()
+    async with awake(anna):
+        film = await publish_file(anna, 100 * MIB)
+        await publish_file(anna, 100 * MIB + 1)
+    assert sum(one.stat().st_size for one in team.files()) < 101 * MIB
+    async with awake(bruno) as daemon:
+        held = await bruno.env.store.read(lambda db: get(db, parse_cid(film)))
+        assert held and await daemon.network.fetcher.fetch(held, 60)

@@ -1,0 +1,104 @@
+"""A mailbox whose storage is idle, damaged, emptied, full or gone."""
+
+from __future__ import annotations
+
+import os
+import shutil
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+
+from pkn_protocol.mailbox.files import FILE_BYTES, Kind, name_of
+from pknd.network.mailbox.places import place
+from pknd.network.mailbox.places.folder import Folder
+from tests.support.apart import Apart, alerts, awake, visit
+from tests.support.authoring import refused
+from tests.support.homes import back_up, go_back
+from tests.support.machines import readable, write
+from tests.support.settling import settle
+from tests.support.wiki import CIRCLE
+
+pytestmark = pytest.mark.slow
+
+
+async def test_small_packs_are_merged_and_an_idle_round_is_one_listing(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna", "Bruno")
+    anna, bruno = await team.found()
+    async with awake(anna):
+        for number in range(18):
+            await write(anna, f"Page {number}", CIRCLE)
+            await settle(1)
+    async with awake(bruno):
+        assert len(readable(bruno)) == 18
+    assert len(team.files("pack")) == 3
+    await visit(anna, bruno)
+    with patch.object(Folder, "_run", autospec=True, side_effect=Folder._run) as calls:
+        async with awake(anna):
+            assert calls.call_count == 1
+            await write(anna, "Diary", "private")
+            await settle(60)
+        assert calls.call_count == 2
+
+
+async def test_bad_files_stop_nothing_and_lost_ones_are_posted_again(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna", "Bruno")
+    anna, bruno = await team.found()
+    packs: list[Path] = []
+    async with awake(anna):
+        for title in ("Cut off", "Flipped", "Lost", "Whole"):
+            await write(anna, title, CIRCLE)
+            await settle()
+            packs += team.files("pack").difference(packs)
+    cut, flipped, lost, whole = packs
+    cut.write_bytes(cut.read_bytes()[:-9])
+    flipped.write_bytes(flipped.read_bytes()[::-1])
+    lost.unlink()
+    foreign = [
+        whole.with_name(one) for one in ("pack (conflict).pkn", *(name_of(kind, b"?") for kind in Kind))
+    ]
+    for file in [*foreign, large := whole.with_name(name_of(Kind.LETTER, b""))]:
+        file.write_bytes(b"?")
+    os.truncate(large, FILE_BYTES + 1)
+    async with awake(bruno) as daemon:
+        assert readable(bruno) == {"Whole"} and not await alerts(daemon)
+    for one in (bruno, anna, anna):
+        team.skip(hours=2)
+        await visit(one)
+    async with awake(bruno):
+        assert len(readable(bruno)) == 4
+    assert all(one.exists() for one in (*foreign, large))
+
+
+async def test_silent_full_and_gone_storage_each_give_one_alert(tmp_path: Path) -> None:
+    team = Apart(tmp_path, "Anna", "Bruno")
+    anna, bruno = await team.found()
+    team.skip(hours=73)
+    async with awake(anna) as daemon:
+        assert await alerts(daemon) == ["mailbox-silent"]
+        await write(anna, "Handbook", CIRCLE)
+    with patch.object(Folder, "write", side_effect=place.full("drive")):
+        async with awake(bruno) as daemon:
+            assert readable(bruno) == {"Handbook"}
+            await write(bruno, "Wifi", CIRCLE)
+            [alert] = await daemon.network.mailboxes.alerts()
+            assert alert.text == 'the mailbox of aero does not work: the storage "drive" is full'
+    shutil.rmtree(team.drive / place.ROOT)
+    async with awake(bruno) as daemon:
+        assert await alerts(daemon) == ["mailbox-failing"] and not any(team.drive.iterdir())
+        (wrong := tmp_path / "wrong").mkdir()
+        await refused(daemon.network.mailboxes.use(CIRCLE, str(wrong)), "unreachable")
+        await daemon.network.mailboxes.use(CIRCLE, str(team.drive))
+        assert not await alerts(daemon)
+    async with awake(anna) as daemon:
+        assert readable(anna) == {"Handbook", "Wifi"} and not await alerts(daemon)
+
+
+async def test_a_restored_backup_gets_its_later_pages_back(tmp_path: Path) -> None:
+    [anna] = await Apart(tmp_path, "Anna").found()
+    async with awake(anna):
+        await back_up(anna)
+        await write(anna, "Later", CIRCLE)
+    go_back(anna)
+    async with awake(anna):
+        assert readable(anna) == {"Later"}
