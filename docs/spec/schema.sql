@@ -505,6 +505,12 @@ CREATE TABLE moved (
 ) WITHOUT ROWID;
 CREATE INDEX moved_record ON moved(record);
 
+CREATE TABLE named_id (
+    record INTEGER NOT NULL REFERENCES record(rowid) ON DELETE CASCADE,
+    named BLOB NOT NULL,
+    PRIMARY KEY (record, named)
+) WITHOUT ROWID;
+
 CREATE TABLE near (
     author BLOB PRIMARY KEY
 ) WITHOUT ROWID;
@@ -701,14 +707,24 @@ CREATE TABLE record (
     understood INTEGER NOT NULL,
     head INTEGER NOT NULL DEFAULT 0,
     shown INTEGER NOT NULL DEFAULT 0,
-    block BLOB NOT NULL
+    block BLOB NOT NULL,
+    signer BLOB,
+    subject BLOB,
+    mark TEXT,
+    url TEXT,
+    source_hash BLOB,
+    has_patch INTEGER NOT NULL DEFAULT 0,
+    has_quote INTEGER NOT NULL DEFAULT 0,
+    has_mentions INTEGER NOT NULL DEFAULT 0,
+    has_targets INTEGER NOT NULL DEFAULT 0,
+    has_draft INTEGER NOT NULL DEFAULT 0,
+    has_page_sketch INTEGER NOT NULL DEFAULT 0,
+    is_derived INTEGER NOT NULL DEFAULT 0,
+    is_join INTEGER NOT NULL DEFAULT 0,
+    is_notice INTEGER NOT NULL DEFAULT 0,
+    sets_trash INTEGER NOT NULL DEFAULT 0
 );
-CREATE INDEX record_about
-    ON record(item, substr(block, instr(block, x'6561626f7574d82a582500') + 11, 36))
-    WHERE kind = 'comment' AND shown;
-CREATE INDEX record_asking ON record(item)
-    WHERE kind = 'comment' AND (instr(block, CAST('dmarkkplease-read' AS BLOB)) OR instr(block,
-    CAST('dmarkmrequest-ended' AS BLOB)) OR instr(block, CAST('dmarkhapproved' AS BLOB)));
+CREATE INDEX record_about ON record(item, subject) WHERE kind = 'comment' AND shown;
 CREATE INDEX record_author ON record(author, time);
 CREATE INDEX record_comment ON record(item, time, id, author, audience, expires, kind, shown)
     WHERE kind = 'comment' AND shown;
@@ -719,13 +735,11 @@ CREATE INDEX record_inner ON record(inner) WHERE inner IS NOT NULL;
 CREATE INDEX record_item ON record(item, kind) WHERE item IS NOT NULL;
 CREATE INDEX record_kind ON record(kind, author, time, head, shown);
 CREATE INDEX record_listed ON record(time DESC) WHERE head AND shown;
-CREATE INDEX record_marked ON record(item, author)
-    WHERE kind = 'comment' AND instr(block, CAST('dmark' AS BLOB));
-CREATE INDEX record_patch ON record(item)
-    WHERE kind = 'comment' AND instr(block, CAST('epatch' AS BLOB));
+CREATE INDEX record_mark ON record(mark, item) WHERE mark NOT NULL;
+CREATE INDEX record_marked ON record(item, author, mark) WHERE mark NOT NULL;
+CREATE INDEX record_patch ON record(item) WHERE has_patch;
 CREATE INDEX record_period ON record(scope, author, period, time) WHERE wire;
-CREATE INDEX record_quote ON record(item, time)
-    WHERE kind = 'comment' AND shown AND instr(block, CAST('equote' AS BLOB));
+CREATE INDEX record_quote ON record(item, time) WHERE has_quote AND shown;
 CREATE INDEX record_remark ON record(item, kind, author, time)
     WHERE kind IN ('comment', 'rating', 'share', 'tagging');
 CREATE INDEX record_remark_shown ON record(item, kind, author)
@@ -752,16 +766,15 @@ CREATE TRIGGER comment_went AFTER DELETE ON record
         SELECT old.rowid WHERE NOT EXISTS (SELECT 1 FROM unread_comment WHERE record = old.rowid);
     DELETE FROM unread_comment WHERE record = old.rowid;
 END;
-CREATE TRIGGER move_arrived AFTER INSERT ON record
-WHEN new.kind = 'place' AND new.item IS NOT NULL AND NOT instr(new.block, CAST('trash' AS BLOB))
-AND EXISTS (SELECT 1 FROM setting WHERE key > 'watched:' AND key < 'watched;')
-BEGIN INSERT INTO arrival (record) VALUES (new.rowid); END;
 CREATE TRIGGER news_change_3 AFTER INSERT ON record WHEN EXISTS (SELECT 1 FROM news WHERE about = new.item)
     BEGIN INSERT INTO news_change (item) VALUES (new.item); END;
 CREATE TRIGGER news_change_4 AFTER UPDATE ON record WHEN EXISTS (SELECT 1 FROM news WHERE about = new.item)
     BEGIN INSERT INTO news_change (item) VALUES (new.item); END;
 CREATE TRIGGER news_change_5 AFTER DELETE ON record WHEN EXISTS (SELECT 1 FROM news WHERE about = old.item)
     BEGIN INSERT INTO news_change (item) VALUES (old.item); END;
+CREATE TRIGGER place_arrived AFTER INSERT ON record WHEN new.kind = 'place' AND new.item NOT NULL
+    AND (new.sets_trash OR EXISTS (SELECT 1 FROM setting WHERE key > 'watched:' AND key < 'watched;'))
+BEGIN INSERT INTO arrival (record) VALUES (new.rowid); END;
 CREATE TRIGGER roster_change_0 AFTER INSERT ON record WHEN new.kind = 'grant'
     BEGIN UPDATE roster_stamp SET stamp = randomblob(16); END;
 CREATE TRIGGER roster_change_1 AFTER DELETE ON record WHEN old.kind = 'grant'
@@ -781,9 +794,6 @@ CREATE TRIGGER total_record_goes BEFORE DELETE ON record BEGIN
         bytes = bytes - length(old.block) WHERE author = old.author;
     DELETE FROM author_total WHERE author = old.author AND records = 0;
 END;
-CREATE TRIGGER trash_arrived AFTER INSERT ON record
-WHEN new.kind = 'place' AND new.item IS NOT NULL AND instr(new.block, CAST('trash' AS BLOB))
-BEGIN INSERT INTO arrival (record) VALUES (new.rowid); END;
 
 CREATE TABLE recovery (
     one INTEGER PRIMARY KEY CHECK (one = 1),

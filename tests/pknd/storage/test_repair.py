@@ -235,7 +235,7 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         *("device_retraction", "remaining_record", "document_text", "circle_member"),
         *("block", "own_file", "block_use", "erasure", "arrival", "news", "seen_news", "watch_match"),
         *("posting", "posting_run", "recent_posting", "forgotten_document", "document_total", "document"),
-        *("word", "uncounted_words", "recomputation"),
+        *("word", "uncounted_words", "recomputation", "named_id"),
         *("embedding", "embedding_model", "unembedded_document"),
         *("whole_document", "document_words", "term_vector", "unread_document", "unread_comment", "rating"),
         # The next scan reads all files again, and so brings back the items that were lost.

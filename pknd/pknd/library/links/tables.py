@@ -327,7 +327,7 @@ def _table(db: sqlite3.Connection, record: Record) -> dict[bytes, bytes]:
         rows = db.execute(
             "SELECT block FROM version CROSS JOIN record ON record.rowid = version.record"
             " WHERE version.item = ?1 AND number BETWEEN ?2 - ?3 AND ?2 AND shown"
-            " AND instr(block, CAST('gtargets' AS BLOB)) ORDER BY number DESC",
+            " AND has_targets ORDER BY number DESC",
             (record.item_id, number_of(db, record), _MOST_WITHOUT_TABLE),
         )
         earlier = (decoded(block).body for (block,) in rows.fetchall())

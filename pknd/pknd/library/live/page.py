@@ -94,7 +94,7 @@ class Page:
 def read_page(db: sqlite3.Connection, files: BlockFiles, item: Cid, me: AuthorId) -> Page:
     versions = db.execute(
         "SELECT block FROM record WHERE item = ? AND +kind = ? AND +shown"
-        " AND instr(block, CAST('edraft' AS BLOB)) ORDER BY time DESC LIMIT ?",
+        " AND has_draft ORDER BY time DESC LIMIT ?",
         (item, PAGE, _MOST_MADE),
     )
     made = {one.id: field for (block,) in versions if (field := body_of(one := decoded(block)).draft)}

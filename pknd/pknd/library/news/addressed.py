@@ -25,7 +25,7 @@ def is_new_mention(db: sqlite3.Connection, held: Held, me: AuthorId) -> bool:
     if not isinstance(body := held.record.body, Item):
         return not was_seen(db, [one for one in other_wordings(db, held) if mentions(one, me)])
     others = (one for item in (held.record.item_id, *body.was) for one in distinct_versions(db, item))
-    comments = _comments_with(db, held.record.item_id, "epatch", "record_patch")
+    comments = _comments_with(db, held.record.item_id, "has_patch", "record_patch")
     changes = (one for one in comments if isinstance(one.record.body, Comment) and one.record.body.patch)
     return not any(one.shown and one.rowid < held.rowid and mentions(one, me) for one in (*others, *changes))
 
@@ -62,18 +62,15 @@ def accepted_versions(db: sqlite3.Connection, reply: Held, me: AuthorId) -> list
 
 def is_accepted_change(db: sqlite3.Connection, version: Held, me: AuthorId) -> bool:
     """Tell whether a version applies a change that the user suggested and another person accepted."""
-    comments = _comments_with(db, version.record.item_id, "dmark", "record_marked")
+    comments = _comments_with(db, version.record.item_id, "mark NOT NULL", "record_marked")
     return any(version.rowid in accepted_versions(db, one, me) for one in comments)
 
 
-def _comments_with(db: sqlite3.Connection, item: Cid, field: str, index: str) -> list[Held]:
-    """List an item's visible comments whose raw bytes contain `field`. `index` is its partial index.
-
-    `field` is a CBOR-encoded key, such as "dmark" for `mark`. A comment's text can match by chance.
-    """
+def _comments_with(db: sqlite3.Connection, item: Cid, condition: str, index: str) -> list[Held]:
+    """List an item's visible comments that meet the SQL condition of a partial index."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record INDEXED BY {index} WHERE item = ? AND kind = 'comment'"  # noqa: S608
-        f" AND +shown AND instr(block, CAST('{field}' AS BLOB))"
+        f" AND +shown AND {condition}"
         " AND +author NOT IN (SELECT author FROM person WHERE trust = 'blocked')",
         (item,),
     )

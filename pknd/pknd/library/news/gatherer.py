@@ -14,6 +14,7 @@ from typing import TypeAlias
 
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.news import RESTORED, TRASHED, WatchMatch
+from pkn_protocol.control.sign_offs import READ
 from pkn_protocol.control.steps import NextStep, Notice, Step
 from pkn_protocol.records.drops import KIND as DROP
 from pkn_protocol.records.ids import AuthorId, Cid
@@ -56,7 +57,7 @@ MATCHES_WAITING = 256
 """Size of each stream's queue of unread matches. Further matches are counted but dropped."""
 _AT_ONCE = 500
 _OTHER_ACTS = "('drop', 'hidden', 'relayed')"
-_IS_SIGNATURE = "instr(block, CAST('dmarkdread' AS BLOB))"
+_IS_SIGNATURE = f"mark IS '{READ}'"
 """SQL test for an "I have read this" comment, which does not subscribe its writer to the item's edits.
 
 A whole team signs. The person who asked for signatures decides whether an edit concerns the signers.

@@ -53,11 +53,10 @@ def own_bookmark(
     Items of `kind` that have this URL count as bookmarks too.
     """
     rows = db.execute(
-        # Most records are told apart by their bytes, without being decoded.
-        "SELECT rowid FROM record WHERE author = ? AND kind IN (?, ?) AND head AND shown AND instr(block, ?)"  # noqa: S608
+        "SELECT rowid FROM record WHERE author = ? AND kind IN (?, ?) AND head AND shown AND url = ?"  # noqa: S608
         f" AND {NO_FEED_ENTRY}"
         " ORDER BY time DESC, rowid DESC",
-        (me, ItemKind.BOOKMARK.value, kind, url.encode("utf-8", errors="replace")),
+        (me, ItemKind.BOOKMARK.value, kind, url.encode("utf-8", errors="replace").decode()),
     ).fetchall()
     found = [held for (row,) in rows if (held := get_row(db, row)) is not None and _is_of(held, url)]
     return next(

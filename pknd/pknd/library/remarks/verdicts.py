@@ -32,10 +32,7 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import VersionIds
 
 YEAR_MS = 365 * 24 * 3600 * 1000
-_MARKED = (
-    f"{MARKED} AND shown AND NOT instr(block, CAST('dmarkhresolved' AS BLOB))"
-    " AND NOT instr(block, CAST('dmarkhreopened' AS BLOB))"
-)
+_MARKED = f"{MARKED} AND shown AND +mark NOT IN ('resolved', 'reopened')"
 """SQL for comments that may be verdicts. It skips resolve and reopen marks, as a page can have hundreds."""
 
 

@@ -24,8 +24,6 @@ from pknd.storage.store.records.places import key_path
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.sources.source_files import Source, SourceFile
 
-_FEW = 64
-"""Up to this number of files, searching the raw bytes of all records is quicker than decoding them."""
 _CIRCLE_ITEMS = (
     "SELECT item, folder, name, live FROM item_state WHERE circle = ? AND folder NOT NULL AND ended IS NULL"
 )
@@ -120,11 +118,11 @@ def _sources_in(
 ) -> Iterator[tuple[Cid, bytes]]:
     """Yield (item, path hash) for each item last imported from a file whose path hash is in `wanted`."""
     rows = db.execute(
-        "SELECT record.item, block FROM item_state CROSS JOIN record ON record.item = item_state.item"
-        " WHERE circle = ? AND folder NOT NULL AND +shown AND instr(block, CAST('source' AS BLOB))",
+        "SELECT record.item, source_hash FROM item_state CROSS JOIN record ON record.item = item_state.item"
+        " WHERE circle = ? AND folder NOT NULL AND +shown AND source_hash NOT NULL",
         (circle,),
     )
-    items = {Cid(item) for item, block in rows if len(wanted) > _FEW or any(one in block for one in wanted)}
+    items = {Cid(item) for item, source in rows if source in wanted}
     for item in items:
         if (last := last_from_file(db, item)) and (source := body_of(last).source) and source in wanted:
             yield item, source

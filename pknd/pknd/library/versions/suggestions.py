@@ -21,8 +21,8 @@ from pknd.storage.store.records.remarks import REMARKS, own_remarks, remarks_on
 from pknd.storage.store.records.states import state_of
 
 OPEN = "open"
-MARKED = f"kind = 'comment' AND {REMARKS} AND instr(block, CAST('dmark' AS BLOB))"
-"""SQL for comments that may carry a decision or a verdict. The bytes are the CBOR of the key `mark`."""
+MARKED = f"kind = 'comment' AND {REMARKS} AND mark NOT NULL"
+"""SQL for comments that may carry a decision or a verdict."""
 _DIFF_CHARS = 512 * 1024
 """Limit on the total diff size read per author of suggestions. A patch can unpack to 500 times its size."""
 

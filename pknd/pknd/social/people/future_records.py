@@ -46,7 +46,7 @@ from pknd.storage.store.social.people import device_record
 _KINDS = ", ".join(
     f"'{one}'" for one in sorted(ITEM_KINDS.union(ABOUT_KINDS, DELETING_KINDS, [PLACE, HIDDEN]))
 )
-_OWN = f"author = :me AND +kind IN ({_KINDS}) AND understood AND instr(block, :device)"
+_OWN = f"author = :me AND +kind IN ({_KINDS}) AND understood AND signer = :device"
 
 
 class NotRepeated(Exception):

@@ -88,15 +88,14 @@ def plan_removal(db: sqlite3.Connection, keys: Keys, device: DeviceId, cutoff: C
     )
     rows = db.execute(
         "SELECT rowid, (SELECT id FROM record AS seal WHERE seal.inner = record.rowid AND +kind = 'sealed')"
-        " FROM record WHERE author = ? ORDER BY received, time",
-        (keys.author,),
+        " FROM record WHERE author = ? AND signer = ? ORDER BY received, time",
+        (keys.author, device),
     )
     for rowid, seal in rows:
         block, received = db.execute(
             "SELECT block, received FROM record WHERE rowid = ?", (rowid,)
         ).fetchone()
-        if device not in block or (record := decode_record(block)).by != device:
-            continue
+        record = decode_record(block)
         if record.id in listed or seal in listed or cutoff.keeps(record.time, received):
             plan.kept.add(record, received)
             plan.without_content += (rowid,) in lacking

@@ -44,3 +44,13 @@ def test_the_chapter_on_disk_states_the_figures_of_the_code() -> None:
     assert f"up to {ALWAYS_CHECKED_BYTES // 2**20} MiB is checked" in text
     assert f"does not wait for a database of more than {AT_ONCE_BYTES // 2**20} MiB" in text
     assert KEPT_BACKUPS == 2 and "the latest two are kept" in text
+
+
+def test_no_query_searches_the_bytes_of_a_record_or_spells_a_key_of_settings() -> None:
+    searching = re.compile(r"(instr|substr|hex|CAST)\(([\w{}]+\.)?block\b|\bblock (NOT )?(LIKE|GLOB)")
+    declaring = re.compile(r"""\bSetting\(f?"|FROM setting WHERE key = '\w""")
+    assert not searching.search(CHAPTER.with_name("schema.sql").read_text("utf-8"))
+    for path in (CHAPTER.parents[2] / "pknd/pknd").rglob("*.py"):
+        text = path.read_text("utf-8")
+        assert not searching.search(text), f"{path}: add a column to records/fields.py"
+        assert path.name == "settings.py" or not declaring.search(text), f"{path}: see store/settings.py"

@@ -9,9 +9,12 @@ from typing import NamedTuple, TypeAlias
 
 from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.copies import KIND, read_copies
-from pkn_protocol.records.ids import AuthorId, Cid, DeviceId, cid_digest
+from pkn_protocol.records.ids import AuthorId, Cid, DeviceId
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import is_text
+from pknd.storage.store.records.fields import (
+    NAMED_IDS,
+)
 from pknd.storage.store.records.late_versions import IS_LATE
 from pknd.storage.store.records.lookup import decoded
 
@@ -49,9 +52,9 @@ def missing_texts(db: sqlite3.Connection, circles: Collection[str]) -> list[Cont
 def stated_copies(db: sqlite3.Connection, *, now: int, of: Cid | None = None) -> dict[Cid, Copies]:
     """Read what devices have said of their copies, by version; with `of`, of that version at least."""
     rows = db.execute(
-        "SELECT block FROM record WHERE kind = ? AND NOT wire AND understood AND time <= ?"
-        " AND (expires IS NULL OR expires > ?) AND instr(block, ?) ORDER BY time, id",
-        (KIND, now + MOST_AHEAD_MS, now, b"" if of is None else cid_digest(of)),
+        "SELECT block FROM record WHERE kind = ? AND NOT wire AND understood AND time <= ?"  # noqa: S608
+        f" AND (expires IS NULL OR expires > ?) AND (?4 IS NULL OR ?4 IN {NAMED_IDS}) ORDER BY time, id",
+        (KIND, now + MOST_AHEAD_MS, now, of),
     )
     found: dict[Cid, Copies] = defaultdict(dict)
     for record in (decoded(block) for (block,) in rows):

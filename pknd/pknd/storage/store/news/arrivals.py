@@ -12,11 +12,9 @@ from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.values import value_class
 from pknd.storage.store.rows import insert_rows
 
-_IS_JOIN = "instr({}.block, CAST('fjoined' AS BLOB) || x'f5')"
-"""SQL that finds the encoded field `joined: true`."""
 IN_JOIN = (
-    "EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"  # noqa: S608
-    f" WHERE replaced.old = record.id AND later.head AND {_IS_JOIN.format('later')})"
+    "EXISTS (SELECT 1 FROM replaced CROSS JOIN record AS later ON later.rowid = replaced.record"
+    " WHERE replaced.old = record.id AND later.head AND later.is_join)"
 )
 """SQL for the versions that a current join has merged. A join is no news, so they stay news."""
 
@@ -36,7 +34,7 @@ def last_arrival(db: sqlite3.Connection) -> int:
 class Came:
     """An arrival with its record's columns.
 
-    `later` marks a later version, `derived` a possible cutting, and `mentions` possible mentions.
+    `later` marks a later version, `derived` a cutting, and `mentions` a record that mentions people.
     """
 
     seq: int
@@ -57,8 +55,7 @@ def arrivals_after(db: sqlite3.Connection, seq: int, *, limit: int) -> list[Came
     """List the remaining arrivals after `seq`, in order."""
     rows = db.execute(
         f"SELECT seq, record, author, kind, item, time, item <> id, head OR {IN_JOIN}, shown,"  # noqa: S608
-        " instr(block, CAST('derived_from' AS BLOB)), instr(block, CAST('mentions' AS BLOB)),"
-        f" {_IS_JOIN.format('record')} FROM arrival"
+        " is_derived, has_mentions, is_join FROM arrival"
         " JOIN record ON record.rowid = arrival.record WHERE seq > ? ORDER BY seq LIMIT ?",
         (seq, limit),
     )

@@ -6,7 +6,6 @@ import sqlite3
 from collections.abc import Iterable, Sequence
 from itertools import islice
 
-from pkn_protocol.pages.rules import MOVED, is_notice
 from pkn_protocol.records.codec import decode_record
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
@@ -15,8 +14,6 @@ from pknd.storage.store.records.distinct import distinct_rows
 from pknd.storage.store.rows import insert_rows, select_found
 from pknd.storage.store.settings import OWNER_SQL, WITHDRAWN_ITEM
 
-MAY_BE_NOTICE = f"instr(block, x'65{MOVED.encode().hex()}f5')"
-"""SQL that finds the encoded field, so that few records have to be decoded."""
 _CLAIMS = "moved CROSS JOIN record ON record.rowid = moved.record WHERE record.shown AND record.item <> old"
 _MOST_STEPS = 16
 """Limit on the items without a head through which an old id leads on. Peers can make chains of any length."""
@@ -97,10 +94,9 @@ def notice_of(db: sqlite3.Connection, item: Cid) -> Record | None:
     """Find the redirect notice that an audience change left in an old item."""
     if has_head(db, item):
         return None
-    query = f"SELECT block FROM record WHERE item = ? AND +shown AND {MAY_BE_NOTICE} ORDER BY time DESC"  # noqa: S608
-    return next(
-        filter(is_notice, (decode_record(row[0]) for row in db.execute(query, (item,)).fetchall())), None
-    )
+    query = "SELECT block FROM record WHERE item = ? AND +shown AND is_notice ORDER BY time DESC LIMIT 1"
+    row = db.execute(query, (item,)).fetchone()
+    return None if row is None else decode_record(row[0])
 
 
 def hand_over_files(db: sqlite3.Connection, old: Cid) -> None:

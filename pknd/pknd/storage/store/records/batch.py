@@ -20,6 +20,12 @@ from pknd.storage.store.index.index import NewDocument, add_documents
 from pknd.storage.store.news.arrivals import note_arrivals
 from pknd.storage.store.records.audience_changes import index_audience_changes
 from pknd.storage.store.records.deliveries import note_written
+from pknd.storage.store.records.fields import (
+    FIELD_COLUMNS,
+    Fields,
+    fields_of,
+    index_named_ids,
+)
 from pknd.storage.store.records.former_members import former_members, is_withheld
 from pknd.storage.store.records.ingest import add_payload, ingest_unrefreshed, scope_of
 from pknd.storage.store.records.item_names import index_names
@@ -32,9 +38,9 @@ from pknd.storage.store.rows import insert_rows, select_in
 
 _RECORD = (
     "INSERT INTO record (rowid, id, author, time, kind, scope, period, wire, inner, item, audience, expires,"
-    " received, understood, head, shown, block)"
+    f" received, understood, head, shown, block, {FIELD_COLUMNS})"
 )
-_RECORD_WIDTH = 17
+_RECORD_WIDTH = 17 + len(Fields._fields)
 
 
 @value_class
@@ -186,6 +192,7 @@ class _Run:
     def _insert(self, placed: Sequence[_Placed]) -> None:
         db = self._db
         insert_rows(db, _RECORD, _RECORD_WIDTH, [row for one in placed for row in self._rows(one)])
+        index_named_ids(db, [(one.cited, one.arrival.cited) for one in placed])
         self._add_to_sums(placed)
         note_written(db, [(one.cited, one.arrival.cited) for one in placed])
         note_arrivals(db, [one.cited for one in placed])
@@ -253,6 +260,7 @@ class _Run:
             head,
             head,
             record.block,
+            *fields_of(record),
         )
 
     def _add_to_sums(self, placed: Sequence[_Placed]) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Iterable
 
-from pkn_protocol.records.hidden import KIND, about_of
+from pkn_protocol.records.hidden import KIND
 from pkn_protocol.records.ids import Cid
 from pknd.storage.store.records.lookup import COLUMNS, Held, get_row, held_of_row
 from pknd.storage.store.settings import OWNER_SQL
@@ -15,10 +15,10 @@ def hidden_records(db: sqlite3.Connection, item: Cid, about: Cid) -> list[Held]:
     """Find the records with the comments of one version of an item, or of one remark on it."""
     rows = db.execute(
         f"SELECT {COLUMNS} FROM record WHERE item = ? AND kind = ? AND +audience = 'private'"  # noqa: S608
-        f" AND +author = {OWNER_SQL} AND understood AND instr(block, ?)",
+        f" AND +author = {OWNER_SQL} AND understood AND subject = ?",
         (item, KIND, about),
     )
-    return [one for one in map(held_of_row, rows) if about_of(one.record) == about]
+    return list(map(held_of_row, rows))
 
 
 def hidden_of_rows(db: sqlite3.Connection, rowids: Iterable[int]) -> list[Held]:

@@ -37,6 +37,12 @@ from pknd.storage.store.news.arrivals import note_arrivals
 from pknd.storage.store.records.audience_changes import index_audience_changes
 from pknd.storage.store.records.deliveries import note_copies, note_written
 from pknd.storage.store.records.drops import apply_drop
+from pknd.storage.store.records.fields import (
+    FIELD_COLUMNS,
+    FIELD_MARKS,
+    fields_of,
+    index_named_ids,
+)
 from pknd.storage.store.records.folder_settings import add_folder_setting
 from pknd.storage.store.records.former_members import DELETING_KINDS, is_withheld
 from pknd.storage.store.records.item_names import index_names
@@ -172,8 +178,9 @@ def _insert(
     # Most items are new, so skip the queries of `refresh_item`.
     head = record.is_item and record.item is None and record.understood and not _is_known(db, record.id)
     cursor = db.execute(
-        "INSERT INTO record (id, author, time, kind, scope, period, wire, item, audience, expires, received,"
-        " understood, head, shown, block) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+        "INSERT INTO record (id, author, time, kind, scope, period, wire, item, audience, expires, received,"  # noqa: S608
+        f" understood, head, shown, block, {FIELD_COLUMNS})"
+        f" VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, {FIELD_MARKS})",
         (
             record.id,
             record.author,
@@ -190,11 +197,13 @@ def _insert(
             head,
             head,
             record.block,
+            *fields_of(record),
         ),
     )
     rowid = cursor.lastrowid
     if rowid is None:
         raise sqlite3.DatabaseError("a row was inserted without a number")
+    index_named_ids(db, [(rowid, record)])
     if record.replaces:
         db.executemany(
             "INSERT OR IGNORE INTO replaced (old, record) VALUES (?, ?)",

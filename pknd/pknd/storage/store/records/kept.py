@@ -21,6 +21,9 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.contents.blocks import is_complete, set_complete
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.records.admins import has_admin_right
+from pknd.storage.store.records.fields import (
+    NAMED_IDS,
+)
 from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, Held, decoded, get, held_of_row
 from pknd.storage.store.records.removal import drop_unused_blocks
 from pknd.storage.store.records.seen import unseen_versions
@@ -167,7 +170,7 @@ def _cowritten(db: sqlite3.Connection, item: Cid, me: bytes | None) -> list[Held
     rows = db.execute(
         f"SELECT {COLUMNS}, rowid IN (SELECT record FROM borrowed_lines) AS is_heir"  # noqa: S608
         " FROM record WHERE item = ?1 AND +understood AND +author <> ?2"
-        " AND (is_heir OR +kind = 'page' AND instr(block, ?2) AND instr(block, CAST('gwriters' AS BLOB)))",
+        f" AND (is_heir OR +kind = 'page' AND ?2 IN {NAMED_IDS})",
         (item, me),
     )
     found = ((held_of_row(row[:-1]), row[-1]) for row in rows)

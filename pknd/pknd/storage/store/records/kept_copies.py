@@ -22,7 +22,7 @@ def first_copy(db: sqlite3.Connection, handle: bytes, title: str) -> Cid | None:
     """Find the one of several equal copies that stays."""
     query = (
         f"SELECT min(id) FROM {NAMED} WHERE name = ? AND item = id AND +audience = 'private'"  # noqa: S608
-        f" AND +author = {OWNER_SQL} AND instr(block, ?)"
+        f" AND +author = {OWNER_SQL} AND record.rowid IN (SELECT record FROM handle WHERE handle = ?)"
     )
     found: Cid | None = db.execute(query, (name_key(title), handle)).fetchone()[0]
     return found

@@ -251,8 +251,7 @@ def filter_clauses(wanted: Filter) -> tuple[str, list[object]]:
         clauses.append(
             f"record.kind = 'question' AND {BY_KNOWN} AND NOT EXISTS (SELECT 1 FROM record AS answer"  # noqa: S608
             " WHERE answer.item = record.item AND answer.kind = 'comment' AND answer.shown"
-            # The asker's own comment counts if it has the mark `solved`, here in CBOR.
-            " AND (answer.author <> record.author OR instr(answer.block, CAST('dmarkfsolved' AS BLOB)))"
+            " AND (answer.author <> record.author OR answer.mark = 'solved')"
             f" AND {BY_KNOWN.replace('record.', 'answer.')})"
         )
     if not wanted.attachments:

@@ -17,14 +17,12 @@ _COMMENTS = (
     "item = :item AND kind = 'comment' AND shown AND time <= :latest AND (expires IS NULL OR expires > :now)"
     " AND author NOT IN (SELECT author FROM person WHERE trust = 'blocked')"
 )
-_ABOUT = "substr(block, instr(block, x'6561626f7574d82a582500') + 11, 36)"
-"""SQL for the `about` of a comment, as the index `record_about` has it."""
 _REPLIES = "FROM record INDEXED BY record_about WHERE item = :item AND kind = 'comment' AND shown"
 
 
 def marked_replies(db: sqlite3.Connection, item: Cid, comment: Cid) -> list[Record]:
-    """List the replies to a comment that may have a mark."""
-    query = f"SELECT {COLUMNS} {_REPLIES} AND {_ABOUT} = :id AND instr(block, CAST('dmark' AS BLOB))"
+    """List the replies to a comment that have a mark."""
+    query = f"SELECT {COLUMNS} {_REPLIES} AND subject = :id AND mark NOT NULL"
     return [held_of_row(row).record for row in db.execute(query, {"item": item, "id": comment})]
 
 
@@ -89,21 +87,21 @@ class CommentList:
         return list(self._held("record_comment", later, time=time, most=most))
 
     def with_patches(self) -> list[Held]:
-        """List the comments that may suggest a change, oldest first. They have the key `patch`."""
-        return list(self._held("record_patch", "instr(block, CAST('epatch' AS BLOB)) ORDER BY time, id"))
+        """List the comments that suggest a change, oldest first."""
+        return list(self._held("record_patch", "has_patch ORDER BY time, id"))
 
     def replies(self, comment: Cid, most: int) -> list[Held]:
         """List the newest replies to a comment."""
-        newest = f"{_ABOUT} = :id ORDER BY time DESC LIMIT :most"
+        newest = "subject = :id ORDER BY time DESC LIMIT :most"
         return list(self._held("record_about", newest, id=comment, most=most))
 
     def with_quotes(self, most: int) -> list[Held]:
-        """List known people's newest comments that may have a quote, but none that is plainly resolved."""
+        """List known people's newest comments that have a quote, but none that is plainly resolved."""
         names = "SELECT first.id UNION ALL SELECT old FROM replaced WHERE replaced.record = first.rowid"
-        has = f"EXISTS (SELECT 1 {_REPLIES} AND {_ABOUT} IN ({names}) AND {BY_KNOWN} AND instr(block, {{}}))"
-        resolved, reopened = (has.format(f"CAST('dmarkh{one}' AS BLOB)") for one in ("resolved", "reopened"))
+        has = f"EXISTS (SELECT 1 {_REPLIES} AND subject IN ({names}) AND {BY_KNOWN} AND mark = '{{}}')"
+        resolved, reopened = has.format("resolved"), has.format("reopened")
         is_open = f"SELECT NOT {resolved} OR {reopened} FROM record AS first WHERE first.rowid = record.rowid"  # noqa: S608
-        rest = f"instr(block, CAST('equote' AS BLOB)) AND {BY_KNOWN} AND ({is_open})"
+        rest = f"has_quote AND {BY_KNOWN} AND ({is_open})"
         return list(self._held("record_quote", f"{rest} ORDER BY time DESC LIMIT :most", most=most))
 
     def _count(self, condition: str, **values: object) -> int:

@@ -23,6 +23,12 @@ from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.index.index import NewDocument, add_documents
 from pknd.storage.store.records.audience_changes import index_audience_changes
 from pknd.storage.store.records.drops import apply_drop
+from pknd.storage.store.records.fields import (
+    FIELD_COLUMNS,
+    FIELD_MARKS,
+    fields_of,
+    index_named_ids,
+)
 from pknd.storage.store.records.folder_settings import add_folder_setting
 from pknd.storage.store.records.ingest import take_waiting
 from pknd.storage.store.records.item_names import index_names
@@ -68,6 +74,14 @@ def _each(apply: Callable[[sqlite3.Connection, Held], object]) -> _Apply:
             apply(db, held)
 
     return apply_to_all
+
+
+def _copy_fields(db: sqlite3.Connection, batch: Sequence[Held]) -> None:
+    db.executemany(
+        f"UPDATE record SET ({FIELD_COLUMNS}) = ({FIELD_MARKS}) WHERE rowid = ?",
+        [(*fields_of(held.record), held.rowid) for held in batch],
+    )
+    index_named_ids(db, [(held.rowid, held.record) for held in batch])
 
 
 def _mark_unread(db: sqlite3.Connection, held: Held, *, outdated: bool = False) -> None:
@@ -152,6 +166,7 @@ _ONCE = "SELECT 1 << 62"
 """One empty batch, for work that needs no records."""
 _WITH_HISTORY = f"FROM record WHERE kind IN ({STATE_KINDS}) AND item NOT NULL AND (item <> id OR NOT head)"
 RECOMPUTATIONS = {
+    "fields": Recomputation("SELECT rowid FROM record", _copy_fields),
     # These four mark texts for the background reader.
     "web_pages": Recomputation(
         _ONCE, lambda db, _: reindex_web_pages(db, [near for (near,) in db.execute("SELECT * FROM near")])
@@ -176,7 +191,7 @@ RECOMPUTATIONS = {
     "remarks": Recomputation(
         f"{_RECORDS} {REMARKS} AND understood OR kind = 'relayed'", _each(_index_remark)
     ),
-    "sign_offs": Recomputation(f"{_RECORDS} kind = 'comment' AND shown", _each(_hide_sign_off)),
+    "sign_offs": Recomputation(f"{_RECORDS} mark NOT NULL AND shown", _each(_hide_sign_off)),
     "drops": Recomputation(
         f"{_RECORDS} kind = 'drop' AND understood", _each(lambda db, held: apply_drop(db, held.record))
     ),

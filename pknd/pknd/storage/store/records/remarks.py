@@ -19,6 +19,7 @@ from pkn_protocol.reconciliation.sums import MOST_AHEAD_MS
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import ABOUT_KINDS, Rating, Record, Tagging
 from pkn_protocol.records.relayed import SAID_KINDS
+from pkn_protocol.sign_offs.marks import sign_off_of
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.lookup import (
     BY_KNOWN,
@@ -26,10 +27,10 @@ from pknd.storage.store.records.lookup import (
     COLUMNS,
     IN_CIRCLE,
     Held,
+    decoded,
     get_row,
     held_of_row,
 )
-from pknd.storage.store.records.sign_offs import is_sign_off
 
 REMARKS = "kind IN ({})".format(", ".join(f"'{kind}'" for kind in sorted(ABOUT_KINDS)))
 """SQL for remarks, which must match their partial index."""
@@ -68,14 +69,14 @@ def refresh_remarks(db: sqlite3.Connection, remark: Record) -> None:
     if remark.kind == "comment":
         ids = (remark.id, *remark.replaces)
         rows = db.execute(
-            f"SELECT rowid, shown, understood AND NOT {_REPLACED}, block FROM record"  # noqa: S608
-            f" WHERE id IN ({','.join('?' * len(ids))}) AND author = ? AND kind = 'comment'",
+            f"SELECT rowid, shown, understood AND NOT {_REPLACED}, iif(mark NOT NULL, block, NULL)"  # noqa: S608
+            f" FROM record WHERE id IN ({','.join('?' * len(ids))}) AND author = ? AND kind = 'comment'",
             (*ids, remark.author),
         ).fetchall()
         changed = [
             (rowid, counts)
             for rowid, shown, counts, block in rows
-            if bool(shown) != bool(counts) and not (counts and is_sign_off(block))
+            if bool(shown) != bool(counts) and not (counts and block and sign_off_of(decoded(block)))
         ]
     else:
         group = (remark.item, remark.kind, remark.author)

@@ -108,7 +108,7 @@ def note_erased(db: sqlite3.Connection, retraction: Record, rows: list[int]) -> 
     """
     db.executemany(
         "INSERT OR IGNORE INTO erased_record (id, retraction, time, received) SELECT id, ?1, time, received"
-        " FROM record WHERE (rowid = ?2 OR inner = ?2) AND instr(block, ?3)",
+        " FROM record WHERE (rowid = ?2 OR inner = ?2) AND signer = ?3",
         [(retraction.id, row, retraction.by) for row in rows],
     )
 

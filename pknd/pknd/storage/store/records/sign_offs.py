@@ -4,50 +4,34 @@ from __future__ import annotations
 
 import sqlite3
 
-from pkn_protocol.control.sign_offs import APPROVED, PLEASE_READ, READ, REQUEST_ENDED
-from pkn_protocol.records.cbor import encode
+from pkn_protocol.control.sign_offs import APPROVED, PLEASE_READ, READ
 from pkn_protocol.records.ids import AuthorId, Cid
-from pkn_protocol.records.model import Comment, Record
+from pkn_protocol.records.model import Record
 from pkn_protocol.sign_offs.marks import SignOff, sign_off_of
 from pknd.storage.store.records.admins import has_admin_right
-from pknd.storage.store.records.lookup import COLUMNS, Held, decoded, get, held_of_row
-
-MARKED = "kind = 'comment' AND instr(block, CAST('dmark' AS BLOB))"
-"""SQL for comments that may have a mark, which must match the index `record_marked`."""
-_RARE = (PLEASE_READ, REQUEST_ENDED, APPROVED)
-ASKING = (
-    "kind = 'comment' AND (instr(block, CAST('dmarkkplease-read' AS BLOB))"
-    " OR instr(block, CAST('dmarkmrequest-ended' AS BLOB)) OR instr(block, CAST('dmarkhapproved' AS BLOB)))"
+from pknd.storage.store.records.fields import (
+    NAMED_IDS,
 )
-"""The same for the rare marks and the index `record_asking`, which spares a view hundreds of signatures."""
-
-
-def is_sign_off(block: bytes) -> bool:
-    return b"dmark" in block and sign_off_of(decoded(block)) is not None
+from pknd.storage.store.records.lookup import COLUMNS, Held, get, held_of_row
 
 
 def marked(
     db: sqlite3.Connection, item: Cid, mark: str, *, author: AuthorId | None = None, naming: Cid | None = None
 ) -> list[Held]:
-    """List the comments on an item that have a mark. `naming` spares those that lack an id the decoding."""
-    field = encode("mark") + encode(mark)
-    if author is not None:
-        index, among = "record_marked", f"{MARKED} AND author = ?2"
-    else:
-        index, among = ("record_asking", ASKING) if mark in _RARE else ("record_marked", MARKED)
+    """List the comments on an item that have a mark. With `naming`, only the answers to that request."""
+    index, by_author = ("record_mark", "1") if author is None else ("record_marked", "author = ?2")
     rows = db.execute(
-        f"SELECT {COLUMNS} FROM record INDEXED BY {index} WHERE item = ?1 AND {among}"  # noqa: S608
-        " AND understood AND instr(block, ?3) AND instr(block, ?4)",
-        (item, author, field, naming or field),
+        f"SELECT {COLUMNS} FROM record INDEXED BY {index} WHERE item = ?1 AND {by_author} AND mark = ?3"  # noqa: S608
+        f" AND understood AND (?4 IS NULL OR ?4 IN {NAMED_IDS})",
+        (item, author, mark, naming),
     )
-    found = map(held_of_row, rows)
-    return [one for one in found if isinstance(body := one.record.body, Comment) and body.mark == mark]
+    return list(map(held_of_row, rows))
 
 
 def asked_items(db: sqlite3.Connection) -> list[Cid]:
     """List the items that may have a request."""
-    query = f"SELECT DISTINCT item FROM record INDEXED BY record_asking WHERE {ASKING}"  # noqa: S608
-    return [Cid(item) for (item,) in db.execute(query)]
+    query = "SELECT DISTINCT item FROM record INDEXED BY record_mark WHERE mark = ?"
+    return [Cid(item) for (item,) in db.execute(query, (PLEASE_READ,))]
 
 
 def device_record(db: sqlite3.Connection, author: AuthorId, device: bytes) -> Record | None:

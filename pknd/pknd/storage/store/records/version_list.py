@@ -21,6 +21,9 @@ from pkn_protocol.text.ancestry import Ancestry
 from pkn_protocol.values import value_class
 from pknd.storage.store.records.audience_changes import index_audience_changes
 from pknd.storage.store.records.distinct import distinct_records
+from pknd.storage.store.records.fields import (
+    NAMED_IDS,
+)
 from pknd.storage.store.records.item_names import index_names
 from pknd.storage.store.records.links import index_handles
 from pknd.storage.store.records.lookup import COLUMNS, ITEM_KIND_LIST, Held, decoded, get, held_of_row
@@ -69,7 +72,7 @@ def distinct_versions(db: sqlite3.Connection, item: Cid) -> list[Held]:
 def writers_of(db: sqlite3.Connection, item: Cid) -> list[AuthorId]:
     """List the authors and co-writers of the versions that count, by the time of their first."""
     query = (
-        "SELECT author, iif(instr(block, CAST('gwriters' AS BLOB)), block, NULL)"  # noqa: S608
+        f"SELECT author, iif(EXISTS {NAMED_IDS}, block, NULL)"  # noqa: S608
         f" FROM {distinct_records('?1')} AND shown ORDER BY time, id"
     )
     found = (

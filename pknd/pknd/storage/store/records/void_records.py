@@ -72,8 +72,5 @@ def delete_void(db: sqlite3.Connection, author: AuthorId, device: DeviceId) -> R
 
 
 def _signed_by(db: sqlite3.Connection, rowid: int, device: DeviceId) -> Record | None:
-    # Searching the bytes spares decoding the records of the author's other devices.
-    row = db.execute(
-        "SELECT block FROM record WHERE rowid = ? AND instr(block, ?)", (rowid, device)
-    ).fetchone()
-    return record if row is not None and (record := decoded(row[0])).by == device else None
+    row = db.execute("SELECT block FROM record WHERE rowid = ? AND signer = ?", (rowid, device)).fetchone()
+    return None if row is None else decoded(row[0])

@@ -43,8 +43,8 @@ def reindex_web_pages(db: sqlite3.Connection, authors: Iterable[bytes]) -> None:
     for author in authors:
         rows = db.execute(
             "SELECT doc FROM record JOIN document ON doc = record.rowid"
-            " WHERE kind = 'bookmark' AND author = ? AND instr(block, ?)",
-            (author, b"page_sketch"),
+            " WHERE kind = 'bookmark' AND author = ? AND has_page_sketch",
+            (author,),
         ).fetchall()
         db.executemany("DELETE FROM whole_document WHERE doc = ?", rows)
         db.executemany("INSERT OR IGNORE INTO unread_document (doc) VALUES (?)", rows)

@@ -1,0 +1,88 @@
+"""Copies of the fields of records that queries need. No query searches a record's bytes.
+
+A new column needs a migration that requests the recomputation `fields`.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from pkn_protocol.pages.rules import is_notice
+from pkn_protocol.records import copies, hidden, places
+from pkn_protocol.records.model import Comment, Item, Record
+from pkn_protocol.sign_offs.marks import sign_off_of
+from pknd.storage.store.rows import insert_rows
+
+NAMED_IDS = "(SELECT named FROM named_id WHERE named_id.record = record.rowid)"
+"""SQL for a version's co-writers, the requests that a sign-off answers, or the versions in `copies`."""
+
+
+class Fields(NamedTuple):
+    """Columns of the table `record`."""
+
+    signer: bytes
+    subject: bytes | None = None
+    mark: str | None = None
+    url: str | None = None
+    source_hash: bytes | None = None
+    has_patch: bool = False
+    has_quote: bool = False
+    has_mentions: bool = False
+    has_targets: bool = False
+    has_draft: bool = False
+    has_page_sketch: bool = False
+    is_derived: bool = False
+    is_join: bool = False
+    is_notice: bool = False
+    sets_trash: bool = False
+
+
+FIELD_COLUMNS = ", ".join(Fields._fields)
+FIELD_MARKS = ", ".join("?" * len(Fields._fields))
+
+
+def fields_of(record: Record) -> Fields:
+    body = record.body
+    if isinstance(body, Item):
+        return Fields(
+            record.by,
+            url=body.url,
+            source_hash=body.source,
+            has_mentions=bool(body.mentions),
+            has_targets=body.targets is not None,
+            has_draft=body.draft is not None,
+            has_page_sketch=body.page_sketch is not None,
+            is_derived=body.derived_from is not None,
+            is_join=body.joined,
+            is_notice=is_notice(record),
+        )
+    if isinstance(body, Comment):
+        return Fields(
+            record.by,
+            subject=body.about,
+            mark=body.mark,
+            has_patch=body.patch is not None,
+            has_quote=body.quote is not None,
+            has_mentions=bool(body.mentions),
+        )
+    if record.kind == hidden.KIND:
+        return Fields(record.by, subject=hidden.about_of(record))
+    if record.kind == places.KIND:
+        return Fields(record.by, sets_trash=places.read_placement(record).trash is not None)
+    return Fields(record.by)
+
+
+def index_named_ids(db: sqlite3.Connection, records: Iterable[tuple[int, Record]]) -> None:
+    """Note the `NAMED_IDS` of records, each with its row."""
+    if rows := [(row, named) for row, record in records for named in _named_ids(record)]:
+        insert_rows(db, "INSERT INTO named_id (record, named)", 2, rows, then="ON CONFLICT DO NOTHING")
+
+
+def _named_ids(record: Record) -> Iterable[bytes]:
+    if isinstance(record.body, Item):
+        return record.body.writers
+    if record.kind == copies.KIND:
+        return copies.read_copies(record)
+    return sign_off.answers if (sign_off := sign_off_of(record)) else ()
