@@ -16,10 +16,10 @@ from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure, NotRunning, Starting
 from pkn_cli.output.progress import StatusLine
 from pkn_cli.service.manager import Manager, daemon_command, errors_file, installed
-from pkn_protocol.control.status import SHUT_DOWN, STATUS, Stopping
+from pkn_protocol.control.status import SHUT_DOWN, STATUS, UPGRADE_FILE, Stopping
 from pkn_system import system
 
-# Time for a cold disk, or for converting an older store. A normal start takes less than a second.
+# Time for a cold disk, or for one step of an upgrade. A normal start takes less than a second.
 START_SECONDS = 60.0
 STOP_SECONDS = 30.0
 _PAUSE_SECONDS = 0.02
@@ -46,7 +46,9 @@ class _Run(Protocol):
         """Return the exit status once it has ended."""
 
 
-def start_daemon(app: App, options: Sequence[str], *, words: str = "") -> tuple[JsonObject, bool]:
+def start_daemon(
+    app: App, options: Sequence[str], *, words: str = "", doing: str = "pknd is starting"
+) -> tuple[JsonObject, bool]:
     """Start pknd detached from this terminal, and wait until it answers.
 
     Return its status, and whether this call started it: another process may have done so at the same moment.
@@ -57,7 +59,11 @@ def start_daemon(app: App, options: Sequence[str], *, words: str = "") -> tuple[
         Failure: it ended (with its own message), or did not answer in time.
     """
     service = None if options or words else installed(app.home)
-    with _by_service(app.home, service) if service else _directly(app.home, options, words) as run:
+    progress = ""
+    with (
+        StatusLine(doing, enabled=not app.json) as line,
+        _by_service(app.home, service) if service else _directly(app.home, options, words) as run,
+    ):
         deadline = time.monotonic() + START_SECONDS  # noqa: TID251
         while time.monotonic() < deadline:  # noqa: TID251
             ended = run.poll()
@@ -68,6 +74,9 @@ def start_daemon(app: App, options: Sequence[str], *, words: str = "") -> tuple[
                     raise
                 if ended is not None and ended != HOME_IN_USE:
                     raise _failed(run.errors, ended, str(app.home / "pknd.log")) from None
+                if (latest := _read_upgrade(app.home)) != progress:
+                    progress, deadline = latest, time.monotonic() + START_SECONDS  # noqa: TID251
+                    line.update(f"upgrading your home: {progress}" if progress else doing)
                 time.sleep(_PAUSE_SECONDS)
                 continue
             # The loser of two starts may still be loading when the winner answers.
@@ -79,6 +88,14 @@ def start_daemon(app: App, options: Sequence[str], *, words: str = "") -> tuple[
         f"pknd is still starting after {START_SECONDS:.0f} s",
         f"wait, then check with: {typed('status')}; {app.home / 'pknd.log'} says more",
     )
+
+
+def _read_upgrade(home: Path) -> str:
+    """Read the progress of an upgrade. It is empty if there is none."""
+    try:
+        return (home / UPGRADE_FILE).read_text("ascii", "replace")
+    except OSError:
+        return ""
 
 
 class _Process:

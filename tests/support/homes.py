@@ -57,17 +57,28 @@ def anna_and_bruno(tmp_path: Path, schema: int) -> tuple[Node, Node]:
     return Node("Anna", tmp_path), Node("Bruno", tmp_path)
 
 
-def kill_in_migration(home: Path) -> None:
-    """Begin to upgrade a home, and die without clean-up when the states of its items are half written."""
-    program = (
-        "import os, pathlib, sys\n"
-        "from pknd.storage.store.records import recomputation\n"
-        "from pknd.storage.store.store import Store\n"
-        "put = recomputation.put_new_items\n"
-        "recomputation.put_new_items = lambda *given: (put(*given), os._exit(9))\n"
-        "Store.open(pathlib.Path(sys.argv[1]))"
-    )
-    assert subprocess.run([sys.executable, "-P", "-c", program, home], check=False).returncode == 9
+_KILLED_UPGRADE = """
+import itertools, os, pathlib, sqlite3, sys
+from pknd.storage.store.engine.database import open_database
+from pknd.storage.store.records import recomputation
+
+home, statement, occurrence = sys.argv[1:]
+connect, count = sqlite3.connect, itertools.count(1)
+
+def traced(*arguments, **options):
+    db = connect(*arguments, **options)
+    db.set_trace_callback(lambda sql: statement in sql and next(count) == int(occurrence) and os._exit(9))
+    return db
+
+sqlite3.connect, recomputation._BATCH_RECORDS = traced, 5
+open_database(pathlib.Path(home, "pkn.db"))
+"""
+
+
+def kill_in_migration(home: Path, statement: str = "INTO item_state", *, occurrence: int = 1) -> None:
+    """Begin to upgrade a home, and die without clean-up at an SQL statement."""
+    command = [sys.executable, "-P", "-c", _KILLED_UPGRADE, str(home), statement, str(occurrence)]
+    assert subprocess.run(command, check=False).returncode == 9
 
 
 async def filled_home(home: Path, person: Person, *, notes: int = 60) -> None:

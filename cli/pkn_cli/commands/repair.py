@@ -59,8 +59,7 @@ def repair(app: App, yes: bool) -> None:
         found = _repair(app)
         failure: Failure | None = None
         try:
-            with StatusLine("pknd is starting", enabled=not app.json):
-                start_daemon(app, _last_options(app))
+            start_daemon(app, _last_options(app))
         except Failure as error:
             failure = error
         _tell(app, {**found, "started": failure is None})

@@ -13,7 +13,6 @@ from pkn_cli.command import command
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Exit, Failure, NotRunning
 from pkn_cli.output.foreign import harmless
-from pkn_cli.output.progress import StatusLine
 from pkn_cli.output.terminal import can_ask
 from pkn_cli.reviewing import tell_of_pause
 from pkn_cli.starting import start_daemon
@@ -117,8 +116,7 @@ def _start(app: App, options: list[str], *, recover: bool, new_key: bool, invita
         return
     if not {"--name", "--web"} & set(options) and _is_new(app.home):
         options += ["--name", _asked_name(app)]
-    with StatusLine("pknd is starting", enabled=not app.json):
-        status, ours = start_daemon(app, options)
+    status, ours = start_daemon(app, options)
     _show(app, status, started=ours)
     if (reach := read(Status, status).reach) is not None and reach.port_waits:
         app.note(
@@ -128,8 +126,7 @@ def _start(app: App, options: list[str], *, recover: bool, new_key: bool, invita
 
 
 def _join(app: App, options: list[str], invitation: str) -> None:
-    with StatusLine("joining your other machine", enabled=not app.json):
-        status, _ = start_daemon(app, [*options, "--join"], words=invitation)
+    status, _ = start_daemon(app, [*options, "--join"], words=invitation, doing="joining your other machine")
     _show(app, status, started=True, joined=True)
     app.note("this machine has joined; your items, people and settings are on their way")
 
@@ -151,8 +148,7 @@ def _recover(app: App, options: list[str]) -> None:
     while True:
         words = asked_words() if asks else sys.stdin.read()
         try:
-            with StatusLine("pknd is starting", enabled=not app.json):
-                status, _ = start_daemon(app, [*options, "--recover"], words=words)
+            status, _ = start_daemon(app, [*options, "--recover"], words=words)
             break
         except Failure as failure:
             if not asks or failure.code != "wrong-words":

@@ -11,6 +11,9 @@ from pkn_protocol.control.meaning import MeaningState
 from pkn_protocol.control.reach import Reachability
 from pkn_protocol.control.routes import NOTHING, Route, Stream, between
 
+UPGRADE_FILE = "upgrading"
+"""A file in the home with the progress of an upgrade in words. The daemon does not answer meanwhile."""
+
 
 @dataclass(frozen=True, slots=True)
 class Fetching:

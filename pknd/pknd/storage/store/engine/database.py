@@ -5,10 +5,16 @@ from __future__ import annotations
 import contextlib
 import sqlite3
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from urllib.parse import quote
 
-from pknd.base import machine  # noqa: TID251 - for programs that have no environment
+from pkn_protocol.control.status import UPGRADE_FILE
+from pkn_system import system
+from pknd.base import (
+    log,
+    machine,  # noqa: TID251 - for programs that have no environment
+)
 from pknd.storage.store.engine.backups import make_backup
 from pknd.storage.store.engine.migration import MIGRATIONS, count_applied, migrate
 from pknd.storage.store.engine.readers import BUSY_TIMEOUT_MS
@@ -63,6 +69,8 @@ def open_database(
         except BaseException:
             connection.close()
             raise
+        finally:
+            system.delete(path.with_name(UPGRADE_FILE))
     except (sqlite3.Error, OSError) as error:
         raise translated(error, path) from error
     return connection
@@ -172,13 +180,22 @@ def _prepare(connection: sqlite3.Connection, path: Path, now: int) -> None:
     # An interrupted migration already has a backup. Another would displace the last consistent state.
     is_begun = connection.execute("PRAGMA user_version").fetchone()[0] == SCHEMA_VERSION
     if not is_begun and 0 < applied < SCHEMA_VERSION:
+        _report_upgrade(path, "making a backup")
         make_backup(connection, path.parent, now=now)
     # Set this first, so that an older pkn cannot write to a half-migrated schema.
     connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
+    if 0 < applied < SCHEMA_VERSION:
+        _report_upgrade(path, "changing the tables")
     migrate(connection, MIGRATIONS)
     if connection.execute("SELECT 1 FROM recomputation").fetchall():
         # Programs that only check a database do not need the code of records and search.
         from pknd.storage.store.records.recomputation import recompute
 
-        recompute(connection)
+        recompute(connection, partial(_report_upgrade, path))
     connection.execute(f"PRAGMA application_id = {APPLICATION_ID}")
+
+
+def _report_upgrade(path: Path, progress: str) -> None:
+    log.event("store.upgrading", progress=progress)
+    with contextlib.suppress(OSError):  # The log has it, and a full disk fails the next commit.
+        path.with_name(UPGRADE_FILE).write_text(progress, "ascii")

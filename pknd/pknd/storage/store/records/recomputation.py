@@ -12,13 +12,17 @@ import sqlite3
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+from pkn_protocol.control.status import LogLevel
 from pkn_protocol.file_formats import LAID_OUT
+from pkn_protocol.records.cbor import BadEncoding
+from pkn_protocol.records.codec import RecordError
 from pkn_protocol.records.ids import parse_cid
 from pkn_protocol.records.model import ABOUT_KINDS, Item
 from pkn_protocol.search.believed import document_of
 from pkn_protocol.sign_offs.marks import sign_off_of
 from pkn_protocol.text.inflection import LOCAL_STEMMERS
 from pkn_protocol.text.languages import primary
+from pknd.base import log
 from pknd.storage.store.engine.erasure import erasure_needed
 from pknd.storage.store.index.index import NewDocument, add_documents
 from pknd.storage.store.records.audience_changes import index_audience_changes
@@ -39,7 +43,6 @@ from pknd.storage.store.records.remarks import REMARKS, add_remark
 from pknd.storage.store.records.removal import remove_records
 from pknd.storage.store.records.retract import remark_retraction
 from pknd.storage.store.records.versions import PUBLIC_SCOPE, STATE_KINDS, refresh_item, refresh_stale
-from pknd.storage.store.rows import parts
 from pknd.storage.store.sources.web_pages import reindex_web_pages
 
 _BATCH_RECORDS = 1000
@@ -53,19 +56,30 @@ class Recomputation(NamedTuple):
     apply: _Apply
 
 
-def recompute(db: sqlite3.Connection) -> None:
-    """Run the requested recomputations in the order of `RECOMPUTATIONS`."""
+def recompute(db: sqlite3.Connection, report: Callable[[str], None] = lambda _: None) -> None:
+    """Run the requested recomputations in the order of `RECOMPUTATIONS`, and `report` the progress."""
     requested = dict(db.execute("SELECT name, done FROM recomputation"))
-    for name in sorted(requested, key=list(RECOMPUTATIONS).index):
+    for step, name in enumerate(sorted(requested, key=list(RECOMPUTATIONS).index), 1):
         query, apply = RECOMPUTATIONS[name]
         rows = sorted(row for (row,) in db.execute(query) if row > requested[name])
-        for batch in parts(rows, _BATCH_RECORDS):
+        for done in range(0, len(rows), _BATCH_RECORDS):
+            report(f"step {step} of {len(requested)}, {done:,} of {len(rows):,} records")
+            batch = rows[done : done + _BATCH_RECORDS]
             with db:
                 db.execute("BEGIN IMMEDIATE")
-                apply(db, [held for row in batch if (held := get_row(db, row))])
+                apply(db, [held for row in batch if (held := _read_record(db, row))])
                 refresh_stale(db)
                 db.execute("UPDATE recomputation SET done = ? WHERE name = ?", (batch[-1], name))
         db.execute("DELETE FROM recomputation WHERE name = ?", (name,))
+
+
+def _read_record(db: sqlite3.Connection, row: int) -> Held | None:
+    try:
+        return get_row(db, row)
+    except (RecordError, BadEncoding) as error:
+        # SQLite's check does not see a spoiled value. One such record must not lock the user out.
+        log.event("store.record_unreadable", LogLevel.WARNING, row=row, error=error)
+        return None
 
 
 def _each(apply: Callable[[sqlite3.Connection, Held], object]) -> _Apply:
