@@ -12,11 +12,13 @@ from pathlib import Path
 import psutil
 import pytest
 
+from pkn_protocol.caches import forget_words
 from pknd.base.worker import Worker, WorkerFailed
 from tests.support.harness import wait_for
 
 CHILD = """
 import os, signal
+from pkn_protocol.caches import forget_words
 from pknd.base.worker import MOST_REPLY_BYTES, Pipes
 
 def answer(request):
@@ -90,3 +92,18 @@ def test_closing_fails_waiting_and_later_requests(make: Make) -> None:
         worker.close()
     assert all(isinstance(reply.exception(), WorkerFailed) for reply in replies)
     assert worker.pid is None
+
+
+def test_an_erasure_empties_the_caches_of_a_child(tmp_path: Path) -> None:
+    (tmp_path / "keeping.py").write_text(
+        "from pkn_protocol.caches import WordDict\n"
+        "from pknd.base.worker import Pipes\n"
+        "words = WordDict()\n"
+        "Pipes.to_daemon().serve(lambda word: words.setdefault(0, word))\n"
+    )
+    with closing(Worker("keeping", seconds=60, environment={"PYTHONPATH": str(tmp_path)})) as worker:
+        assert worker.ask(b"sesame") == worker.ask(b"other") == b"sesame"
+        pid = worker.pid
+        forget_words()
+        wait_for("the child to forget", lambda: worker.ask(b"other") == b"other")
+        assert worker.pid == pid
