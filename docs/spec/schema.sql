@@ -159,6 +159,8 @@ CREATE TRIGGER embedding_went AFTER DELETE ON document BEGIN
     DELETE FROM embedding WHERE doc = old.doc;
     DELETE FROM unembedded_document WHERE doc = old.doc;
 END;
+CREATE TRIGGER passage_index_went AFTER DELETE ON document
+BEGIN DELETE FROM passage_index WHERE doc = old.doc; END;
 CREATE TRIGGER summary_to_embed AFTER INSERT ON document WHEN EXISTS (SELECT 1 FROM embedding_model)
 BEGIN INSERT OR IGNORE INTO unembedded_document VALUES (new.doc, 0); END;
 CREATE TRIGGER term_vector_went AFTER DELETE ON document
@@ -560,6 +562,12 @@ CREATE TABLE own_setting (
     seen BLOB NOT NULL,
     received INTEGER
 ) WITHOUT ROWID;
+
+CREATE TABLE passage_index (
+    doc INTEGER PRIMARY KEY,
+    starts BLOB NOT NULL,
+    words BLOB NOT NULL
+);
 
 CREATE TABLE payload (
     record INTEGER PRIMARY KEY REFERENCES record(rowid) ON DELETE CASCADE,

@@ -23,7 +23,7 @@ def print_hit(rank: int, hit: Hit) -> None:
     """Print rank, reference and title; author, distance, age and tags; the passage."""
     reference = ref_of(hit)
     head = f"{rank:2}  {reference}  "
-    title = title_of(hit.title)
+    title = title_of(f"{hit.title} › {hit.section}" if hit.section else hit.title)
     room = columns()
     if room is not None:
         title = clip(title, room - len(head))

@@ -95,7 +95,8 @@ class Hit(ItemSummary):
     user and people within the horizon, best first, MOST_FOUND_COMMENTS at most.
 
     `by_meaning`: it has no word of the query. `text_parts` comes with `explain` where meaning counts: `words`
-    and `meaning`, whose sum is the factor `text`.
+    and `meaning`, whose sum is the factor `text`. `section` is the heading above the passage. `fragment`,
+    behind a `#`, opens the page at the passage in the web interface.
     """
 
     score: float
@@ -109,6 +110,8 @@ class Hit(ItemSummary):
     attached_to: ParentNote | None = None
     by_meaning: bool = False
     text_parts: Mapping[str, float] | None = None
+    section: str = ""
+    fragment: str = ""
 
 
 @dataclass(frozen=True, slots=True)

@@ -16,7 +16,8 @@ from pkn_protocol.search.names import best_name, name_score, names_of, naming_te
 from pkn_protocol.search.query import Query, Term
 from pkn_protocol.search.scoring import Statistics, bm25, bm25_of
 from pkn_protocol.text.analysis import analyse
-from pkn_protocol.text.indexed import IndexedText, stems_for_index
+from pkn_protocol.text.headings import HEADING_SHARE
+from pkn_protocol.text.indexed import IndexedText, stems_for_index, with_passages
 from pkn_protocol.text.sketch import (
     BadSketch,
     Sketch,
@@ -95,7 +96,17 @@ def text_stems(item: Item, content: str) -> IndexedText:
 
     `content` is the visible text of the payload.
     """
-    return stems_for_index(item_stems(item, content), listed_words(content))
+    return indexed_text(item, content, item_stems(item, content))
+
+
+def indexed_text(item: Item, content: str, stems: TextStems) -> IndexedText:
+    """Make `text_stems` from `item_stems`."""
+    indexed = stems_for_index(stems, listed_words(content))
+    if item.payload is None:
+        return indexed
+    return with_passages(
+        indexed, content, stems, title=item.title, excerpt=item.excerpt, media_type=item.payload.type
+    )
 
 
 def item_stems(item: Item, content: str) -> TextStems:
@@ -166,17 +177,26 @@ def text_vector(item: Item, content: str) -> TermVector:
     return term_vector(item_stems(item, content))
 
 
-def full_text_score(item: Item, vector: TermVector, query: Query, statistics: Statistics) -> float:
+def full_text_score(
+    item: Item,
+    vector: TermVector,
+    query: Query,
+    statistics: Statistics,
+    names: Mapping[int, int] | None = None,
+) -> float:
     """Score a whole text by exact word counts. Return 0 if no query word occurs.
 
-    The length is rounded as in a sketch, so that the result compares with `text_score`.
+    The length is rounded as in a sketch, so that the result compares with `text_score`. `names` is the part
+    of `names_of` that the query has, if the index knows it.
     """
-    counts, names = vector.counts(query.stems), names_of(item)
+    counts, names = vector.counts(query.keys), names_of(item) if names is None else names
     for stem in query.stems.intersection(names):
         counts.setdefault(stem, 1)
     frequencies = [max(map(counts.get, term.stems, repeat(0)), default=0) for term in query.terms]
     length = length_of_code(length_code(max(vector.length, 1)))
-    return bm25_of(frequencies, length, statistics) + _named(names, query, statistics)
+    in_headings = [max(map(counts.get, keys, repeat(0)), default=0) for keys in query.heading_keys]
+    headed = HEADING_SHARE * bm25_of(in_headings, length, statistics) if any(in_headings) else 0.0
+    return bm25_of(frequencies, length, statistics) + headed + _named(names, query, statistics)
 
 
 def has_words(query: Query, terms: Terms, lang: str) -> bool:

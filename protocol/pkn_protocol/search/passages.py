@@ -34,11 +34,18 @@ _SENTENCE_END = re.compile(r"[.!?…。！？]\s|\n\s*\n?")
 
 @value_class
 class Passage:
-    """An excerpt at code point `start` of a text. `marks` are (start, end) within the excerpt."""
+    """An excerpt at code point `start` of a text. `marks` are (start, end) within the excerpt.
+
+    `section` is the heading above it, and `anchor` that heading's name in links. `target` has a few of its
+    words, by which a browser finds it.
+    """
 
     text: str
     start: int
     marks: tuple[tuple[int, int], ...]
+    section: str = ""
+    anchor: str = ""
+    target: str = ""
 
 
 _Hit: TypeAlias = tuple[int, int, int]
@@ -70,10 +77,7 @@ def best_passage(
 
 
 def _hits(text: str, lang: str, query: Query, matching: Collection[str]) -> list[_Hit]:
-    numbers: dict[int, int] = {}
-    for number, term in enumerate(query.terms):
-        for stem in term.stems:
-            numbers.setdefault(stem, number)
+    numbers = query.term_numbers
     # Texts repeat themselves: each distinct token is read once.
     within = {
         token: [

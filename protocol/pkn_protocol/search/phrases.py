@@ -13,6 +13,8 @@ from pkn_protocol.text.forms import TOLD_APART, without_points
 
 Phrases = Sequence[Sequence[str]]
 _LETTERS = re.compile(rb"[a-z]+")
+_SHORT_CHARS = 1000
+"""A passage is read at once."""
 _NORMALISED_CHARS = 256
 """Normalisation sorts consecutive combining marks in quadratic time, so it runs in pieces."""
 
@@ -28,6 +30,8 @@ def has_any_phrase(text: str, phrases: Phrases) -> bool:
 
 
 def _has(text: str, phrases: Phrases, *, all_of_them: bool) -> bool:
+    if len(text) <= _SHORT_CHARS:
+        return _read(text, phrases, all if all_of_them else any)
     # Most texts with a phrase's words lack the phrase. Their letters show that without tokenising.
     letters, enough = _in_ascii(text), all if all_of_them else any
     if not enough(_may_have(letters, phrase) for phrase in phrases):

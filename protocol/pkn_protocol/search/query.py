@@ -10,6 +10,7 @@ from pkn_protocol.caches import word_cache
 from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.analysis import analyse, normal_words, stem_hash
 from pkn_protocol.text.asked import AskedWord, asked_words, plain_words
+from pkn_protocol.text.headings import heading_keys
 from pkn_protocol.text.inflection import LOCAL_STEMMERS, LocalStemmer
 from pkn_protocol.text.languages import STEMMERS, STOP_WORDS, guess_language, primary
 from pkn_protocol.values import value_class
@@ -77,6 +78,21 @@ class Query:
     def stems(self) -> frozenset[int]:
         """The stems of all scored terms."""
         return frozenset(stem for term in self.terms for stem in term.stems)
+
+    @cached_property
+    def heading_keys(self) -> tuple[frozenset[int], ...]:
+        """The keys of each term in headings."""
+        return tuple(heading_keys(term.stems) for term in self.terms)
+
+    @cached_property
+    def keys(self) -> frozenset[int]:
+        """The stems, and their keys in headings."""
+        return self.stems.union(*self.heading_keys)
+
+    @cached_property
+    def term_numbers(self) -> Mapping[int, int]:
+        """The position of the first term with each stem."""
+        return {stem: number for number, term in reversed([*enumerate(self.terms)]) for stem in term.stems}
 
     @property
     def quoted(self) -> tuple[Term, ...]:

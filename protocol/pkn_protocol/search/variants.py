@@ -39,10 +39,14 @@ class Likeness(StrEnum):
 
 @value_class
 class Ranked:
-    """A match. `standing` is its author's factor in the rank."""
+    """A match. `standing` is its author's factor in the rank.
+
+    A team's pages are often made from one template, so two of them are variants only if they are the same.
+    """
 
     record: Record
     standing: float
+    is_team_page: bool = False
 
 
 @dataclass(slots=True)
@@ -66,11 +70,12 @@ class Variants:
         stranger could hide a friend's item behind a copy.
         """
         groups: list[VariantGroup] = []
-        sketches = _Sketches([_sketch(one.record) for one in ranked])
-        by_id: dict[Cid | str, list[int]] = defaultdict(list)
+        compared = _compared_sketches(ranked)
+        sketches = _Sketches(compared) if any(compared) else None
+        by_id: dict[bytes | str, list[int]] = defaultdict(list)
         alike: dict[int, list[int]] = defaultdict(list)
         for place, one in enumerate(ranked):
-            keys = _keys(one.record)
+            keys = [*_keys(one.record), *filter(None, [_sketch(one.record)])]
             near = set(alike.pop(place, ()))
             for key in by_id.keys() & keys:
                 near.update(by_id[key])
@@ -81,7 +86,7 @@ class Variants:
             elif len(groups) < most:
                 for key in keys:
                     by_id[key].append(len(groups))
-                for other in sketches.near(place):
+                for other in sketches.near(place) if sketches else ():
                     alike[other].append(len(groups))
                 groups.append(VariantGroup(one))
         return groups
@@ -92,7 +97,8 @@ class Variants:
         for place in near:
             shown = groups[place].shown
             if shown.standing >= one.standing:
-                likeness = self._likeness(shown.record, one.record)
+                compare = _sameness if shown.is_team_page and one.is_team_page else self._likeness
+                likeness = compare(shown.record, one.record)
                 if likeness is not None:
                     return place, likeness
         return None
@@ -132,6 +138,26 @@ class Variants:
                 known = {}
             self._read[record.id] = known
         return known
+
+
+def _sameness(shown: Record, other: Record) -> Likeness | None:
+    """Compare two pages of teams."""
+    one, two = shown.body, other.body
+    if not isinstance(one, Item) or not isinstance(two, Item):
+        return None
+    if one.title == two.title and _sketch(shown) and _sketch(shown) == _sketch(other):
+        return Likeness.SAME
+    return Likeness.NEAR_DUPLICATE if shown.item_id == other.item_id else None
+
+
+def _compared_sketches(ranked: Sequence[Ranked]) -> list[bytes]:
+    """List the sketches, without those of teams' pages that no other match comes near in size."""
+    sketches = [_sketch(one.record) for one in ranked]
+    sizes = {
+        len(sketch).bit_length() for one, sketch in zip(ranked, sketches, strict=True) if not one.is_team_page
+    }
+    near = {size + step for size in sizes for step in (-1, 0, 1)}
+    return [sketch if len(sketch).bit_length() in near else b"" for sketch in sketches]
 
 
 def _sketch(record: Record) -> bytes:

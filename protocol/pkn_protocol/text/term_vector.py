@@ -7,31 +7,28 @@ analysing it again, which takes a millisecond for a few kB.
 from __future__ import annotations
 
 import struct
-from bisect import bisect_right
 from collections import Counter
-from collections.abc import Iterator, Sequence
-from itertools import accumulate
+from collections.abc import Sequence
+from functools import lru_cache
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from pkn_protocol.number_sets import are_among
 from pkn_protocol.text.analysis import STEM_BITS
 from pkn_protocol.text.sketch import Sketch, sketch_of_counts
 from pkn_protocol.text.whole import TextStems
 
 _STEM_BYTES = STEM_BITS // 8
 _STEM_MASK = np.uint32((1 << STEM_BITS) - 1)
-_WORD = np.dtype("<u4")
-_FEW_STEMS = 12
-"""So many are compared one by one. More are found by bisection."""
-_MOST_SCANNED_BYTES = 32 * 1024
-"""Scanning so much for stems takes as long as setting up arrays."""
+_WORD, _HALF = np.dtype("<u4"), np.dtype("<u2")
 
 
 class TermVector(NamedTuple):
-    """`length` in stems by analysis 1. `sizes` has the number of `stems` for each of the `tokens`."""
+    """`length` in stems by analysis 1. `sizes` has the number of `stems` for each of the `tokens`.
+
+    The `heading_keys` follow the stems of the last token.
+    """
 
     length: int
     tokens: int
@@ -40,10 +37,7 @@ class TermVector(NamedTuple):
 
     def counts(self, wanted: frozenset[int]) -> Counter[int]:
         """Count how often the text has some stems."""
-        if self._is_short(wanted):
-            return Counter(stem for stem, _ in self._find(wanted))
-        stems = self._stems()
-        return Counter(stems[_are_wanted(stems, wanted)].tolist())
+        return Counter(self.find(wanted)[1])
 
     def sketch(self) -> Sketch:
         """Class all stems by their counts, however many they are."""
@@ -51,28 +45,24 @@ class TermVector(NamedTuple):
 
     def tokens_with(self, tokens: Sequence[str], wanted: frozenset[int]) -> set[str]:
         """Pick those of the text's `tokens` that have a wanted stem."""
-        if self._is_short(wanted) and len(self.sizes) == self.tokens:
-            bounds = list(accumulate(self.sizes))
-            return {tokens[bisect_right(bounds, place)] for _, place in self._find(wanted)}
-        ends = np.frombuffer(self.sizes, np.uint8 if len(self.sizes) == self.tokens else _WORD).cumsum(
-            dtype=np.intp
-        )
-        [places] = _are_wanted(self._stems(), wanted).nonzero()
-        return {tokens[number] for number in ends.searchsorted(places, "right").tolist()}
+        ends = self.token_sizes().cumsum(dtype=np.intp)
+        numbers = ends.searchsorted(self.find(wanted)[0], "right").tolist()
+        return {tokens[number] for number in numbers if number < self.tokens}
 
-    def _is_short(self, wanted: frozenset[int]) -> bool:
-        return len(wanted) * len(self.stems) <= _MOST_SCANNED_BYTES
+    def token_sizes(self) -> NDArray[np.uint8 | np.uint32]:
+        return np.frombuffer(self.sizes, np.uint8 if len(self.sizes) == self.tokens else _WORD)
 
-    def _find(self, wanted: frozenset[int]) -> Iterator[tuple[int, int]]:
-        """Yield each wanted stem of the text with its place."""
-        find = self.stems.find
-        for stem in wanted:
-            packed = stem.to_bytes(_STEM_BYTES, "little")
-            at = find(packed)
-            while at >= 0:
-                if not at % _STEM_BYTES:
-                    yield stem, at // _STEM_BYTES
-                at = find(packed, at + 1)
+    def find(
+        self, wanted: frozenset[int], start: int = 0, end: int | None = None
+    ) -> tuple[NDArray[np.intp], list[int]]:
+        """Return the places from `start` to `end` that have a wanted stem, and these stems."""
+        packed, count = self.stems + b"\0", len(self.stems) // _STEM_BYTES
+        halves: NDArray[np.uint16] = np.ndarray(count, _HALF, packed, strides=_STEM_BYTES)
+        places = _table_of(wanted).take(halves[start:end]).nonzero()[0] + start
+        stems = (np.ndarray(count, _WORD, packed, strides=_STEM_BYTES)[places] & _STEM_MASK).tolist()
+        if wanted.issuperset(stems):
+            return places, stems
+        return places[[stem in wanted for stem in stems]], [stem for stem in stems if stem in wanted]
 
     def _stems(self) -> NDArray[np.uint32]:
         words: NDArray[np.uint32] = np.ndarray(
@@ -101,9 +91,9 @@ def _words(numbers: Sequence[int]) -> bytes:
     return struct.pack(f"<{len(numbers)}I", *numbers)
 
 
-def _are_wanted(stems: NDArray[np.uint32], wanted: frozenset[int]) -> NDArray[np.bool_]:
-    numbers = np.fromiter(wanted, np.uint32, len(wanted))
-    if len(numbers) > _FEW_STEMS:
-        return are_among(stems, numbers)
-    found: NDArray[np.bool_] = np.logical_or.reduce(stems == numbers[:, None])
-    return found
+@lru_cache(maxsize=4)
+def _table_of(wanted: frozenset[int]) -> NDArray[np.bool_]:
+    """Mark the lower 16 bits of some stems, so that one pass finds any number of them."""
+    table = np.zeros(1 << 16, np.bool_)
+    table[[stem & 0xFFFF for stem in wanted]] = True
+    return table

@@ -106,7 +106,8 @@ async def test_a_friends_notes_are_found_in_other_words(
         assert "Vacation" in readable(anna)
         assert await found(anna, DAYS_OFF) == []
         assert "download of 91" in (await browser.get(f"/search?q={DAYS_OFF}"))[1]
-        await browser.send("/meaning", model="english")
+        await browser.send("/meaning", model="english", search="q=days+off")
+        assert 'href="/search?q=days"' in (await browser.get("/meaning?search=q%3Ddays"))[1]
         assert await embedded(anna) == 2
         await published(bruno, OFFICE)
         assert await embedded(anna) == 3

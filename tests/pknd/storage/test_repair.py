@@ -237,7 +237,15 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         *("posting", "posting_run", "recent_posting", "forgotten_document", "document_total", "document"),
         *("word", "uncounted_words", "recomputation", "named_id"),
         *("embedding", "embedding_model", "unembedded_document"),
-        *("whole_document", "document_words", "term_vector", "unread_document", "unread_comment", "rating"),
+        *(
+            "whole_document",
+            "document_words",
+            "term_vector",
+            "passage_index",
+            "unread_document",
+            "unread_comment",
+            "rating",
+        ),
         # The next scan reads all files again, and so brings back the items that were lost.
         "followed_file",
         "mailbox_file",

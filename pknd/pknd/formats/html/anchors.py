@@ -10,6 +10,8 @@ import re
 import unicodedata
 from urllib.parse import unquote
 
+HEADING_ID = re.compile(r"\{:? ?(?:#|id=[\"']?)([\w.:-]+)[^{}]*\}$")
+"""A stated anchor behind a heading, such as `{#name}`."""
 _TAG = re.compile(r"<(/?)([a-z][a-z0-9]*+)([^<>]*+)>")
 _ID = re.compile(r'\sid="([^"]*)"')
 _HEADINGS = ("h1", "h2", "h3", "h4", "h5", "h6")

@@ -37,7 +37,7 @@ from pknd.formats.capture.syntax.extensions import DESTINATION, ELEMENT, TAB, VA
 from pknd.formats.capture.syntax.links import with_plain_destinations
 from pknd.formats.capture.syntax.marks import plain_inline
 from pknd.formats.html.addresses import addresses_plugin
-from pknd.formats.html.anchors import anchor
+from pknd.formats.html.anchors import HEADING_ID, anchor
 from pknd.formats.html.callouts import callouts_plugin
 from pknd.formats.html.conflicts import conflicts_plugin
 from pknd.formats.html.diagrams import UNDRAWN
@@ -50,7 +50,6 @@ _MOST_FORMULA_CHARS = 2_000
 _NEAR_END = 300
 _MOST_NESTING = 120
 """Two for each level of a list. The parser drops all that follows a deeper place."""
-_HEADING_ID = re.compile(r"\{:? ?(?:#|id=[\"']?)([\w.:-]+)[^{}]*\}$")
 _BLOCK_ID = re.compile(r"(?:(?<!\S)|(?<=\]\]))\^([A-Za-z0-9-]+)$")
 _ATTRIBUTES = re.compile(r"\{:? ?(?:[.#][\w-]|[\w-]+=|data-)[^{}\n]{0,200}\}")
 _WIKI_SIZE = re.compile(r"([0-9]{1,4})(?:x[0-9]{1,4})?")
@@ -228,7 +227,7 @@ def _list_item(
 def _stated_anchors(state: StateCore) -> None:
     """Read `{#name}` behind a heading, and Obsidian's `^name` behind a paragraph."""
     for start, text in pairwise(state.tokens):
-        pattern = _HEADING_ID if start.type == "heading_open" else _BLOCK_ID
+        pattern = HEADING_ID if start.type == "heading_open" else _BLOCK_ID
         if text.type != "inline" or ("^" not in text.content and "{" not in text.content):
             continue
         if found := pattern.search(text.content):
@@ -258,7 +257,7 @@ def _attributes(state: StateInline, silent: bool) -> bool:
     is_behind = state.src[state.pos - 1 : state.pos] in (")", "]", "*", "_", "`") and not state.pending
     found = _ATTRIBUTES.match(state.src, state.pos, state.posMax) if is_behind and not silent else None
     if found is not None:
-        if name := _HEADING_ID.match(found[0]):
+        if name := HEADING_ID.match(found[0]):
             state.push("html_inline", "", 0).content = f'<span id="{name[1]}"></span>'
         state.pos = found.end()
     return found is not None

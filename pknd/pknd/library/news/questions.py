@@ -17,7 +17,7 @@ from pkn_protocol.search.query import BadQuery, EmptyQuery, Query, parse_query
 from pkn_protocol.search.standing import StandingQueries
 from pkn_protocol.values import value_class
 from pknd.base.errors import DomainError
-from pknd.library.search.local import phrase_verdict
+from pknd.library.search.exact_places import phrase_verdict
 from pknd.library.search.query_filters import admits, wanted_by
 from pknd.library.search.texts import TextOf
 from pknd.social.trust.view import PeopleView

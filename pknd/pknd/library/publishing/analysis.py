@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from pkn_protocol.records import limits
-from pkn_protocol.text.indexed import IndexedText, stems_for_index
+from pkn_protocol.text.indexed import IndexedText, stems_for_index, with_passages
 from pkn_protocol.text.languages import guess_language
 from pkn_protocol.text.sketch import item_text
 from pkn_protocol.text.sketch_making import make_sketches
@@ -64,4 +64,5 @@ def _read(item: Wording) -> tuple[Analysed, list[int] | None]:
     if seen is not text:
         index = read_stems(item_text(title, seen, item.url), lang)
     indexed = stems_for_index(index, listed_words(seen), both_stems(title, lang))
+    indexed = with_passages(indexed, seen, index, title=title, excerpt=excerpt, media_type=item.media_type)
     return Analysed(title, lang, excerpt, indexed), stems  # the caller encodes many items' stems in bulk

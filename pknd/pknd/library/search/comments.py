@@ -28,7 +28,8 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.values import value_class
 from pknd.formats.capture.syntax.marks import plain_markdown
 from pknd.library.remarks.views import comments_of
-from pknd.library.search.local import LocalHit, phrase_verdict, rank_of
+from pknd.library.search.exact_places import stored_verdict
+from pknd.library.search.local import LocalHit, rank_of
 from pknd.library.search.ratings import Ratings
 from pknd.library.search.texts import TextOf
 from pknd.social.trust.view import PeopleView
@@ -201,7 +202,7 @@ def _is_excluded(
         return True
     if not query.excluded_phrases:
         return False
-    return phrase_verdict(item, text_of(db, held), replace(query, phrases=())) is False
+    return stored_verdict(db, held, replace(query, phrases=()), text_of) is False
 
 
 def shown_comments(

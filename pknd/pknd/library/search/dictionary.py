@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 from collections.abc import Collection
+from functools import lru_cache
 from importlib.resources import files
 
 from pkn_protocol.text.languages import STEMMERS
@@ -16,10 +17,14 @@ _FEW_FORMS = frozenset({"es", "ru"})
 
 def right_words(words: Collection[str], lang: str) -> set[str]:
     """Return the normalised `words` that are in the dictionary of `lang`, one of `LANGUAGES`."""
-    # The library would keep each list as tens of MiB of objects. Searching its file takes milliseconds.
+    return {word for word in words if _entry(word, lang).encode() in _word_list(lang)}
+
+
+@lru_cache(maxsize=3)
+def _word_list(lang: str) -> bytes:
+    """Load a dictionary as words between quotes, up to 6 MB. The library would keep tens of MB of objects."""
     listed = gzip.decompress((files("spellchecker") / "resources" / f"{lang}.json.gz").read_bytes())
-    listed = listed.replace("ß".encode(), b"ss")  # As normal words have it.
-    return {word for word in words if _entry(word, lang).encode() in listed}
+    return listed.translate(None, b"0123456789:,\n").replace("ß".encode(), b"ss")  # As normal words have it.
 
 
 def _entry(word: str, lang: str) -> str:

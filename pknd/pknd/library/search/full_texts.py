@@ -9,6 +9,7 @@ from __future__ import annotations
 import sqlite3
 from collections.abc import Collection, Sequence
 
+from pkn_protocol.pages.history import body_of
 from pkn_protocol.records.ids import AuthorId
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import is_text
@@ -19,6 +20,7 @@ from pkn_protocol.search.scoring import Statistics
 from pkn_protocol.text.term_vector import TermVector
 from pknd.library.search.local import LocalHit
 from pknd.library.search.texts import TextOf
+from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.term_vectors import vector_of
 from pknd.storage.store.records.lookup import Held
 
@@ -38,27 +40,28 @@ def scored_by_texts(
     *,
     text_of: TextOf,
     doubted: Collection[AuthorId] = (),
+    index: IndexReader | None = None,
 ) -> list[LocalHit]:
     """Rescore the top `hits` by their full texts instead of their summaries. `hits` must be best first.
 
     `doubted` are authors caught publishing a false sketch. Their items are not rescored.
     """
-    left = MOST_BYTES
-    found = []
-    for place, hit in enumerate(hits):
-        item = hit.held.record.body
-        if place >= MOST_READ or not isinstance(item, Item) or hit.held.record.author in doubted:
-            found.append(hit)
-            continue
+    left, vectors = MOST_BYTES, dict[int, TermVector]()
+    for place, hit in enumerate(hits[:MOST_READ]):
+        record, item = hit.held.record, body_of(hit.held.record)
         # The note of a bookmark is only a part of what it is found by.
-        size = 0 if item.payload is None or has_page(hit.held.record) else item.payload.size
-        vector = vector_here(db, hit.held, item, text_of) if 0 < size <= min(left, MOST_TEXT_BYTES) else None
-        if vector is None:
-            found.append(hit)
-            continue
-        left -= size
-        score = full_text_score(item, vector, query, statistics)
-        found.append(LocalHit(hit.held, score, hit.passage, hit.confirmed, hit.rank.with_text(score)))
+        size = (
+            0 if item.payload is None or has_page(record) or record.author in doubted else item.payload.size
+        )
+        if 0 < size <= min(left, MOST_TEXT_BYTES) and (vector := vector_here(db, hit.held, item, text_of)):
+            left -= size
+            vectors[place] = vector
+    found = list(hits)
+    names = (index or IndexReader(db)).names(query.stems, [hits[place].held.rowid for place in vectors])
+    for place, vector in vectors.items():
+        hit = hits[place]
+        score = full_text_score(body_of(hit.held.record), vector, query, statistics, names[hit.held.rowid])
+        found[place] = LocalHit(hit.held, score, hit.passage, hit.confirmed, hit.rank.with_text(score))
     return found
 
 

@@ -7,9 +7,10 @@ from collections.abc import Sequence
 
 from pkn_protocol.control.query import Hit, QueryRequest
 from pkn_protocol.search.filters import TypedFilters
-from pkn_protocol.search.meaning import is_question
-from pkn_protocol.search.query import Query, stop_languages
+from pkn_protocol.search.query import Query, Term, stop_languages
 from pkn_protocol.text.analysis import is_single_unspaced
+from pkn_protocol.text.whole import whole_stems
+from pknd.library.search.exact_places import sought_codes
 
 _LETTERS = r"[^\W\d_]"
 # Within a word of letters: no `A*` or `C*-algebra`, no `*args`, no `**bold**`.
@@ -38,12 +39,22 @@ def hint_for(query: Query, *, found: bool) -> str:
 def is_poor(query: Query, hits: Sequence[Hit]) -> bool:
     """Tell whether a query's results are poor. A query with a quoted phrase never counts as poor.
 
-    Poor means no hits or, for a long query, no hit whose passage has more than half of the query's words.
+    Poor means that no hit shows more than half of the query's words, in its title, section and passage.
     """
-    if query.phrases or not (hits and is_question(query.text)):
-        return not (hits or query.phrases)
-    marked = ({(hit.passage or "")[one.start : one.end].casefold() for one in hit.marks} for hit in hits)
-    return 2 * max(map(len, marked)) <= len({term.word for term in query.terms})
+    if query.phrases or not hits or sought_codes(query):
+        return not (query.phrases or hits)
+    terms = [term for term in query.terms if not stop_languages(term.word)]
+    return len(terms) > 1 and all(2 * _count_shown(terms, hit) <= len(terms) for hit in hits)
+
+
+def _count_shown(terms: Sequence[Term], hit: Hit) -> int:
+    passages = [
+        (hit.passage or "", hit.marks),
+        *((remark.passage or "", remark.marks) for remark in hit.remarks),
+    ]
+    marked = [passage[mark.start : mark.end] for passage, marks in passages for mark in marks]
+    stems = set(whole_stems(" ".join((hit.title, hit.section, *hit.tags, *marked)), hit.lang or "en"))
+    return sum(not stems.isdisjoint(term.stems) for term in terms)
 
 
 def typed_filters(request: QueryRequest, typed: TypedFilters) -> dict[str, str]:

@@ -13,22 +13,23 @@ from types import MappingProxyType
 from pkn_protocol.records.codec import glance_at
 from pkn_protocol.records.ids import AuthorId, Cid
 from pkn_protocol.records.model import Item
-from pkn_protocol.search.believed import is_text
 from pkn_protocol.search.names import MOST_WORDS
 from pkn_protocol.search.passages import Passage
-from pkn_protocol.search.phrases import has_any_phrase, has_phrases
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import DEFAULT_WEIGHTS, Rank, Weights, claims_much, rank
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.word_hashes import phrase_hashes
 from pkn_protocol.trust.colleagues import NO_COLLEAGUES, Colleagues, record_distance
 from pkn_protocol.values import value_class
-from pknd.library.search.item_passages import passage_of
+from pknd.library.search.exact_places import stored_verdict
+from pknd.library.search.item_passages import passages_for
 from pknd.library.search.ratings import Ratings
 from pknd.library.search.strangers import LeftOut
-from pknd.library.search.texts import TEXT_BYTES, PartialText, TextOf
+from pknd.library.search.texts import TextOf, no_text
 from pknd.storage.store.contents.blocks import is_complete
 from pknd.storage.store.index.index import IndexReader, collection
 from pknd.storage.store.index.scores import Matches
+from pknd.storage.store.index.term_vectors import without_hashes
 from pknd.storage.store.records.lookup import (
     COLUMNS,
     ITEM_KIND_LIST,
@@ -141,9 +142,8 @@ def search(
         if len(hits) - behind >= limit or behind >= _MOST_BEHIND:
             break
     hits.sort(key=lambda hit: -hit.rank.score)
-    return [
-        replace(hit, passage=passage_of(db, hit.held, query, statistics, text_of)) for hit in hits[:limit]
-    ]
+    passages = passages_for(db, [hit.held for hit in hits[:limit]], query, statistics, text_of)
+    return [replace(hit, passage=passage) for hit, passage in zip(hits, passages, strict=False)]
 
 
 def local_query(
@@ -322,9 +322,13 @@ def _matches(
     """
     ordered = iter(matches)
     needs_text = bool(query.phrases or query.excluded_phrases)
+    hashes = [*filter(None, map(phrase_hashes, query.phrases))]
     texts_read = 0
     while part := list(islice(ordered, _EXAMINED_AT_ONCE)):
         least = part[-1][1]
+        if hashes:
+            lacking = without_hashes(db, [doc for doc, _ in part], hashes)
+            part = [(doc, score) for doc, score in part if doc not in lacking]
         if best is not None:
             best.ratings.look_at([doc for doc, _ in part])
             part = [(doc, score) for doc, score in part if best.may_take(doc, score)]
@@ -341,30 +345,13 @@ def _matches(
             confirmed = True
             if needs_text:
                 texts_read += 1
-                text = text_of(db, held) if texts_read <= _MOST_TEXTS else None
-                verdict = phrase_verdict(held.record.body, text, query)
+                verdict = stored_verdict(db, held, query, text_of if texts_read <= _MOST_TEXTS else no_text)
                 if verdict is False:
                     continue
                 confirmed = verdict is True
             yield LocalHit(held, score, None, confirmed, Rank(score, 1.0, 1.0, 1.0))
         if best is not None and not best.reaches(least):
             return
-
-
-def phrase_verdict(item: Item, text: str | None, query: Query) -> bool | None:
-    """Tell whether an item has all of a query's quoted phrases, and none of its excluded phrases.
-
-    Return None if that cannot be decided, because `text` is missing or incomplete.
-    """
-    fields = [item.title, item.excerpt, *([] if text is None else [text])]
-    if any(has_any_phrase(field, query.excluded_phrases) for field in fields):
-        return False
-    if all(any(has_phrases(field, [phrase]) for field in fields) for phrase in query.phrases):
-        return True
-    whole = text is not None and (
-        item.payload is None or item.payload.size <= TEXT_BYTES or not is_text(item.payload)
-    )
-    return False if whole and not isinstance(text, PartialText) else None
 
 
 def admitted(db: sqlite3.Connection, docs: Collection[int], wanted: Filter) -> dict[int, Row]:

@@ -12,13 +12,14 @@ from pkn_protocol.search.documents import text_score, without_sketch
 from pkn_protocol.search.rank import rank
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.values import value_class
+from pknd.library.search.exact_places import stored_verdict
 from pknd.library.search.full_texts import vector_here
-from pknd.library.search.local import is_claim, is_withheld, phrase_verdict
+from pknd.library.search.local import is_claim, is_withheld
 from pknd.library.search.peer_query import PeerHit
 from pknd.library.search.query_filters import admits, taken_back
 from pknd.library.search.ratings import Ratings
 from pknd.library.search.results import Findings
-from pknd.library.search.texts import TEXT_BYTES
+from pknd.library.search.texts import TEXT_BYTES, no_text
 from pknd.network.contents.withheld_texts import WithheldTexts
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
@@ -117,7 +118,7 @@ class PeerAnswers:
             text = text_score(found_by, state.query, state.statistics, stems, counted_web_page(db, record))
             if text is None:
                 continue
-            verdict = _verdict(db, one, state)
+            verdict = stored_verdict(db, one, state.query, state.text_of if one.rowid else no_text)
             if verdict is False:
                 continue
             if state.question is not None:
@@ -138,16 +139,6 @@ def _stems_here(db: sqlite3.Connection, one: Held, state: Findings) -> Sketch | 
         return None
     vector = vector_here(db, one, item, state.text_of)
     return None if vector is None else vector.sketch()
-
-
-def _verdict(db: sqlite3.Connection, one: Held, state: Findings) -> bool | None:
-    """Tell whether an item has the query's quoted phrases and no excluded one; None if text is missing."""
-    query, item = state.query, one.record.body
-    if not (query.phrases or query.excluded_phrases):
-        return True
-    if not isinstance(item, Item):
-        return None
-    return phrase_verdict(item, state.text_of(db, one) if one.rowid else None, query)
 
 
 def _passing(record: Record, now: int) -> Held:

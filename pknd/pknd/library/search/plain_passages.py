@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection, Sequence
 from html import unescape
+from typing import NamedTuple
 
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.passages import PASSAGE_CHARS, Passage, best_passage
@@ -12,6 +13,7 @@ from pkn_protocol.search.query import Query
 from pkn_protocol.text.whole import tokens_with
 from pknd.formats.capture.syntax.excerpts import MARKDOWN, shown_excerpt
 from pknd.formats.capture.syntax.marks import plain_markdown, without_conflict_marks
+from pknd.library.search.sections import words_around
 
 _AFTER_CHARS = 480
 """Extra characters read after a passage, since removing markup makes room for more words."""
@@ -21,30 +23,57 @@ _CUT_TAG = re.compile(r"\A[^<>]*>|<[^<>]*\Z")
 _TAG = re.compile(r"<[^<>]*>")
 
 
-def plain_passage(
-    text: str, item: Item, query: Query, weights: Sequence[float], matching: Collection[str] | None = None
-) -> Passage | None:
-    """Find the passage of an item's text or excerpt that best matches a query, and remove its markup.
+class Part(NamedTuple):
+    """Some of an item's text, or its excerpt. `matching` has its tokens with a query word, if known."""
 
-    `weights` has the weight of each query word. `matching` has the text's words that match one, if known.
-    """
-    lang = item.lang or ""
+    text: str
+    item: Item
+    matching: Collection[str] | None = None
+
+
+def plain_passages(parts: Sequence[Part], query: Query, weights: Sequence[float]) -> list[Passage | None]:
+    """Find each part's best passage, and remove its markup. `weights` belong to the query's terms."""
+    parts = [_narrowed(part, query, weights) for part in parts]
+    plain = [_plain_text(part) for part in parts]
+    matching = [_matching(part, text, query) for part, text in zip(parts, plain, strict=True)]
+    return [_marked(*row, query, weights) for row in zip(parts, plain, matching, strict=True)]
+
+
+def _narrowed(part: Part, query: Query, weights: Sequence[float]) -> Part:
+    most = PASSAGE_CHARS + _AFTER_CHARS
+    if len(part.text) <= most:
+        return part
+    found = best_passage(part.text, part.item.lang or "", query, weights, part.matching)
+    return Part("" if found is None else part.text[found.start : found.start + most], part.item)
+
+
+def _plain_text(part: Part) -> str:
+    text, item, _ = part
     if text == item.excerpt and item.payload is not None and item.payload.type == MARKDOWN:
         # Its code has lost the backticks that would protect it.
-        return best_passage(shown_excerpt(text, MARKDOWN), lang, query, weights)
-    found = best_passage(text, lang, query, weights, matching)
-    if found is None:
-        return None
-    form = plain_form(item)
-    raw = text[found.start : found.start + len(found.text)]
-    if form(raw) == raw:
-        return found
-    around = text[found.start : found.start + PASSAGE_CHARS + _AFTER_CHARS]
-    plain = form(around)
-    # Only tokens that have lost a mark, or may have been cut at either end, are new.
-    known = () if matching is None else set(around.split()[1:-1]).difference(matching)
-    matching = tokens_with(set(plain.split()).difference(known), lang, query.stems)
-    return best_passage(plain, lang, query, weights, matching) or found
+        return shown_excerpt(text, MARKDOWN)
+    return plain_form(item)(text)
+
+
+def _matching(part: Part, plain: str, query: Query) -> list[str]:
+    # Only tokens that have lost a mark are new.
+    known = () if part.matching is None else set(part.text.split()).difference(part.matching)
+    return tokens_with(set(plain.split()).difference(known), part.item.lang or "", query.stems)
+
+
+def _marked(
+    part: Part, plain: str, matching: Collection[str], query: Query, weights: Sequence[float]
+) -> Passage | None:
+    lang = part.item.lang or ""
+    if (found := best_passage(plain, lang, query, weights, matching)) is None:
+        # The words stand in the markup, such as the address of a link.
+        return (
+            None
+            if part.text == part.item.excerpt
+            else best_passage(part.text, lang, query, weights, part.matching)
+        )
+    start, end = (found.start + edge for edge in (*found.marks, (0, 0))[0])
+    return Passage(found.text, found.start, found.marks, target=words_around(plain, start, end))
 
 
 def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Passage | None:
@@ -68,7 +97,8 @@ def passage_at(text: str, starts: Sequence[int], item: Item, query: Query) -> Pa
     if len(plain) > PASSAGE_CHARS:
         plain = plain[: plain.rfind(" ", PASSAGE_CHARS // 2, PASSAGE_CHARS) + 1 or PASSAGE_CHARS].rstrip()
     marked = best_passage(plain, item.lang or "", query, [1.0] * len(query.terms))
-    return Passage(plain, start, () if marked is None else marked.marks) if plain else None
+    target = words_around(form(text[starts[-1] : end]).lstrip(), 0, 1)
+    return Passage(plain, start, () if marked is None else marked.marks, target=target) if plain else None
 
 
 def plain_form(item: Item) -> Callable[[str], str]:

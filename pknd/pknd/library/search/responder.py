@@ -9,7 +9,7 @@ from pkn_protocol.channel import messages as m
 from pknd.library.search.forwarding import Forwarder
 from pknd.library.search.local import LocalHit, search
 from pknd.library.search.peer_query import query_of, within_budget
-from pknd.library.search.texts import Texts
+from pknd.library.search.texts import Texts, once_read
 from pknd.network.channel.connection import Connection
 from pknd.network.channel.network import Network
 from pknd.network.contents.withheld_texts import WithheldTexts
@@ -64,7 +64,7 @@ class Responder:
             statistics,
             wanted,
             limit=min(ask.limit, _ANSWER_LIMIT),
-            text_of=self._texts.of,
+            text_of=once_read(self._texts.of),
             withheld=self._withheld.records,
             admit=lambda held: (
                 self._sync.may_see(connection, held.scope)

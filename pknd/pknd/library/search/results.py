@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import sqlite3
+from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from heapq import nsmallest
@@ -30,9 +31,10 @@ from pkn_protocol.values import value_class
 from pknd.library.reading.summaries import Holders, fields_of, summary_of
 from pknd.library.reading.whereabouts import parent_note
 from pknd.library.search.comments import CommentsFound, shown_comments
-from pknd.library.search.compounds import with_parts
-from pknd.library.search.item_passages import passage_of
-from pknd.library.search.texts import TextOf
+from pknd.library.search.compounds import Parted, with_parts
+from pknd.library.search.item_passages import passages_for
+from pknd.library.search.sections import fragment_of
+from pknd.library.search.texts import TextOf, no_text
 from pknd.library.search.understanding import Understood
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.lookup import Filter, Held
@@ -64,8 +66,11 @@ class Findings:
     held: dict[Cid, Held] = field(default_factory=dict)
     ranks: dict[Cid, Rank] = field(default_factory=dict)
     passages: dict[Cid, Passage | None] = field(default_factory=dict)
+    peer_passages: dict[Cid, Passage] = field(default_factory=dict)
+    summaries: dict[Cid, dict[str, Any]] = field(default_factory=dict)
+    """The fields of the hits shown so far. Each update shows them again."""
     variants: Variants = field(default_factory=Variants)
-    text_of: TextOf = lambda _db, _held: None
+    text_of: TextOf = no_text
     confirmed: set[Cid] = field(default_factory=set)
     """Ids of the records in which all phrases were found, locally or by a peer that has the record."""
     question: Question | None = None
@@ -81,11 +86,8 @@ class Findings:
         if confirmed:
             self.confirmed.add(held.record.id)
         self.ranks[held.record.id] = ranked
-        # A peer chooses its passage by words alone.
-        if self.question is not None and self.question.has_passages(held.rowid):
-            return
-        if passage is not None and self.passages.get(held.record.id) is None:
-            self.passages[held.record.id] = passage
+        if passage is not None:
+            self.peer_passages.setdefault(held.record.id, passage)
 
     def unconfirmed_authors(self, most: int) -> set[AuthorId]:
         """Return the authors of the top `most` hits that are not yet known to match the quoted phrases.
@@ -124,7 +126,8 @@ class Findings:
                         continue
                     items.add(record.item_id)
                 believed = without_sketch(record) if record.author in view.doubted else record
-                shown.append(Ranked(believed, rank.distance * rank.crowd))
+                is_page = record.kind in ("page", "note") and record.audience in view.circles
+                shown.append(Ranked(believed, rank.distance * rank.crowd, is_page))
         if request.each or len(shown) < 2:
             return [VariantGroup(one) for one in shown[: request.limit]]
         return self.variants.grouped(shown, request.limit)
@@ -162,21 +165,27 @@ class Presenter:
 
     def shown(self, db: sqlite3.Connection, groups: Sequence[VariantGroup], *, final: bool) -> Shown:
         """Build the hits with their summaries and passages. Only a final result suggests spellings."""
-        hits = tuple(self._hit(db, group) for group in groups)
+        ids = [group.shown.record.id for group in groups]
+        self._find_passages(db, ids)
+        summaries = [self._summary(db, cid) for cid in ids]
+        hits = tuple(self._hit(db, *pair) for pair in zip(groups, summaries, strict=True))
         return Shown(hits, self.findings.still_meant() if final else ())
 
-    def _hit(self, db: sqlite3.Connection, group: VariantGroup) -> Hit:
+    def _hit(self, db: sqlite3.Connection, group: VariantGroup, summary: Mapping[str, Any]) -> Hit:
         findings, cid = self.findings, group.shown.record.id
-        rank, passage, held = findings.ranks[cid], self._passage(db, cid), findings.held[cid]
+        rank, held = findings.ranks[cid], findings.held[cid]
+        passage = findings.passages.get(cid) or findings.peer_passages.get(cid)
         comments = findings.comments.get(held.record.item_id, ())
         question, place = findings.question, place_of(db, held.record.item_id)
         return Hit(
-            **self._summary(db, cid),
+            **summary,
             folder=(place and place.path) or TOP,
             attached_to=parent_note(db, held.record.item_id) if place and place.is_attached else None,
             score=rank.score,
             passage=None if passage is None else passage.text,
             marks=() if passage is None else tuple(starmap(Mark, passage.marks)),
+            section="" if passage is None else passage.section,
+            fragment="" if passage is None else fragment_of(passage),
             explain=rank.explained() if self.request.explain else None,
             confirmed=cid in findings.confirmed,
             by_meaning=question is not None and question.is_sole_reason(cid),
@@ -193,23 +202,30 @@ class Presenter:
         )
 
     def _summary(self, db: sqlite3.Connection, cid: Cid) -> dict[str, Any]:
-        values = fields_of(summary_of(db, self.findings.held[cid], self.view, self.holders))
+        known = self.findings.summaries
+        if cid not in known:
+            known[cid] = fields_of(summary_of(db, self.findings.held[cid], self.view, self.holders))
+        values = dict(known[cid])
         if answered := self.sources.get(cid):
             values["sources"] = tuple(dict.fromkeys((*values["sources"], *(one.hex() for one in answered))))
         return values
 
-    def _passage(self, db: sqlite3.Connection, cid: Cid) -> Passage | None:
-        found = self.findings
-        if cid not in found.passages:
-            held = found.held[cid]
-            parted = [one for one in found.understood.parted if held.rowid in one.docs]
-            query, statistics = (
-                with_parts(found.query, parted, found.statistics)
-                if parted
-                else (found.query, found.statistics)
+    def _find_passages(self, db: sqlite3.Connection, ids: Sequence[Cid]) -> None:
+        found, text_of = self.findings, self.findings.text_of
+        # A peer's passage is better than an excerpt, but only a local text tells the section.
+        new = [
+            found.held[cid]
+            for cid in ids
+            if cid not in found.passages and (cid not in found.peer_passages or text_of(db, found.held[cid]))
+        ]
+        by_compounds = defaultdict[tuple[Parted, ...], list[Held]](list)
+        for held in new:
+            by_compounds[tuple(word for word in found.understood.parted if held.rowid in word.docs)].append(
+                held
             )
-            passage = passage_of(db, held, query, statistics, found.text_of)
-            if found.question is not None:
-                passage = found.question.passage(db, held, query, passage, found.text_of)
-            found.passages[cid] = passage
-        return found.passages[cid]
+        for parted, items in by_compounds.items():
+            query, statistics = with_parts(found.query, parted, found.statistics)
+            for held, passage in zip(items, passages_for(db, items, query, statistics, text_of), strict=True):
+                if found.question is not None:
+                    passage = found.question.passage(db, held, query, passage, text_of)
+                found.passages[held.record.id] = passage

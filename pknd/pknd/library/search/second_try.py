@@ -60,8 +60,9 @@ async def _without_phrases(request: QueryRequest, first: QueryResult, ask: _Ask)
         return first
     other_words = len(plain_words(wanted_text(words))) - sum(map(len, phrases))
     is_question, unquoted = other_words >= _LEAST_OTHER_WORDS, without_phrases(request.query)
-    scope = request.scope if is_question else Scope.LOCAL
-    second = await final_result(ask(replace(request, query=unquoted, scope=scope)))
+    if not is_question:
+        request = replace(request, scope=Scope.LOCAL, limit=1)
+    second = await final_result(ask(replace(request, query=unquoted)))
     if not second.hits:
         return first
     if not is_question:

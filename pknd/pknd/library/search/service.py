@@ -27,7 +27,7 @@ from pknd.base.services import QueryUpdate
 from pknd.library.reading.summaries import Holders
 from pknd.library.search.comments import with_commented
 from pknd.library.search.compounds import with_parted
-from pknd.library.search.full_texts import MOST_READ, scored_by_texts
+from pknd.library.search.full_texts import scored_by_texts
 from pknd.library.search.hints import hint_for, is_poor, typed_filters
 from pknd.library.search.local import local_query, statistics_of, told_statistics
 from pknd.library.search.meaning.service import Meaning
@@ -50,11 +50,12 @@ from pknd.network.sync.service import Sync
 from pknd.social.trust.view import CurrentView, PeopleView
 from pknd.storage.config.file import ConfigFile
 from pknd.storage.environment import Environment
-from pknd.storage.store.index.index import IndexReader, query_languages
+from pknd.storage.store.index.index import IndexReader, is_mostly_english, query_languages
+from pknd.storage.store.index.vocabulary import stems_beginning_with
 
 _MORE_THAN_SHOWN = 4
 """Number of matches examined for each hit shown, since several may be copies of one text."""
-_MOST_SPARE, _MOST_SPARE_BY_MEANING = MOST_READ, 60
+_MOST_SPARE, _MOST_SPARE_BY_MEANING = 10, 60
 """Maximum number of extra matches in the first pass: as many as rescoring may push down."""
 _MOST_MATCHES = 4000
 """Maximum number of matches examined when most of them are copies."""
@@ -99,6 +100,14 @@ class Queries:
         async with aclosing(with_second_try(request, self._ask_once)) as updates:
             async for update in updates:
                 yield update
+
+    async def is_beginning(self, word: str) -> bool:
+        """Tell whether a word of the local texts begins with these letters."""
+        return bool(await self._env.store.read(lambda db: stems_beginning_with(db, word, ())))
+
+    async def fitting_model(self) -> str:
+        """Name the model for search by meaning that suits the languages of the local texts."""
+        return "english" if await self._env.store.read(is_mostly_english) else "multilingual"
 
     async def _ask_once(self, request: QueryRequest) -> AsyncGenerator[QueryUpdate, None]:
         began = self._env.monotonic()
@@ -179,7 +188,7 @@ class Queries:
         arriving = self._are_items_arriving()
         # What is read for the score is shown too, and sketches that were compared are compared again.
         text_of, variants = once_read(self._text_of), Variants()
-        spare = _MOST_SPARE if question is None else _MOST_SPARE_BY_MEANING
+        spare = max(_MOST_SPARE, request.limit // 5) if question is None else _MOST_SPARE_BY_MEANING
         limit = min(request.limit * _MORE_THAN_SHOWN, request.limit + spare)
 
         def suffices(found: Findings, groups: Sequence[VariantGroup]) -> bool:
@@ -233,7 +242,9 @@ class Queries:
             withheld=withheld,
         )
         ranked = partial(ranked_for, query)
-        hits = scored_by_texts(db, ranked(), query, statistics, text_of=text_of, doubted=view.doubted)
+        hits = scored_by_texts(
+            db, ranked(), query, statistics, text_of=text_of, doubted=view.doubted, index=index
+        )
         hits = with_parted(db, hits, found.understood.parted, query, statistics, ranked)
         hits, found.comments = with_commented(
             db,
@@ -408,6 +419,7 @@ class Queries:
             arriving=found.arriving,
             meaning_problem=found.meaning_problem,
             meaning_may_help=final
+            and not request.words_only
             and self._meaning.is_off
             and found.statistics.documents > 0
             and not shown.meant

@@ -9,6 +9,7 @@ from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import document_of
 from pkn_protocol.search.bookmarks import has_page
+from pkn_protocol.text.passage_index import without_heading
 from pknd.formats.capture.syntax.html import seen_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
@@ -20,7 +21,7 @@ TEXT_BYTES = 512 * 1024
 """Number of bytes at the start of a text that are searched for phrases and passages."""
 
 
-REMEMBERED_CHARS = 1024 * 1024
+REMEMBERED_CHARS = 4 * 1024 * 1024
 """Maximum total length of the texts that one query caches in memory."""
 TextOf = Callable[[sqlite3.Connection, Held], str | None]
 """Function that returns the visible text of an item, at most its first `TEXT_BYTES`; None if it is not
@@ -60,6 +61,10 @@ class Texts:
         return seen_text(text, item.payload.type)
 
 
+def no_text(_db: sqlite3.Connection, _held: Held) -> None:
+    """Stand in for a `TextOf` where no text is to be read."""
+
+
 def once_read(text_of: TextOf) -> TextOf:
     """Add a cache to the text loader `text_of`, because one search needs the same text several times."""
     known: dict[Cid, str] = {}
@@ -76,9 +81,3 @@ def once_read(text_of: TextOf) -> TextOf:
         return text
 
     return of
-
-
-def without_heading(text: str, title: str) -> str:
-    """Remove a first line that only repeats the title, since the title is shown above the passage."""
-    first, _, rest = text.partition("\n")
-    return rest.lstrip("\n") if first.strip("# ").strip() == title and rest.strip() else text

@@ -166,7 +166,7 @@ def understand(
     """
     query = parse_query(words, langs, lambda word: stems_beginning_with(db, word, langs))
     query = joined(db, index, query, langs)
-    index.look_up(query.stems)
+    index.look_up(query.keys)
     unknown = unknown_words(query, index)
     in_two = parted(db, index, query, langs, unknown[:MOST_WORDS], text_of)
     unknown = [word for word in unknown if all(word != one.word for one in in_two)]

@@ -13,19 +13,18 @@ from dataclasses import replace
 from pkn_protocol.records.model import Item, Payload, Record
 from pkn_protocol.search.believed import counted_sketch, document_of
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.search.documents import item_stems, plain_terms, terms_of, without_sketch
-from pkn_protocol.text.indexed import IndexedText, stems_for_index
+from pkn_protocol.search.documents import indexed_text, item_stems, terms_of, without_sketch
+from pkn_protocol.text.indexed import IndexedText
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.text.sketch_making import make_sketches
 from pkn_protocol.text.sketches import decode_sketches
-from pkn_protocol.text.vocabulary import listed_words
 from pkn_protocol.values import value_class
 from pknd.formats.capture.captured import ANALYSED_TEXT_BYTES
 from pknd.formats.capture.syntax.html import seen_text
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.reading import read_text
 from pknd.storage.store.index import term_vectors, vocabulary
-from pknd.storage.store.index.document_texts import DocumentText, put_text
+from pknd.storage.store.index.document_texts import DocumentText, document_text, put_text
 from pknd.storage.store.index.doubted_authors import all_doubted
 from pknd.storage.store.index.index import NewDocument, add_documents, change_documents
 from pknd.storage.store.index.postings import IndexedTerms
@@ -42,8 +41,8 @@ class Unread:
     """Current state of a document that waits to be reindexed.
 
     `is_whole`: the index has all words of its text. `is_here`: the text is on the disk. `text`: the raw text.
-    `plain`: its index entries are in the first releases' format. `outdated`: they were made by older rules of
-    text analysis. `extracted`: the text extracted from its file, such as a PDF.
+    `outdated`: its index entries were made by older rules. `extracted`: the text extracted from its file,
+    such as a PDF. `is_extracted`: `text` is from an earlier extraction, and only its passages are missing.
     """
 
     doc: int
@@ -51,17 +50,17 @@ class Unread:
     public: bool
     is_whole: bool
     is_here: bool
-    plain: bool
     doubted: bool
     text: str | None
     extracted: DocumentText | None = None
     outdated: bool = False
+    is_extracted: bool = False
 
     @property
     def file(self) -> Payload | None:
         """The document's file, such as a PDF, if text must be extracted from it. That may take seconds."""
-        item = self.record.body
-        return item.payload if isinstance(item, Item) and self.is_here and document_of(self.record) else None
+        item, is_due = self.record.body, self.is_here and not self.is_extracted
+        return item.payload if isinstance(item, Item) and is_due and document_of(self.record) else None
 
 
 @value_class
@@ -98,7 +97,7 @@ def unread(db: sqlite3.Connection, files: BlockFiles, slow: set[int]) -> list[Un
 def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: bool) -> list[Unread]:
     """Load the newest waiting documents: only those in `docs` if `among` is true, else only the others."""
     rows = db.execute(
-        "SELECT doc, plain, outdated, public, doc IN (SELECT doc FROM whole_document),"
+        "SELECT doc, outdated, public, doc IN (SELECT doc FROM whole_document),"
         " EXISTS (SELECT 1 FROM payload WHERE record = doc AND complete)"
         " FROM unread_document JOIN document USING (doc)"
         " WHERE (doc IN (SELECT value FROM json_each(?))) = ? ORDER BY doc DESC LIMIT ?",
@@ -106,11 +105,15 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
     )
     found: list[Unread] = []
     size, all_in_doubt = 0, all_doubted(db)
-    for doc, plain, outdated, public, is_whole, is_here in rows.fetchall():
+    for doc, outdated, public, is_whole, is_here in rows.fetchall():
         held = get_row(db, doc)
         if held is None:
             continue
         text = read_text(db, files, held, most=ANALYSED_TEXT_BYTES) if is_here else None
+        lacks_passages = is_whole and is_here and not outdated and not term_vectors.passages_of(db, held)
+        stored = document_text(db, doc) if lacks_passages else None
+        extracted = stored.text if stored is not None and stored.problem is None else ""
+        text = extracted or text
         doubted = held.record.author in all_in_doubt
         found.append(
             Unread(
@@ -119,10 +122,10 @@ def _read(db: sqlite3.Connection, files: BlockFiles, docs: set[int], *, among: b
                 bool(public),
                 bool(is_whole),
                 bool(is_here),
-                bool(plain),
                 doubted,
                 text,
                 outdated=bool(outdated),
+                is_extracted=bool(extracted),
             )
         )
         size += 0 if text is None else len(text)
@@ -165,7 +168,7 @@ def _analyse(one: Unread) -> tuple[IndexedText | None, list[int] | None]:
         return None, None
     seen = seen_text(source, item.payload.type)
     stems = item_stems(item, seen)
-    text = stems_for_index(stems, listed_words(seen))
+    text = indexed_text(item, seen, stems)
     if one.text is None or one.is_whole or item.lang is None:
         return text, None
     return text, (stems if seen == one.text else item_stems(item, one.text)).analysed
@@ -182,17 +185,14 @@ def _change_of(one: Unread, text: IndexedText | None, sketch: Sketch | None) -> 
         # The words of a text that has gone are known only to the index. One that is here may lack its vector.
         return Change(one, text, anew=one.is_whole and not one.is_here)
     believed = without_sketch(one.record) if one.doubted else one.record
-    before = plain_terms(believed, sketch=sketch) if one.plain else terms_of(believed, sketch=sketch)
+    before = terms_of(believed, sketch=sketch)
     after = terms_of(believed, text)
     if after.length != before.length or has_page(one.record):
         # Each posting says how long its document is. Only the index knows if a web page's words count.
         return Change(one, text, anew=True)
     added = {stem: kind for stem, kind in after.classes.items() if before.classes.get(stem) != kind}
     dropped = [stem for stem, kind in before.classes.items() if after.classes.get(stem) != kind]
-    names = after.names if one.plain else {}
-    return Change(
-        one, text, added=IndexedTerms(one.doc, added, after.length, one.public, names), dropped=dropped
-    )
+    return Change(one, text, added=IndexedTerms(one.doc, added, after.length, one.public), dropped=dropped)
 
 
 def apply(db: sqlite3.Connection, changes: Sequence[Change]) -> None:
@@ -204,13 +204,13 @@ def apply(db: sqlite3.Connection, changes: Sequence[Change]) -> None:
         [(one.document.doc, stem) for one in due for stem in one.dropped],
         whole=[one.document.doc for one in due if one.text is not None and not one.anew],
     )
-    term_vectors.put(db, ((one.document.doc, one.text) for one in due if not one.anew))
+    term_vectors.put(db, ((one.document.doc, one.document.record, one.text) for one in due if not one.anew))
     vocabulary.put(
         db,
         (
-            (one.document.doc, one.document.record, "" if one.text is None else one.text.words)
+            (one.document.doc, one.document.record, one.text.words)
             for one in due
-            if not one.anew and (one.text is not None or one.document.plain)
+            if not one.anew and one.text is not None
         ),
     )
     add_documents(

@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.search.passages import PASSAGE_CHARS, Passage, best_passage
 from pkn_protocol.search.query import parse_query
-from pknd.library.search.plain_passages import plain_passage
+from pknd.library.search.plain_passages import Part, plain_passages
 
 SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
 
@@ -16,7 +18,7 @@ SOME_CID = Cid(b"\x01\x55\x12\x20" + bytes(32))
 def passage(text: str, asked: str, media_type: str = "text/markdown") -> Passage | None:
     query = parse_query(asked, {"en"})
     item = Item("Note", lang="en", payload=Payload(media_type, len(text), SOME_CID, None))
-    return plain_passage(text, item, query, [1.0] * len(query.terms))
+    return plain_passages([Part(text, item)], query, [1.0] * len(query.terms))[0]
 
 
 @pytest.mark.parametrize(
@@ -52,7 +54,8 @@ def test_of_a_page_what_is_read_is_shown() -> None:
 def test_other_texts_are_shown_as_they_are() -> None:
     text = "x = drag[a](b) * **kwargs # _drag_"
     query = parse_query("drag", {"en"})
-    assert passage(text, "drag", "text/x-python") == best_passage(text, "en", query, [1.0])
+    found = passage(text, "drag", "text/x-python")
+    assert found and replace(found, target="") == best_passage(text, "en", query, [1.0])
 
 
 def test_the_best_place_of_a_long_text_is_still_the_best() -> None:

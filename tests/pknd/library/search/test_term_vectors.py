@@ -1,4 +1,4 @@
-"""Scores and passages from a text's term vector are those that reading the text gives."""
+"""Scores and matches from a text's term vector are those that reading the text gives."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def test_a_home_answers_the_same_before_and_after_it_has_vectors(
         set_complete(db, rowid)
         add_document(db, rowid, record, public=True, text=text_stems(record.body, text))
         held[record.id] = text
-        unread.append(Unread(rowid, record, True, True, True, False, False, text))
+        unread.append(Unread(rowid, record, True, True, True, False, text))
 
     def answer(words: str, for_scores: TextOf) -> list[object]:
         query = parse_query(words, {"en"})
@@ -92,7 +92,7 @@ def test_a_home_answers_the_same_before_and_after_it_has_vectors(
         hits = local_query(db, *asked, Filter(now=NOW), limit=12, text_of=for_scores, distances={})
         assert hits
         return [
-            (hit, passage_of(db, hit.held, *asked, texts(held)))
+            (hit, passage_of(db, hit.held, *asked, texts(held)) is None)
             for hit in scored_by_texts(db, hits, *asked, text_of=for_scores)
         ]
 

@@ -37,10 +37,9 @@ def held(db: sqlite3.Connection) -> set[tuple[int, int, int]]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("plain", [True, False])
 @pytest.mark.parametrize("most_recent", [10, 100_000])
 def test_a_text_that_came_later_is_found_as_if_it_had_been_here(
-    db: sqlite3.Connection, anna: Person, monkeypatch: pytest.MonkeyPatch, plain: bool, most_recent: int
+    db: sqlite3.Connection, anna: Person, monkeypatch: pytest.MonkeyPatch, most_recent: int
 ) -> None:
     monkeypatch.setattr(recent, "MOST_POSTINGS", most_recent)
     anna.join(db)
@@ -48,6 +47,7 @@ def test_a_text_that_came_later_is_found_as_if_it_had_been_here(
     texts = [(" ".join(chance.choices(WORDS, k=chance.randrange(1, 30))), "text/markdown") for _ in range(20)]
     texts += [
         (" ".join(f"word{n} word{n}" for n in range(1200)) + " quince", "text/plain"),
+        ("Cold.\n\n## Late frost\n\nCover the beds.", "text/markdown"),
         (PAGE, "text/html"),
     ]
     documents = []
@@ -59,16 +59,10 @@ def test_a_text_that_came_later_is_found_as_if_it_had_been_here(
         NewDocument(rowid, record, True, text_stems(record.body, seen_text(text, record.body.payload.type)))  # type: ignore[union-attr,arg-type]
         for rowid, record, text in documents
     ]
-    if plain:
-        # As the release before this one left them.
-        add_documents(db, [NewDocument(rowid, record, True, plain=True) for rowid, record, _ in documents])
-        db.executemany(
-            "INSERT INTO unread_document (doc, plain) VALUES (?, 1)", [(rowid,) for rowid, *_ in documents]
-        )
     for rowid, *_ in documents:
         set_complete(db, rowid)
     changes = changes_of(
-        [Unread(rowid, record, True, False, True, plain, False, text) for rowid, record, text in documents]
+        [Unread(rowid, record, True, False, True, False, text) for rowid, record, text in documents]
     )
     apply(db, changes)
     assert db.execute("SELECT count(*) FROM unread_document").fetchone() == (0,)
@@ -85,16 +79,16 @@ def test_of_a_text_that_goes_no_word_stays(db: sqlite3.Connection, anna: Person)
     rowid = ingest(db, record, now=NOW).rowid
     before = held(db)
     set_complete(db, rowid)
-    apply(db, changes_of([Unread(rowid, record, True, False, True, False, False, PAGE)]))
+    apply(db, changes_of([Unread(rowid, record, True, False, True, False, PAGE)]))
     read = held(db)
     assert read != before
     # Its blocks made room for others: it is found by its summary again.
     drop_payload(db, rowid)
-    apply(db, changes_of([Unread(rowid, record, True, True, False, False, False, None)]))
+    apply(db, changes_of([Unread(rowid, record, True, True, False, False, None)]))
     assert held(db) == before
     assert db.execute("SELECT * FROM term_vector").fetchall() == []
     set_complete(db, rowid)
-    [late] = changes_of([Unread(rowid, record, True, False, True, False, False, PAGE)])
+    [late] = changes_of([Unread(rowid, record, True, False, True, False, PAGE)])
     remove_records(db, [rowid])
     # It was read before it was taken back, and comes to be written after that.
     apply(db, [late])

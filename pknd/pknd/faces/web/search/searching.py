@@ -21,6 +21,7 @@ from pkn_protocol.control.query import Hit, QueryRequest, QueryResult, Scope, Su
 from pkn_protocol.control.references import ITEM_LINK, without_address
 from pkn_protocol.control.summaries import ItemSummary, ListFilter
 from pkn_protocol.records.paths import MOST_LEVELS, TOP, trail, typed_path
+from pkn_protocol.text.normal import normal_form
 from pkn_protocol.values import value_class
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.library.search.second_try import final_result
@@ -189,6 +190,7 @@ async def _search(request: web.Request) -> web.StreamResponse:
         "found.html" if is_live else "search.html",
         wanted=wanted,
         result=result,
+        model=await face.services.query.fitting_model() if result and result.meaning_may_help else "",
         model_bytes=MODEL_BYTES,
         is_live=is_live,
         found=found,
@@ -227,7 +229,9 @@ async def _results(face: Face, ask: QueryRequest, *, typed: str, is_live: bool) 
     if is_live:
         return await _answer(face, begun)
     result = await _answer(face, ask)
-    if all(hit.by_meaning for hit in result.hits) or result.corrected:
+    last, mistyped = normal_form(typed.split()[-1]), {one.word for one in result.corrected}
+    may_be_unfinished = mistyped == {last} if mistyped else all(hit.by_meaning for hit in result.hits)
+    if may_be_unfinished and await face.services.query.is_beginning(last):
         completed = await _answer(face, begun)
         if completed.hits and not completed.corrected:
             return completed

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from urllib.parse import urlencode
 
 from aiohttp import web
 
@@ -133,10 +134,13 @@ async def _meaning(request: web.Request) -> web.StreamResponse:
     """Show the switch of search by meaning, and its progress."""
     face = request.app[FACE]
     status = await face.services.status.status()
-    return face.render(request, "meaning.html", meaning=status.meaning, sizes=MODEL_BYTES)
+    search = request.query.get("search", "")
+    return face.render(request, "meaning.html", meaning=status.meaning, search=search, sizes=MODEL_BYTES)
 
 
 async def _change_meaning(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
-    await face.services.config.set("meaning", field(await face.form(request), "model"))
-    return go_to("/meaning")
+    fields = await face.form(request)
+    await face.services.config.set("meaning", field(fields, "model"))
+    search = field(fields, "search")
+    return go_to(f"/meaning?{urlencode({'search': search})}" if search else "/meaning")

@@ -1,4 +1,4 @@
-// Follows the download and the reading, without touching the form below.
+// Follows the download and the reading, without touching the form below. Then runs the search that waits.
 (async () => {
   let shown = document.getElementById("meaning-state");
   while (shown?.hasAttribute("data-busy")) {
@@ -11,4 +11,6 @@
     shown.replaceWith(fresh ?? "");
     shown = fresh;
   }
+  const search = document.getElementById("waiting-search")?.getAttribute("href");
+  if (search && shown?.hasAttribute("data-ready")) location.replace(search);
 })();

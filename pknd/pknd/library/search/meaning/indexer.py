@@ -14,13 +14,14 @@ from pkn_protocol.records.model import Item
 from pkn_protocol.search.believed import document_of, is_text
 from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.search.passages import READ_CHARS
+from pkn_protocol.text.passage_index import without_heading
 from pkn_protocol.values import value_class
 from pknd.library.contents.document_excerpts import excerpt_here
 from pknd.library.search.meaning.model import Model
 from pknd.library.search.meaning.unchanged import Embedded, unchanged_passages
 from pknd.library.search.meaning.vectors import packed, sentence_type
 from pknd.library.search.plain_passages import plain_form
-from pknd.library.search.texts import Texts, without_heading
+from pknd.library.search.texts import Texts
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.embeddings import PASSAGES, Waiting
 from pknd.storage.store.records.lookup import Held, get_row

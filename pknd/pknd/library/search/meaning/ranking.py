@@ -21,11 +21,13 @@ from pkn_protocol.search.passages import Passage
 from pkn_protocol.search.query import Query
 from pkn_protocol.search.rank import Rank
 from pkn_protocol.search.scoring import Statistics
+from pkn_protocol.text.passage_index import without_heading
 from pkn_protocol.values import value_class
+from pknd.library.search.item_passages import located
 from pknd.library.search.local import LocalHit, admitted
 from pknd.library.search.meaning.vectors import Floats, VectorIndex, sentence_type
 from pknd.library.search.plain_passages import passage_at
-from pknd.library.search.texts import TextOf, without_heading
+from pknd.library.search.texts import TextOf
 from pknd.storage.store.index import embeddings
 from pknd.storage.store.index.index import IndexReader
 from pknd.storage.store.index.scores import Matches
@@ -145,7 +147,8 @@ class Question:
         item, starts = held.record.body, self._up_to_best_sentence(db, held.rowid)
         if not starts or not isinstance(item, Item) or (text := text_of(db, held)) is None:
             return by_words
-        return passage_at(without_heading(text, item.title), starts, item, query) or by_words
+        found = passage_at(without_heading(text, item.title), starts, item, query)
+        return by_words if found is None else located(db, held, replace(found, start=starts[-1]), text, item)
 
     def _up_to_best_sentence(self, db: sqlite3.Connection, doc: int) -> list[int]:
         """Find the sentence nearest in meaning to the query, within the document's nearest passage.

@@ -223,6 +223,14 @@ def is_own_file(db: sqlite3.Connection, cid: Cid) -> bool:
     return row is not None and row[0] == _OWN_FILE
 
 
+def unchecked_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | None:
+    """Read a stored block without checking it for damage. Return None for one in an own file."""
+    row = db.execute(
+        "SELECT place, data FROM block WHERE cid = ? AND place <> ?", (cid, _OWN_FILE)
+    ).fetchone()
+    return None if row is None else bytes(row[1]) if row[0] == _ROW else files.read(cid)
+
+
 def get_block(db: sqlite3.Connection, files: BlockFiles, cid: Cid) -> bytes | None:
     """Read a block, or return None if it is missing or damaged.
 

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import sqlite3
 from collections.abc import Iterator
+from contextlib import suppress
 
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Payload
 from pkn_protocol.records.payload import (
+    SEALED_CHUNK_BYTES,
     BadChunk,
     BadManifest,
     open_chunk,
 )
 from pkn_protocol.records.walk import PayloadWalk, WantedBlock, check_length
 from pkn_protocol.search.believed import is_text
-from pknd.storage.store.contents.blocks import block_size, get_block
+from pknd.storage.store.contents.blocks import block_size, get_block, unchecked_block
 from pknd.storage.store.contents.files import BlockFiles
 from pknd.storage.store.contents.originals import OriginalChanged
 from pknd.storage.store.records.lookup import Held
@@ -101,6 +103,15 @@ def read_text(db: sqlite3.Connection, files: BlockFiles, held: Held, *, most: in
 
 
 def _upto(db: sqlite3.Connection, files: BlockFiles, payload: Payload, most: int) -> Iterator[bytes]:
+    if (
+        payload.key is not None
+        and payload.size <= SEALED_CHUNK_BYTES
+        and (block := unchecked_block(db, files, payload.cid))
+    ):
+        # Its tag shows damage too, and hashing would double the cost.
+        with suppress(BadChunk):
+            yield open_chunk(payload.key, 0, block)
+            return
     length = 0
     for number, cid in enumerate(chunks(db, payload, files)):
         part = read_chunk(db, files, payload, number, cid)

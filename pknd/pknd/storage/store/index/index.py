@@ -19,8 +19,9 @@ from pkn_protocol.number_sets import are_among, distinct
 from pkn_protocol.records.model import Item, Record
 from pkn_protocol.search.believed import counted_sketch
 from pkn_protocol.search.bookmarks import has_page
-from pkn_protocol.search.documents import length_of, plain_terms, tag_stems, terms_of, without_sketch
+from pkn_protocol.search.documents import length_of, tag_stems, terms_of, without_sketch
 from pkn_protocol.search.names import names_of
+from pkn_protocol.text.languages import primary
 from pkn_protocol.text.sketch import BadSketch, Sketch
 from pkn_protocol.text.sketches import decode_sketches
 from pkn_protocol.values import value_class
@@ -34,8 +35,10 @@ from pknd.storage.store.index.postings import (
     Sketched,
     Words,
     are_public,
+    classes_of,
     documents_of,
     joined,
+    name_of,
     postings_of,
     postings_of_sketches,
 )
@@ -50,16 +53,12 @@ _Head: TypeAlias = tuple[int, int, bool, str]
 
 @value_class
 class NewDocument:
-    """A record to index. `text` has all stems of its text, if that is held.
-
-    `plain` selects the first releases' terms, for their migrations. Later migrations add the rest.
-    """
+    """A record to index. `text` has all stems of its text, if that is held."""
 
     rowid: int
     record: Record
     public: bool
     text: Sketch | None = None
-    plain: bool = False
 
 
 def add_document(
@@ -84,11 +83,7 @@ def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> N
         if one.rowid in lengths:
             continue
         believed = without_sketch(one.record) if one.record.author in doubted else one.record
-        terms = (
-            plain_terms(believed)
-            if one.plain
-            else terms_of(believed, one.text, counted_web_page(db, one.record))
-        )
+        terms = terms_of(believed, one.text, counted_web_page(db, one.record))
         others.append(IndexedTerms(one.rowid, terms.classes, terms.length, one.public, terms.names))
         lengths[one.rowid] = terms.length
     heads = [
@@ -97,10 +92,8 @@ def add_documents(db: sqlite3.Connection, documents: Sequence[NewDocument]) -> N
     ]
     postings = joined([*by_sketches, postings_of(others)])
     _add(db, heads, postings, whole=[one.rowid for one in documents if one.text is not None])
-    term_vectors.put(db, ((one.rowid, one.text) for one in documents))
-    vocabulary.put(
-        db, ((one.rowid, one.record, getattr(one.text, "words", "")) for one in documents if not one.plain)
-    )
+    term_vectors.put(db, ((one.rowid, one.record, one.text) for one in documents))
+    vocabulary.put(db, ((one.rowid, one.record, getattr(one.text, "words", "")) for one in documents))
 
 
 def _by_sketches(documents: Sequence[NewDocument]) -> tuple[dict[int, int], list[Postings]]:
@@ -123,9 +116,9 @@ def _by_sketches(documents: Sequence[NewDocument]) -> tuple[dict[int, int], list
         if isinstance(stems, BadSketch) or stems == 0:
             found.append(None)
             continue
-        tags, names = tag_stems(item), {} if one.plain else names_of(item)
+        tags, names = tag_stems(item), names_of(item)
         length = length_of(stems, tags)
-        found.append(Sketched(one.rowid, length, one.public, tags if one.plain else names))
+        found.append(Sketched(one.rowid, length, one.public, names))
         named.append(IndexedTerms(one.rowid, {}, length, one.public, names))
     lengths = {one.doc: one.length for one in named}
     return lengths, [postings_of_sketches(found, decoded.entries), postings_of(named)]
@@ -230,6 +223,13 @@ def languages(db: sqlite3.Connection) -> set[str]:
     return {lang for (lang,) in db.execute("SELECT lang FROM document_total WHERE lang <> ''")}
 
 
+def is_mostly_english(db: sqlite3.Connection) -> bool:
+    """Tell whether nine in ten words are in English texts."""
+    rows = db.execute("SELECT lang, length FROM document_total WHERE lang <> ''").fetchall()
+    others = sum(length for lang, length in rows if primary(lang) != "en")
+    return bool(10 * others <= sum(length for _, length in rows))
+
+
 def query_languages(db: sqlite3.Connection, default: str) -> set[str]:
     """Return the languages for analysing a query, including the default for untagged texts."""
     return {*languages(db), default}
@@ -295,6 +295,17 @@ class IndexReader:
         gone = np.array(list(self.forgotten), np.uint32)
         every, public = (_documents(parts, public_only=only) for only in (False, True))
         return every[~are_among(every, gone)], public[~are_among(public, gone)]
+
+    def names(self, stems: Collection[int], docs: Collection[int]) -> dict[int, dict[int, int]]:
+        """Map each document to the `Name` of those stems that its title or tags have."""
+        self.look_up(map(name_of, stems))
+        found: dict[int, dict[int, int]] = {doc: {} for doc in docs}
+        for stem in stems:
+            for entries, _ in self.list_of(name_of(stem)).names():
+                kinds = dict(zip(documents_of(entries).tolist(), classes_of(entries).tolist(), strict=True))
+                for doc in found.keys() & kinds.keys():
+                    found[doc][stem] = kinds[doc]
+        return found
 
     def held(self, stems: Iterable[int]) -> frozenset[int]:
         """Pick the stems that some document has, or had."""

@@ -21,6 +21,7 @@ from pkn_protocol.number_sets import are_among
 from pkn_protocol.search.names import MOST_WORDS, WEIGHTS, naming_terms
 from pkn_protocol.search.query import Query, stop_languages
 from pkn_protocol.search.scoring import K1, Statistics, norm_of
+from pkn_protocol.text.headings import HEADING_SHARE
 from pkn_protocol.text.languages import primary
 from pkn_protocol.text.sketch import CLASS_FREQUENCY, LENGTH_CODES, length_of_code
 from pkn_protocol.values import value_class
@@ -100,7 +101,7 @@ class Matches:
         self._db = db
         self._index = IndexReader(db) if index is None else index
         self._query = query
-        self._index.look_up(query.stems)
+        self._index.look_up(query.keys)
         self._plan = self._planned(statistics)
         # Upper bounds of the terms from each position on.
         most = [float(one.gains.max()) for one in self._plan]
@@ -142,6 +143,9 @@ class Matches:
         weights: dict[frozenset[int], float] = defaultdict(float)
         for term, weight in zip(self._query.terms, statistics.weights(), strict=True):
             weights[term.stems] += weight
+        for keys, weight in zip(self._query.heading_keys, statistics.weights(), strict=True):
+            if any(map(self._index.list_of, keys)):
+                weights[keys] += HEADING_SHARE * weight
         gains = _gains(statistics.mean_length)
         ordered = sorted(weights.items(), key=lambda one: -one[1])
         return [

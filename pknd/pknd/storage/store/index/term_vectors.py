@@ -1,22 +1,65 @@
-"""Term vectors of documents whose whole text is in the index. A trigger deletes each with its document."""
+"""Term vectors and passages of the whole texts in the index. Triggers delete them with their document."""
 
 from __future__ import annotations
 
 import json
 import sqlite3
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
+from pkn_protocol.records.model import Record
+from pkn_protocol.search.bookmarks import has_page
 from pkn_protocol.text.indexed import IndexedText
+from pkn_protocol.text.passage_index import PassageIndex
 from pkn_protocol.text.sketch import Sketch
 from pkn_protocol.text.term_vector import TermVector, packed_stems
+from pknd.storage.store.index import recent
+from pknd.storage.store.index.postings import IndexedTerms, postings_of
 from pknd.storage.store.records.lookup import Held
 from pknd.storage.store.rows import insert_rows
 
 
-def put(db: sqlite3.Connection, texts: Iterable[tuple[int, Sketch | None]]) -> None:
-    """Keep the vectors of texts, given by document."""
-    rows = [(doc, *text.vector) for doc, text in texts if isinstance(text, IndexedText)]
-    insert_rows(db, "INSERT OR REPLACE INTO term_vector (doc, length, tokens, stems, sizes)", 5, rows)
+def put(db: sqlite3.Connection, texts: Iterable[tuple[int, Record, Sketch | None]]) -> None:
+    """Keep the vectors and the passages of texts, given by document, and make their headings count."""
+    whole = {
+        # A bookmark is searched together with its web page, so the passages of its note do not fit.
+        doc: replace(text, passages=None, headings={}) if has_page(record) else text
+        for doc, record, text in texts
+        if isinstance(text, IndexedText)
+    }
+    if headed := [doc for doc, text in whole.items() if text.headings]:
+        # A document has the postings of its headings as soon as it has passages.
+        new = db.execute(
+            "SELECT doc, length, public FROM document WHERE doc IN (SELECT value FROM json_each(?))"
+            " AND doc NOT IN (SELECT doc FROM passage_index)",
+            (json.dumps(headed),),
+        )
+        terms = [IndexedTerms(doc, whole[doc].headings, length, public) for doc, length, public in new]
+        recent.put(db, postings_of(terms))
+    vectors = [(doc, *text.vector) for doc, text in whole.items()]
+    insert_rows(db, "INSERT OR REPLACE INTO term_vector (doc, length, tokens, stems, sizes)", 5, vectors)
+    passages = [(doc, *text.passages) for doc, text in whole.items() if text.passages]
+    insert_rows(db, "INSERT OR REPLACE INTO passage_index (doc, starts, words)", 3, passages)
+
+
+def passages_of(db: sqlite3.Connection, held: Held, *, with_words: bool = True) -> PassageIndex | None:
+    """Read the passages of a record's text; None until the index has read that text."""
+    row = db.execute(
+        "SELECT starts, iif(?, words, x'') FROM passage_index JOIN record ON record.rowid = doc"
+        " WHERE doc = ? AND +id = ?",
+        (with_words, held.rowid, held.record.id),
+    ).fetchone()
+    return None if row is None else PassageIndex(*row)
+
+
+def without_hashes(db: sqlite3.Connection, docs: Sequence[int], phrases: Sequence[bytes]) -> set[int]:
+    """Pick the documents that surely lack one of some phrases, which are given by their word hashes."""
+    rows = db.execute(
+        "SELECT doc, words FROM passage_index WHERE doc IN (SELECT value FROM json_each(?))",
+        (json.dumps(docs),),
+    )
+    # Python finds bytes several times as fast as SQLite's instr.
+    return {doc for doc, words in rows if not all(map(words.__contains__, phrases))}
 
 
 def with_stems_in_a_row(

@@ -6,9 +6,7 @@ wait for that. Like the texts, the words are stored unencrypted. They are delete
 
 from __future__ import annotations
 
-import glob
 import json
-import re
 import sqlite3
 from collections import Counter
 from collections.abc import Collection, Iterable
@@ -70,13 +68,14 @@ def stems_beginning_with(db: sqlite3.Connection, beginning: str, langs: Collecti
         (sought, f"{sought}\U0010ffff", MOST_WORDS),
     )
     counts = Counter(dict(counted.fetchall()))
-    word = re.compile(f"\n({re.escape(sought)}[^\n]*)")
-    # GLOB takes some two thirds of the time of instr.
-    for (words,) in db.execute(
-        f"SELECT words FROM {_UNCOUNTED} WHERE words GLOB ? ORDER BY doc DESC LIMIT ?",  # noqa: S608
-        (f"*\n{glob.escape(sought)}*", _MOST_READ),
-    ):
-        counts.update(word.findall(words))
+    # Python finds bytes several times as fast as SQLite's GLOB.
+    lists = f"SELECT CAST(words AS BLOB) FROM {_UNCOUNTED} ORDER BY doc DESC LIMIT ?"  # noqa: S608
+    line = f"\n{sought}".encode()
+    for (words,) in db.execute(lists, (_MOST_READ,)):
+        if (first := words.find(line)) >= 0:
+            counts.update(
+                sought + rest.partition(b"\n")[0].decode() for rest in words[first:].split(line)[1:]
+            )
     return {stem for found, _ in counts.most_common(MOST_WORDS) for stem in word_stems(found, langs)}
 
 

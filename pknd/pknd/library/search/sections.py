@@ -1,0 +1,51 @@
+"""The place of a search result in its page: the section, and the words at which a browser opens it."""
+
+from __future__ import annotations
+
+import re
+from urllib.parse import quote
+
+from pkn_protocol.records.model import Item
+from pkn_protocol.search.passages import Passage
+from pkn_protocol.text.passage_index import Starts
+from pknd.formats.capture.syntax.headings import plain_title
+from pknd.formats.html.anchors import HEADING_ID, anchor
+
+_BLOCK_EDGE = re.compile(r"\n[ \t]*(?:\d{1,9}[.)] )?|\A\d{1,9}[.)] |[|\[\]*`$<>]")
+"""A browser looks for words within one block. Other signs may be markup that a fragment has kept."""
+_WORDS_BEFORE, _WORDS = 2, 7
+_NEAR_CHARS = 200
+"""A page opens at its title or a heading if the passage begins this soon behind it."""
+
+
+def words_around(text: str, start: int, end: int) -> str:
+    """Return a few whole words of one block of a plain text, with the characters from `start` to `end`."""
+    before, after = _BLOCK_EDGE.split(text[:start])[-1], _BLOCK_EDGE.split(text[end:], maxsplit=1)[0]
+    lead = " ".join(f"{before}{text[start:end]}".split()[-1 - _WORDS_BEFORE :])
+    return " ".join(f"{lead}{after}".split()[:_WORDS])
+
+
+def with_section(passage: Passage, text: str, item: Item, starts: Starts, number: int) -> Passage:
+    """Add the heading above the text's passage with this number. Keep the `target` only if it leads there."""
+    [headings] = starts.headings[: number + 1].nonzero()
+    section, name, top = "", "", 0
+    if len(headings):
+        at = headings.item(-1)
+        top = starts.chars.item(at)
+        line = text[top : starts.chars.item(at + 1)].partition("\n")[0].strip().lstrip("#")
+        stated, twins = HEADING_ID.search(line), starts.headings.item(at) - 1
+        section = plain_title(line[: stated.start()] if stated else line)
+        name = anchor(stated[1] if stated else f"{section}-{twins or ''}")
+    begin, target = starts.chars.item(number), passage.target
+    # A browser goes to the first place with the words, which may be the sidebar or the table of contents.
+    if begin - top < _NEAR_CHARS or (name and text.find(target, 0, top) >= 0):
+        target = ""
+    if section == item.title and top < _NEAR_CHARS:
+        section = name = ""
+    return Passage(passage.text, begin, passage.marks, section, name, target)
+
+
+def fragment_of(passage: Passage) -> str:
+    """Make the fragment of the address of a passage. A browser that misses the words goes to the heading."""
+    words = quote(passage.target, safe="").replace("-", "%2D")
+    return (passage.anchor and f"text-{quote(passage.anchor)}") + (words and f":~:text={words}")

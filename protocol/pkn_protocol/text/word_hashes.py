@@ -1,0 +1,60 @@
+"""Two bytes for each word of a text, stop words included, to locate phrases without reading the text.
+
+A text that has a phrase has its hashes in a row. The reverse is only likely, so the caller checks the place.
+"""
+
+from __future__ import annotations
+
+import struct
+from binascii import crc_hqx
+from collections.abc import Sequence
+from itertools import repeat
+from unicodedata import category, normalize
+
+from pkn_protocol.text.analysis import UNSPACED, WORD_CHARS
+from pkn_protocol.text.forms import without_points
+from pkn_protocol.text.normal import normal_form
+
+HASH_BYTES = 2
+_MOST_CHARS = 10_000
+"""Bound of the table of folded characters. Chinese texts use some 4,000."""
+_FOLDED_ASCII = bytes(code if chr(code).isalnum() else ord(" ") for code in range(256)).lower()
+
+
+def word_hashes(text: str) -> bytes:
+    """Hash the words of a text. In a script without spaces each character is a word."""
+    folded = text.encode().translate(_FOLDED_ASCII) if text.isascii() else text.translate(_FOLDED).encode()
+    words = folded.split()
+    return struct.pack(f"<{len(words)}H", *map(crc_hqx, words, repeat(0)))
+
+
+def phrase_hashes(phrase: Sequence[str]) -> bytes:
+    """Hash a phrase of normal words. Return no bytes if hashes cannot find it, as with a truncated word."""
+    if not phrase or any(len(word) == WORD_CHARS for word in phrase):
+        return b""
+    # An emoji has no hash, so at either end it could lie outside the place.
+    return word_hashes(phrase[0]) and word_hashes(phrase[-1]) and word_hashes(" ".join(phrase))
+
+
+class _FoldedChars(dict[int, str]):
+    """Table for `str.translate` that removes all differences which a phrase ignores, and some more."""
+
+    def __missing__(self, code: int) -> str:
+        if len(self) >= _MOST_CHARS:
+            self.clear()
+        parts = normalize("NFKD", without_points(normal_form(chr(code))))
+        self[code] = folded = "".join(map(_fold, parts))
+        return folded
+
+
+def _fold(char: str) -> str:
+    kind = category(char)
+    # Some of the other numbers are emoji too, so a phrase has them twice.
+    if kind[0] == "M" or kind == "No":
+        return ""
+    if kind[0] not in "LN":
+        return " "
+    return f" {char} " if UNSPACED.match(char) else char
+
+
+_FOLDED = _FoldedChars()
