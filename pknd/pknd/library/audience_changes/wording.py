@@ -144,6 +144,8 @@ def summary_of(
     records = [one.record for cid in deleted - files for one in versions(db, cid)]
     records += (one for cid in deleted - files for one in all_remarks(db, cid))
     new = {one for plan in plans if plan.annexes for one in plan.annexes.new_readers}
+    for circle in sorted({state_of(db, cid).circle or "" for cid in deleted} & people.circles.keys()):
+        lines = (*lines, *warn_of_undoing(db, people, circle))
     return ReadersChanged(
         (*lines[:1], *_lone_machine(db, plans, people), *_annexes(db, env, plans, people), *lines[1:]),
         erases=any(plan.erased for plan in plans),
@@ -227,7 +229,6 @@ def _erasure(
             " but keep the versions and notes of others, and old links may not lead on for them;"
             f" that may be {_names(people, older)}"
         )
-    yield from warn_of_undoing(db, people, circle)
     if former := people.former_members(circle):
         yield f"former members may keep a copy: {_names(people, former)}"
 

@@ -47,7 +47,7 @@ from pknd.storage.store.records.lookup import Held, get
 from pknd.storage.store.records.remarks import name_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import distinct_versions
-from pknd.storage.store.records.versions import records_of
+from pknd.storage.store.records.versions import level_of, records_of
 from pknd.storage.store.store import Store
 
 NOT_ERASED = (
@@ -321,6 +321,9 @@ def _take_back(db: sqlite3.Connection, state: ItemState, view: PeopleView) -> Er
     own = tuple(one for one in versions if one.author == view.me)
     if own and len(own) == len(versions) and dropped_versions(db, state.item):
         # The other versions were erased, so the user's own hold all that is left of their writers' text.
+        return _trash(state, view)
+    if own and state.level > level_of(db, state, [one.id for one in versions if one not in own]):
+        # Without the user's versions, the edits that missed an erasure would be shown.
         return _trash(state, view)
     own, spared = unsigned(db, state, view, own)
     if spared and not own:

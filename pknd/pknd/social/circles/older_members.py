@@ -39,7 +39,7 @@ def warn_of_undoing(db: sqlite3.Connection, view: PeopleView, circle: str) -> li
     """Name the members whose pkn may know neither levels nor ended items."""
     on_04 = {person for person, agent in _agents(db, view) if agent.startswith("pkn/0.4.")}
     names = view.listed((on_04 & view.members(circle)).union(older_members(db, view, circle)))
-    warning = "members with a pkn older than 0.5 can bring erased text back by an edit or an upload"
+    warning = "members with a pkn older than 0.5 can bring the text back by an edit or an upload"
     return [f"{warning}; that may be {names}"] if names else []
 
 

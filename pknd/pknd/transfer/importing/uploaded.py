@@ -15,7 +15,7 @@ from pknd.formats.capture.exports.formats import recognise
 from pknd.formats.media.pages.converter import page_name
 from pknd.library.publishing.publisher import Publisher
 from pknd.library.publishing.uploads import UPLOAD_ID_BYTES, UPLOAD_PREFIX
-from pknd.library.sources.circle_items import match_files
+from pknd.library.sources.circle_items import find_ended, match_files
 from pknd.library.sources.converted_files import may_convert
 from pknd.library.sources.places import canonical
 from pknd.social.trust.audiences import find_audience
@@ -63,7 +63,7 @@ class UploadFolders:
 
         def matches(db: sqlite3.Connection, into: str) -> int:
             files = {at: (typed_path(f"{into}/{path}") or TOP, name) for at, (path, name) in enumerate(texts)}
-            return len(match_files(db, readers, files))
+            return len(find_ended(db, readers, files).union(match_files(db, readers, files)))
 
         here, there = await self._env.store.read(lambda db: (matches(db, target), matches(db, below)))
         if not there and await asyncio.to_thread(recognise, folder) is not None:
