@@ -19,6 +19,7 @@ from pkn_protocol.control.items import (
     PublishRequest,
     ShowOptions,
 )
+from pkn_protocol.control.mailboxes import MAILBOX, USE_MAILBOX, Mailbox, MailboxPlace, MailboxRequest
 from pkn_protocol.control.news import (
     BEGIN_WATCHING,
     END_WATCHING,
@@ -114,6 +115,16 @@ class Client(Caller):
     def signatures(self, item: str) -> SignOffRecord:
         """List who has and has not signed, as the asker or an admin."""
         return self.call(RECORD.of(item))
+
+    def mailbox(self, circle: str) -> Mailbox:
+        """Return the state of a team's mailbox."""
+        return self.call(MAILBOX.of(circle))
+
+    def use_mailbox(
+        self, circle: str, address: str, *, user: str = "", password: str = "", hint: str | None = None
+    ) -> Mailbox:
+        """Name the place of a team's mailbox: an absolute folder, or a WebDAV or S3 address."""
+        return self.call(USE_MAILBOX.of(circle), MailboxRequest(MailboxPlace(address, user, password), hint))
 
     def peers(self) -> Peers:
         """List the known devices."""

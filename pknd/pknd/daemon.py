@@ -96,6 +96,7 @@ class Daemon:
             identity=library.identity,
             collections=library.collections,
             deliveries=network.deliveries,
+            mailboxes=faces.mailboxes,
             shelf=library.shelf,
             items=library.items,
             editing=library.editing,

@@ -10,6 +10,7 @@ from pkn_cli.client import read
 from pkn_cli.command import command
 from pkn_cli.context import App, typed
 from pkn_cli.failures import AlreadyTold
+from pkn_cli.mailboxes import ask_for_place, offer_mailbox, place_of
 from pkn_cli.output.amounts import age, count, moment
 from pkn_cli.output.foreign import harmless
 from pkn_cli.output.people import print_person
@@ -21,6 +22,7 @@ from pkn_cli.output.terminal import can_ask
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.codec import Json
 from pkn_protocol.control.invitations import GIVE_UP_JOIN, JOIN, JOINS, Joining, JoinRequest, JoinState
+from pkn_protocol.control.mailboxes import GUEST_WAITS, MailboxPlace
 from pkn_protocol.control.status import SET_SETTING, SettingRequest
 from pkn_system import system
 
@@ -38,8 +40,11 @@ from pkn_system import system
 @click.option(
     "--give-up", "number", type=click.IntRange(1), metavar="N", help="Give up a waiting invitation."
 )
+@click.option("--mailbox", metavar="PLACE", help="Join through the team's mailbox: see pkn team mailbox.")
 @click.option("--yes", "-y", is_flag=True, help="Follow a link to other admins of a team without asking.")
-def join(app: App, words: tuple[str, ...], name: str | None, number: int | None, yes: bool) -> None:
+def join(
+    app: App, words: tuple[str, ...], name: str | None, number: int | None, mailbox: str | None, yes: bool
+) -> None:
     """Accept an invitation, or list those that are waiting.
 
     Then you and the inviter trust each other: each can read what the other publishes to trusted people,
@@ -49,22 +54,25 @@ def join(app: App, words: tuple[str, ...], name: str | None, number: int | None,
     is from a person who has continued your team, you are asked first. A former member waits for an admin.
 
     If the inviter cannot be reached, the command says why. Your daemon goes on trying until the invitation
-    expires, also after a restart.
+    expires, also after a restart. With --mailbox you need no connection, and waiting for an admin is no
+    failure.
     """
+    if mailbox is not None and not words:
+        raise click.UsageError("--mailbox needs an invitation")
     if number is not None:
         if words:
             raise click.UsageError("give an invitation or --give-up, not both")
         _give_up(app, number)
     elif words:
-        _join(app, " ".join(words), name, yes=yes)
+        _join(app, " ".join(words), name, None if mailbox is None else place_of(mailbox), yes=yes)
     else:
         _list(app)
 
 
-def _join(app: App, invitation: str, name: str | None, *, yes: bool) -> None:
+def _join(app: App, invitation: str, name: str | None, place: MailboxPlace | None, *, yes: bool) -> None:
     def send(sure: bool) -> Json:
         with StatusLine("connecting to the inviter; Ctrl-C leaves it to your daemon", enabled=not app.json):
-            return app.client.json(JOIN, JoinRequest(invitation, name, sure))
+            return app.client.json(JOIN, JoinRequest(invitation, name, sure, place))
 
     reply = confirming(send, yes=yes, question="Come along?")
     found = read(Joining, reply)
@@ -72,6 +80,11 @@ def _join(app: App, invitation: str, name: str | None, *, yes: bool) -> None:
         app.print_json(reply)
     elif found.circle is not None:
         _welcome(app, found.circle)
+        if found.circle.mailbox and place is None:
+            offer_mailbox(app, found.circle.name, found.circle.mailbox)
+    elif found.knocking:
+        app.say(GUEST_WAITS)
+        app.note(f"your request waits in the mailbox until {moment(found.expires)}; {typed('join')} shows it")
     elif found.person is not None:
         person = found.person
         print_person(person, key=False)
@@ -80,7 +93,14 @@ def _join(app: App, invitation: str, name: str | None, *, yes: bool) -> None:
         app.note(f"to undo it: {typed(f'untrust {person_ref(person.id, person.petname)}')}")
     else:
         _print_problems(found)
-    if found.state is not JoinState.JOINED:
+        if found.mailbox:
+            app.note(
+                f"this team has a mailbox, which needs no connection: {typed('join LINK --mailbox PLACE')}"
+            )
+            if place := ask_for_place(app):
+                _join(app, invitation, name, place, yes=yes)
+                return
+    if found.state is not JoinState.JOINED and not found.knocking:
         raise AlreadyTold(
             "not connected yet",
             f"your daemon goes on trying until {moment(found.expires)}; {typed('join')} shows the state"
@@ -125,6 +145,8 @@ def _list(app: App) -> None:
 def _state(one: Joining) -> str:
     if one.ended is not None:
         return one.ended
+    if one.knocking:
+        return "waiting for an admin's answer in the mailbox"
     if not one.problems:
         return "connecting to " + ", ".join(one.addresses)
     return "; ".join(f"{problem.address}: {problem.problem}" for problem in one.problems)

@@ -10,6 +10,7 @@ from pkn_cli.asking import confirm, confirming
 from pkn_cli.command import DefaultGroup
 from pkn_cli.context import App, typed
 from pkn_cli.failures import Failure
+from pkn_cli.mailboxes import confirm_removal, place_of, print_mailbox, use_mailbox
 from pkn_cli.output.amounts import ago, count
 from pkn_cli.output.circle_work import work_lines
 from pkn_cli.output.foreign import harmless
@@ -36,6 +37,7 @@ from pkn_protocol.control.circles import (
     CircleMember,
     CircleRequest,
 )
+from pkn_protocol.control.mailboxes import END_MAILBOX, MAILBOX, STOP_MAILBOX, MailboxRequest
 from pkn_protocol.control.roles import OLDER_MEMBERS_IGNORE_ROLES, SET_ROLE, RoleRequest
 from pkn_system import system
 
@@ -120,6 +122,10 @@ def show(app: App, name: str) -> None:
     people = shown.members if shown.owner_left else (shown.owner, *shown.members)
     if heard := [f"{_called(one)} {ago(one.last_heard)}" for one in people if one.last_heard]:
         app.note(f"last heard: {', '.join(heard)}")
+    if shown.mailbox and shown.joined:
+        app.note(f"its mailbox: {shown.mailbox}")
+        if pending := app.client.call(MAILBOX.of(name)).pending_removals:
+            app.note(f"the removal of {', '.join(pending)} is pending: no other member has confirmed it")
     if shown.older:
         app.note(f"with a pkn before 0.4: {', '.join(map(_called, shown.older))}. {OLDER_MEMBERS_MISS}")
         if any(one.reader for one in (shown.owner, *shown.members)):
@@ -176,6 +182,8 @@ def remove(app: App, name: str, people: tuple[str, ...], strict: bool, yes: bool
     Use --strict if they might date new changes back. All that this machine lacks is then hidden until an
     admin accepts it. You cannot choose that after the removal.
     """
+    if not yes and can_ask():
+        confirm_removal(app, name, people)
     _changed(
         app,
         confirming(
@@ -230,6 +238,50 @@ def role(app: App, name: str, person: str, new_role: str, yes: bool) -> None:
         app,
         confirming(lambda sure: app.answer(SET_ROLE.of(name), RoleRequest(person, new_role, sure)), yes=yes),
     )
+
+
+@team.command(
+    "mailbox",
+    prints="the mailbox's place and size, and when another member last answered there.",
+    examples=[
+        "pkn team mailbox aero ~/OneDrive/Aero",
+        "pkn team mailbox aero https://cloud.example/dav/Aero",
+        "pkn team mailbox aero",
+    ],
+)
+@click.argument("name")
+@click.argument("place", required=False)
+@click.option("--hint", metavar="TEXT", help="As an admin, tell the members where the place is.")
+@click.option("--off", is_flag=True, help="Stop using it on this machine.")
+@click.option("--end", is_flag=True, help="As an admin, end it for all members.")
+@_YES
+def mailbox(
+    app: App, name: str, place: str | None, hint: str | None, off: bool, end: bool, yes: bool
+) -> None:
+    """Keep in step through a shared folder.
+
+    Members then need not be online together. Each machine leaves encrypted files in PLACE. An admin names it
+    first, then each member. Without PLACE the command shows the state.
+
+    PLACE is a folder, https://HOST/FOLDER for WebDAV, s3://BUCKET/FOLDER or s3+https://HOST/BUCKET/FOLDER.
+    The command asks for a server's user and password, or reads PKN_MAILBOX_USER and PKN_MAILBOX_PASSWORD.
+
+    After you have restored your identity from the 24 words, the same command brings the team back.
+    """
+    is_naming = place is not None or hint is not None
+    if is_naming + off + end > 1:
+        raise click.UsageError("--off and --end cannot be used with PLACE, --hint or each other")
+    if is_naming:
+        print_mailbox(
+            app, use_mailbox(app, name, MailboxRequest(None if place is None else place_of(place), hint))
+        )
+    elif end:
+        if not yes and can_ask():
+            confirm("All members then need connections again. End it?", otherwise="nothing was changed")
+        app.say(f"You have ended the mailbox of {harmless(app.answer(END_MAILBOX.of(name)).circle)}")
+        app.note("its files stay; delete the folder pkn-mailbox when all members have been on")
+    else:
+        print_mailbox(app, app.answer((STOP_MAILBOX if off else MAILBOX).of(name)))
 
 
 @team.command("unlink", prints="the team's name and its people.", examples=["pkn team unlink aero"])

@@ -162,6 +162,7 @@ def _recover(app: App, options: list[str]) -> None:
         "your list of trusted people"
     )
     app.note(f"to get your items back, connect to a friend: {typed('connect HOST:PORT')}")
+    app.note(f"to get a team back from its mailbox: {typed('team mailbox NAME PLACE')}")
     app.note(f"to see what came back, and from when it is: {typed('status')}")
 
 

@@ -18,4 +18,4 @@ def note_undelivered(app: App, groups: Sequence[Undelivered], advice: str = "") 
 def note_written(app: App, written: Undelivered | None) -> None:
     """Say where a new record is, unless a connected reader is about to fetch it."""
     if written is not None and (written.files or not written.online):
-        app.note(f"{STAGE_WORDS.get(written.stage, written.stage)}, until another person's computer has it")
+        app.note(f"{STAGE_WORDS.get(written.stage, written.stage)}; no other person has it yet")

@@ -39,7 +39,8 @@ def print_invitation(app: App, one: Invitation) -> None:
         app.note(f"on your new machine type: pkn up --join TEXT; it works once, until {moment(one.expires)}")
         app.note("give it to nobody else: the machine that uses it reads all your items and acts as you")
     elif one.circle is not None:
-        app.note(f"each person types: pkn join LINK; it works many times, until {moment(one.expires)}")
+        joining = "pkn join LINK --mailbox PLACE" if one.mailbox else "pkn join LINK"
+        app.note(f"each person types: {joining}; it works many times, until {moment(one.expires)}")
         if one.reader:
             app.note("they join as readers, who comment and suggest but cannot edit")
         ending = typed(f"invite remove {one.number}")
@@ -50,7 +51,7 @@ def print_invitation(app: App, one: Invitation) -> None:
         )
     if one.open_port:
         app.note(one.open_port)
-    if one.local:
+    if one.local and not one.mailbox:
         app.note("only people on this machine can use it: your daemon listens on no other address")
     if not code and is_terminal(sys.stdout):
         app.note(f"the window is too small for the QR code; enlarge it: {typed(f'invite show {one.number}')}")

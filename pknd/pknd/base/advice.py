@@ -50,6 +50,7 @@ WORDS: Mapping[Step, str] = {
     Step.FOLLOW_CONTINUATION: "to come along, type `{pkn} team join {circle} --yes`",
     Step.CONTINUE_CIRCLE: "`{pkn} team continue {circle}` makes you its admin",
     Step.JOIN_CIRCLE: "`{pkn} team join {circle}` does that",
+    Step.NAME_MAILBOX: "`{pkn} team mailbox {circle} PLACE` names its place",
     Step.ADD_MEMBER: "`{pkn} team add {circle} PERSON --past` adds a person",
     Step.ANSWER_RETURN: "`{pkn} team show {circle}` has the commands that agree or decline",
     Step.LIST_INVITATIONS: "`{pkn} invite list` shows your invitations",

@@ -43,6 +43,7 @@ from pkn_protocol.control.work import ImportRequest, ImportSummary, Progress, Ve
 from pkn_protocol.values import value_class
 from pknd.base.log import LogHistory
 from pknd.base.services import PayloadContent
+from pknd.faces.mailboxes import MailboxDesk
 from pknd.library.audience_changes.service import ItemReaders
 from pknd.library.editing.service import Editing
 from pknd.library.items import Items
@@ -226,6 +227,7 @@ class Services:
     duplicates: DuplicateItems
     invitations: InvitationDesk
     joins: Joins
+    mailboxes: MailboxDesk
     peers: PeerDirectory
     config: UserSettings
     log: LogHistory

@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 from pkn_protocol.control.status import SettingSource
 from pknd.base.log import LogHistory
+from pknd.faces.mailboxes import MailboxDesk
 from pknd.faces.review import SharingReview
 from pknd.faces.services import Services
 from pknd.faces.status import StatusReport
@@ -31,6 +32,7 @@ class FacesWing:
         self._env, self._config = env, config
         self.browser = WebInterface(env, config, services)
         self.review = SharingReview(env, people, services, people.changed.tell)
+        self.mailboxes = MailboxDesk(env.store, people, network.mailboxes, network.joins)
         self.report = report = StatusReport(
             env,
             config,
@@ -54,6 +56,7 @@ class FacesWing:
         report.add_check(lambda: env.store.read(missed_edit_alerts))
         report.add_check(library.meaning.alerts)
         report.add_check(library.repeated_audience_changes.alerts)
+        report.add_check(self.mailboxes.alerts)
         report.add_check(self.review.alerts)
         report.add_check(self.browser.phones.alerts)
         report.add_check(social.settings.alerts)

@@ -88,7 +88,6 @@ class NetworkWing:
         self.changes = changes = ChangeExchange(env, people, channel)
         self.blocks = BlockProvider(env, sync.may_see)
         self.receipts = Receipts(env, people, sync.may_see)
-        self.deliveries = Deliveries(env.store, people, channel, self.receipts)
         self.port_mapper = PortMapper(
             config,
             env.store.changes,
@@ -180,6 +179,7 @@ class NetworkWing:
         )
         self.devices = Devices(env, channel.is_connected)
         self.device_removal = DeviceRemoval(env, people, self.devices, sync, changes)
+        self.deliveries = Deliveries(env.store, people, channel, self.receipts, self.mailboxes.flush)
         sync.received.add(self._received)
         people.changed.add(self._people_changed)
         storage.config_changed.add(self._config_changed)

@@ -77,6 +77,8 @@ class Circle:
     """People who are out of the team, and whom this section still lists."""
     waiting: str | None = None
     """With `due`: a sentence on whom writing waits for."""
+    mailbox: str | None = None
+    """The hint of its mailbox, if it has one. Null for a section."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from pkn_protocol.control.circles import Circle
+from pkn_protocol.control.mailboxes import MailboxPlace
 from pkn_protocol.control.people import Person
 from pkn_protocol.control.routes import NOTHING, Route
 
@@ -60,6 +61,8 @@ class Invitation:
     suspended: bool = False
     reader: bool = False
     """The link admits readers."""
+    mailbox: bool = False
+    """Guests are asked for the place of the circle's mailbox."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,6 +80,7 @@ class JoinRequest:
     petname: str | None = None
     yes: bool = False
     """The answer to the error `unconfirmed`, for a link that gives a known circle other admins."""
+    mailbox: MailboxPlace | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,6 +117,10 @@ class Joining:
     ended: str | None = None
     person: Person | None = None
     circle: Circle | None = None
+    mailbox: bool = False
+    """The link says that its circle has a mailbox."""
+    knocking: bool = False
+    """The daemon waits for an admin's answer in the mailbox."""
 
 
 @dataclass(frozen=True, slots=True)

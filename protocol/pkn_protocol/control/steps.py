@@ -46,6 +46,7 @@ class Step(StrEnum):
     FOLLOW_CONTINUATION = "follow-continuation"  # say yes to the other admins of `circle`, a full name
     CONTINUE_CIRCLE = "continue-circle"  # become the admin of `circle`, whose admins are out
     JOIN_CIRCLE = "join-circle"  # take the members' list of `circle`
+    NAME_MAILBOX = "name-mailbox"  # name the place of the mailbox of `circle`
     ADD_MEMBER = "add-member"  # add a person to `circle`
     ANSWER_RETURN = "answer-return"  # add a former member to `circle` again, or decline
     LIST_INVITATIONS = "list-invitations"  # see the invitations that the user has made

@@ -24,6 +24,7 @@ from pkn_protocol.control import (
     folders,
     invitations,
     items,
+    mailboxes,
     news,
     pages,
     people,
@@ -295,7 +296,11 @@ def _network(router: Router, to: Services) -> None:
     bind(invitations.INVITE, to.invitations.invite)
     bind(invitations.REMOVE_INVITATION, lambda ref: to.invitations.remove(number_of("an invitation", ref)))
     bind(invitations.JOINS, to.joins.joins)
-    bind(invitations.JOIN, to.joins.join)
+    bind(invitations.JOIN, to.mailboxes.join)
+    bind(mailboxes.MAILBOX, to.mailboxes.mailbox)
+    bind(mailboxes.USE_MAILBOX, to.mailboxes.use)
+    bind(mailboxes.STOP_MAILBOX, to.mailboxes.stop)
+    bind(mailboxes.END_MAILBOX, to.mailboxes.end)
     bind(invitations.GIVE_UP_JOIN, lambda ref: to.joins.give_up(number_of("an invitation", ref)))
 
 

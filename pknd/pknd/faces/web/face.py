@@ -19,6 +19,7 @@ from pkn_protocol.control.circles import Circle, CircleMember
 from pkn_protocol.control.deliveries import STAGE_WORDS, undelivered_words
 from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.items import MOST_COPIED_BYTES, Comment, ItemDetail
+from pkn_protocol.control.mailboxes import ADMIN_COULD_HIDE, GUEST_WAITS
 from pkn_protocol.control.people import Person, Trust
 from pkn_protocol.control.summaries import ItemSummary
 from pknd.base.advice import in_words
@@ -219,6 +220,8 @@ class Face:
             "kind_icon": signs.kind_icon,
             "static": static_files.address,
             "stage_words": STAGE_WORDS,
+            "admin_could_hide": ADMIN_COULD_HIDE,
+            "guest_waits": GUEST_WAITS,
             "hue": signs.hue,
             "circle_names": services.collections.circle_names,
             "old_trust": services.old_trust,

@@ -26,7 +26,7 @@ from pknd.faces.web.pages import linked_texts, reading, remarks, sharing, shelf,
 from pknd.faces.web.phone import settings as phone_settings
 from pknd.faces.web.search import asking, searching
 from pknd.faces.web.settings import devices, machine, own_data, review, welcome
-from pknd.faces.web.teams import circles, collections, invitations, people
+from pknd.faces.web.teams import circles, collections, invitations, mailboxes, people
 
 COOKIE_SECONDS = 400 * 24 * 3600
 """The longest that browsers keep one."""
@@ -92,6 +92,7 @@ def all_routes() -> list[web.RouteDef]:
         people,
         phone_settings,
         circles,
+        mailboxes,
         collections,
         invitations,
         machine,

@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+import asyncio
 import sqlite3
-from collections.abc import Mapping
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
 
+from pkn_protocol.channel.messages import MOST_HAVE
 from pkn_protocol.control.deliveries import LOCAL, MAILBOX, OWN_DEVICES, LastHeard, Undelivered
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Trust
 from pkn_protocol.records.circles import only_member
 from pkn_protocol.records.ids import parse_cid
+from pknd.base.errors import DomainError
 from pknd.network.channel.network import Network
 from pknd.network.deliveries.receipts import Receipts, recipients
 from pknd.social.trust.audiences import audience_label
@@ -28,6 +33,7 @@ from pknd.storage.store.store import Store
 
 _NAMES: Mapping[int, str] = {Stage.LOCAL: LOCAL, Stage.OWN_DEVICES: OWN_DEVICES, Stage.MAILBOX: MAILBOX}
 _ASKING_SECONDS = 0.3
+_POSTING_SECONDS = 3.0
 _PARTING_SECONDS = 2.0
 """Time that `pkn down` gives connected readers to fetch the last texts."""
 _TOPICS = (Topic.UNDELIVERED, Topic.RECEIPTS, Topic.STATES)
@@ -45,7 +51,17 @@ _DELIVERED = PageStages(None, None, {})
 
 
 class Deliveries:
-    def __init__(self, store: Store, people: CurrentView, network: Network, receipts: Receipts) -> None:
+    """`post` runs a round of the mailbox of one circle, or of all."""
+
+    def __init__(
+        self,
+        store: Store,
+        people: CurrentView,
+        network: Network,
+        receipts: Receipts,
+        post: Callable[[str | None], Awaitable[None]],
+    ) -> None:
+        self._post = post
         self._store, self._people, self._network, self._receipts = store, people, network, receipts
         self._counts: list[tuple[str, int, int, int, int]] = []
         self._counted_at = -1
@@ -57,8 +73,9 @@ class Deliveries:
         return tuple(self._group(*row) for row in self._counts if self._has_readers(row[0]))
 
     async def checked(self) -> tuple[Undelivered, ...]:
-        """Count what waits, after asking the connected readers."""
-        if any(group.online for group in await self.undelivered()):
+        """Count what waits, after asking the connected readers if one request can do that."""
+        sizes = (one.pages + one.files + one.comments for one in await self.undelivered() if one.online)
+        if 0 < sum(sizes) <= MOST_HAVE:
             await self._receipts.ask_all(_ASKING_SECONDS)
         return await self.undelivered()
 
@@ -68,8 +85,12 @@ class Deliveries:
         async def is_sent() -> bool:
             return not any(one.online and (one.pages or one.comments) for one in await self.checked())
 
-        await self._store.changes.until(is_sent, Topic.RECEIPTS, seconds=_PARTING_SECONDS)
-        return await self.undelivered()
+        # A damaged store must not keep the daemon from ending. Every command tells of it.
+        with suppress(DomainError):
+            await self._post(None)
+            await self._store.changes.until(is_sent, Topic.RECEIPTS, seconds=_PARTING_SECONDS)
+            return await self.undelivered()
+        return ()
 
     async def last_heard(self) -> tuple[LastHeard, ...]:
         """Name the colleague who was heard last, for each team in which nobody else is online."""
@@ -83,7 +104,15 @@ class Deliveries:
         )
 
     async def of_record(self, record: str) -> Undelivered | None:
-        for _, kind, audience, stage in await self._store.read(lambda db: stages_of(db, [parse_cid(record)])):
+        """Say where a new record is. With no reader connected, the mailbox first gets a moment."""
+        stages, stamp = partial(stages_of, ids=[parse_cid(record)]), self._store.changes.count(Topic.RECEIPTS)
+        if (found := await self._store.read(stages)) and not self._is_online(audience := found[0][2]):
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_POSTING_SECONDS):
+                    await self._post(audience)
+        if stamp != self._store.changes.count(Topic.RECEIPTS):
+            found = await self._store.read(stages)
+        for _, kind, audience, stage in found:
             if self._has_readers(audience):
                 files, comments = int(kind == "file"), int(kind == "comment")
                 return self._group(audience, stage, 1 - files - comments, files, comments)
@@ -117,5 +146,7 @@ class Deliveries:
     def _group(self, audience: str, stage: int, pages: int, files: int, comments: int) -> Undelivered:
         view, person = self._people.view, only_member(audience)
         label = audience_label(view, audience) if person is None else view.name(person)[0]
-        online = not recipients(view, audience).isdisjoint(self._network.authors())
-        return Undelivered(label, _NAMES[stage], pages, files, comments, online)
+        return Undelivered(label, _NAMES[stage], pages, files, comments, self._is_online(audience))
+
+    def _is_online(self, audience: str) -> bool:
+        return not recipients(self._people.view, audience).isdisjoint(self._network.authors())

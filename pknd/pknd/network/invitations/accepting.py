@@ -31,6 +31,7 @@ from pknd.storage.store.social.invitations import (
     save_invitation,
     saved_invitations,
 )
+from pknd.storage.store.social.mailboxes import saved_mailboxes
 from pknd.storage.store.social.teams import known_circle
 
 MOST_JOINS = 32
@@ -203,6 +204,7 @@ class Joins:
         state = shapes.JoinState.TRYING if ended is None else shapes.JoinState.ENDED
         view = self._people.view
         circle = None if attempt is None else view.circles.get(attempt.circle or "")
+        knocks = {mailbox.invitation for mailbox in await self._env.store.read(saved_mailboxes)}
         return shapes.Joining(
             number=saved.number,
             kind=content.kind.name.lower(),
@@ -213,6 +215,8 @@ class Joins:
             problems=() if attempt is None else attempt.problems,
             petname=saved.petname,
             ended=ended,
+            mailbox=content.mailbox,
+            knocking=saved.text in knocks and inviter is None and ended is None,
             person=None
             if inviter is None or content.kind is Kind.CIRCLE
             else await self._people.person(did_key(inviter)),

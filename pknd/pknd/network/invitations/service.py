@@ -230,5 +230,6 @@ class InvitationDesk:
             open_port=self._mapper.notice if state is shapes.InvitationState.OPEN else None,
             circle=saved.circle and audience_label(self._people.view, saved.circle),
             suspended=suspended,
+            mailbox=content.mailbox,
             reader=admits_readers(self._people.view.teams.get(saved.circle or ""), saved),
         )

@@ -166,6 +166,8 @@ class NamedCircles(SectionCommands, Participation):
 
         await self.change_members(circle, work)
         said += other_circles(view, self._people.view, circle, people)
+        if circle.id in view.teams and view.teams[circle.id].mailbox:
+            said.append("take away their access to the storage too, or they can delete the mailbox's files")
         if is_alone and not circle.people.isdisjoint(people):
             said.append(
                 "no member is connected, so the removal still has to travel: keep this machine running;"

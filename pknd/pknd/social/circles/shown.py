@@ -58,6 +58,7 @@ def shown_circle(
         outdated=by_name(outdated(db, team.people)) if team else (),
         team=None if outer is None else audience_label(view, outer),
         sections=tuple(sorted(circle_label(view, one) for one in view.sections_of(circle.id))),
+        mailbox=(team.mailbox or None) if team else None,
         due=by_name(due),
         waiting=waiting_words(view, circle, due) if due else None,
         older=by_name(seen_older(db, view, circle.people)),

@@ -98,6 +98,7 @@ ANSWERED = Setting("answered:", _flag(b"1"))  # by root: the user has answered t
 COMPARED = Setting("compared:", DIGITS)  # by circle: when its members were last synced in full
 GIVEN_UP = Setting("given-up:", BYTES)  # by circle: the place on the roster that the user has left
 LEAVING = Setting("leaving:", TEXT)  # by team: the seats that the user has left
+MAILBOX_OFF = Setting("mailbox-off:", TEXT)  # by team: the hint of the mailbox that the user does without
 LOST_DEVICE = Setting("lost:", JSON)  # by device: the times of its loss and removal
 RETURNING = Setting("returning:", BYTES)  # by circle and person: the removal that they ask to undo
 READER_TAGS = Setting("reader:", BYTES)  # by circle and reader: the tags of earlier epochs

@@ -27,6 +27,7 @@ from pkn_protocol.control.work import FileNote, ImportRequest, ImportSummary, Pr
 from pkn_protocol.records.ids import parse_cid
 from pknd.base.errors import DomainError
 from pknd.base.tasks import kept_up
+from pknd.formats.capture.files.folder import mailbox_refusal
 from pknd.formats.capture.files.reading import shown
 from pknd.library.sources.places import canonical
 from pknd.social.trust.audiences import audience_label, find_audience, widens
@@ -83,6 +84,8 @@ class Folders:
     async def follow(self, request: FollowRequest) -> AsyncGenerator[Progress | ImportSummary, None]:
         """Import a folder and follow it from then on."""
         folder = await self._wanted(request)
+        if refusal := await in_own_thread(partial(mailbox_refusal, folder.path)):
+            raise refusal
         found = await in_own_thread(partial(scan, folder, frozenset()))
         if found is None:
             raise DomainError(

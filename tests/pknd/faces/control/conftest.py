@@ -218,6 +218,7 @@ def services(script: Script, home: Home) -> Services:
         identity=every,
         collections=every,
         shelf=every,
+        mailboxes=every,
         deliveries=cast(Any, AllDelivered()),
         live=every,
         items=every,

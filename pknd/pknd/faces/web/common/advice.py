@@ -46,6 +46,7 @@ WAYS: Mapping[Step, Way] = {
     Step.FOLLOW_CONTINUATION: Way("See your teams", "/circles"),
     Step.CONTINUE_CIRCLE: Way("Continue the team", "/circles?back={circle}#back"),
     Step.JOIN_CIRCLE: Way("Go on with the members", "/circles?back={circle}#back"),
+    Step.NAME_MAILBOX: Way("Name its place", "/circle/mailbox?name={circle}"),
     Step.ADD_MEMBER: Way("See the team’s people", "/circle/people?name={circle}"),
     Step.ANSWER_RETURN: Way("Answer them", "/circle/people?name={circle}"),
     Step.LIST_CIRCLES: Way("See your teams", "/circles"),

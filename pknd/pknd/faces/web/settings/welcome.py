@@ -15,6 +15,7 @@ from pknd.base.errors import DomainError
 from pknd.faces.web.common.trees import TreeView
 from pknd.faces.web.face import FACE, Face, field, go_to
 from pknd.faces.web.settings.login import run_service
+from pknd.faces.web.teams.mailboxes import has_mailbox, mailbox_form
 from pknd.storage.store.changes import Topic
 
 _FRONT_PAGE_SECONDS = 6.0
@@ -43,12 +44,15 @@ async def _begin(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     typed = {name: field(fields, name).strip() for name in ("name", "link", "login")}
+    asks_for_place = has_mailbox(typed["link"])
     try:
         if not typed["name"]:
             raise DomainError(ErrorCode.BAD_REQUEST, "type your name")
         # First, because the team lists a newcomer by the name that they have when they join.
         await face.services.config.set("name", typed["name"])
-        address, warnings = await _join(face, typed["link"]) if typed["link"] else ("/", [])
+        address, warnings = (
+            await _join(face, typed["link"]) if typed["link"] and not asks_for_place else ("/", [])
+        )
     except DomainError as error:
         return face.render(
             request, "welcome.html", status=422, typed=typed, trouble=error, login_risk=system.login_risk
@@ -58,7 +62,8 @@ async def _begin(request: web.Request) -> web.StreamResponse:
             await run_service((await face.services.status.status()).home, "install")
         except DomainError as error:
             warnings.append(error.message)
-    return face.saved(request, address, warnings)
+    onward = face.saved(request, address, warnings)
+    return await mailbox_form(request, {"link": typed["link"]}) if asks_for_place else onward
 
 
 async def _join(face: Face, link: str) -> tuple[str, list[str]]:

@@ -48,6 +48,7 @@ async def _all(request: web.Request) -> web.StreamResponse:
         request,
         "circles.html",
         circles=found.circles,
+        joins=[one for one in (await face.services.joins.joins()).joins if one.kind == "circle"],
         near=near,
         others=_candidates(near),
         back=request.query.get("back", ""),
@@ -58,7 +59,7 @@ async def _home(said: _Said, request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     circle = await face.services.circles.circle(request.query.get("name", ""), copies=False)
     near = await face.speakers()
-    context = _shared_context(said, circle, near)
+    context = await _shared_context(face, said, circle, near)
     if not circle.joined:
         return face.render(request, "circle_outside.html", **context)
     shelf, wanted = face.services.shelf, TreeRequest(circle.name)
@@ -102,14 +103,17 @@ async def _people(said: _Said, request: web.Request) -> web.StreamResponse:
         others=[one for one in _candidates(near) if one.id not in members and not circle.team],
         team_others=[one for one in (_members(team) if team else ()) if one.id not in members],
         sections=[(circles[name], _members(circles[name])) for name in circle.sections if name in circles],
-        **_shared_context(said, circle, near),
+        **await _shared_context(face, said, circle, near),
     )
 
 
-def _shared_context(said: _Said, circle: Circle, near: Near) -> dict[str, Any]:
+async def _shared_context(face: Face, said: _Said, circle: Circle, near: Near) -> dict[str, Any]:
     people = _members(circle)
     return {
         "circle": circle,
+        "mailbox": await face.services.mailboxes.mailbox(circle.name)
+        if circle.mailbox and circle.joined
+        else None,
         "near": near,
         "people": sorted(people, key=lambda one: not one.admin),
         "namesakes": Counter(one.name for one in (*people, *circle.returning, *circle.voided)),

@@ -15,6 +15,7 @@ from pkn_protocol.invitations.text import read_invitation
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, field, go_to
 from pknd.faces.web.teams.circles import ask_or_raise
+from pknd.faces.web.teams.mailboxes import has_mailbox, mailbox_form
 
 _DIAL_SECONDS = 15.0
 _MODULE_PIXELS = 6
@@ -65,6 +66,8 @@ async def _connect(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     fields = await face.form(request)
     given = field(fields, "address").strip()
+    if has_mailbox(given):
+        return await mailbox_form(request, {"link": given})
     if _is_invitation(given):
         try:
             joining = await face.services.joins.join(JoinRequest(given, yes=field(fields, "sure") == "yes"))
@@ -81,8 +84,8 @@ async def _connect(request: web.Request) -> web.StreamResponse:
 async def _give_up(request: web.Request) -> web.StreamResponse:
     face = request.app[FACE]
     await face.form(request)
-    await face.services.joins.give_up(int(request.match_info["number"]))
-    return go_to("/people#invite")
+    joining = await face.services.joins.give_up(int(request.match_info["number"]))
+    return go_to("/circles" if joining.mailbox else "/people#invite")
 
 
 def _is_invitation(text: str) -> bool:

@@ -7,12 +7,14 @@ import unicodedata
 from collections.abc import Set as AbstractSet
 from fnmatch import fnmatchcase
 
+MAILBOX_FOLDER = "pkn-mailbox"
+"""A followed folder would publish a mailbox's files into that mailbox, without end."""
 NEVER_TAKEN = frozenset(
     {
         *(".git", ".hg", ".svn", ".jj", ".bzr"),
         *(".gitignore", ".pknignore", ".gitkeep", ".gitattributes", ".gitmodules"),
         *(".DS_Store", ".localized", "Thumbs.db", "ehthumbs.db", "desktop.ini", "Icon\r"),
-        *(".directory", ".nomedia", ".stfolder", ".stignore", ".pkn-export.json"),
+        *(".directory", ".nomedia", ".stfolder", ".stignore", ".pkn-export.json", MAILBOX_FOLDER),
     }
 )
 """Names that an import skips silently: metadata of version control, file managers and `pkn export`."""

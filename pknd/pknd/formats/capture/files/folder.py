@@ -10,12 +10,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Protocol
 
+from pkn_protocol.control.errors import ErrorCode
 from pkn_protocol.control.work import HIDDEN
 from pkn_protocol.file_formats import NOTE_SUFFIXES
 from pkn_protocol.values import value_class
 from pkn_system import system
 from pknd.formats.capture.captured import CaptureError
 from pknd.formats.capture.files.clutter import (
+    MAILBOX_FOLDER,
     NEVER_TAKEN,
     PLACEHOLDER,
     clutter_by_content,
@@ -142,6 +144,12 @@ class KnownFiles(Protocol):
         """Tell whether a regular file is unchanged since the earlier scan."""
 
 
+def mailbox_refusal(path: Path) -> CaptureError | None:
+    if MAILBOX_FOLDER not in Path(os.path.realpath(path)).parts:
+        return None
+    return CaptureError(ErrorCode.NOT_CAPTURED, f"{shown(path)} is a team's mailbox, and cannot be imported")
+
+
 def walk(
     roots: Sequence[Path],
     everything: bool = False,
@@ -159,7 +167,11 @@ def walk(
     named = frozenset(str(Path.cwd() / root) for root in roots)
     for root in roots:
         absolute = Path.cwd() / root
-        if absolute.is_dir():
+        if refusal := mailbox_refusal(absolute):
+            # Among several roots it came from a shell's `*`.
+            if len(roots) == 1:
+                yield FoundFile(absolute, absolute.parent, refusal)
+        elif absolute.is_dir():
             one = _Walk(absolute.resolve(), seen, named, everything, also, known)
             listed = len(roots) > 1
             rules = rules_above(str(absolute))

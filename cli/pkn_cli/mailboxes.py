@@ -1,0 +1,124 @@
+"""A team's mailbox on a terminal: asking for its place and password, and showing its state."""
+
+from __future__ import annotations
+
+import os
+from contextlib import suppress
+from urllib.parse import unquote, urlsplit
+
+import click
+
+from pkn_cli.asking import confirm
+from pkn_cli.context import App, typed
+from pkn_cli.failures import Failure
+from pkn_cli.output.amounts import ago, count, moment, size
+from pkn_cli.output.foreign import harmless
+from pkn_cli.output.progress import StatusLine
+from pkn_cli.output.tables import print_fields
+from pkn_cli.output.terminal import can_ask
+from pkn_protocol.control.circles import CIRCLE
+from pkn_protocol.control.mailboxes import (
+    ADMIN_COULD_HIDE,
+    USE_MAILBOX,
+    Mailbox,
+    MailboxPlace,
+    MailboxRequest,
+)
+from pkn_protocol.control.people import PERSON
+from pkn_system import system
+
+USER, PASSWORD = "PKN_MAILBOX_USER", "PKN_MAILBOX_PASSWORD"
+
+
+def place_of(text: str) -> MailboxPlace:
+    """Make a folder absolute. For a server, take user and password from the environment, or ask."""
+    text = text.strip().strip('"')
+    if not text:
+        raise click.UsageError("the mailbox's place is empty; give a folder or an address")
+    if "://" not in text:
+        return MailboxPlace(os.path.abspath(os.path.expanduser(text)))  # noqa: PTH100, PTH111
+    user, password = os.environ.get(USER, ""), os.environ.get(PASSWORD, "")
+    with suppress(ValueError):  # The daemon says what is wrong with it.
+        if (parts := urlsplit(text)).password:
+            return MailboxPlace(text)
+        user = unquote(parts.username or "") or user
+    if can_ask():
+        names = ("Access key ID", "Secret access key") if text.startswith("s3") else ("User name", "Password")
+        user = user or _prompt(names[0])
+        password = password or (user and click.prompt(names[1], hide_input=True, err=True))
+    elif user and PASSWORD not in os.environ:
+        raise click.UsageError(f"the password is missing; set {PASSWORD}")
+    return MailboxPlace(text, user, password)
+
+
+def ask_for_place(app: App) -> MailboxPlace | None:
+    text = _prompt("The mailbox's folder or address (Enter to skip)") if can_ask() and not app.json else ""
+    return place_of(text) if text else None
+
+
+def use_mailbox(app: App, team: str, request: MailboxRequest) -> Mailbox:
+    with StatusLine("opening the mailbox", enabled=not app.json):
+        reply = app.client.json(USE_MAILBOX.of(team), request)
+    return app.result(Mailbox, reply)
+
+
+def offer_mailbox(app: App, team: str, hint: str) -> None:
+    """Ask a newcomer for the place. They are in the team, whatever comes of it."""
+    app.note(f"{team} has a mailbox: {hint}")
+    while place := ask_for_place(app):
+        try:
+            print_mailbox(app, use_mailbox(app, team, MailboxRequest(place)))
+            return
+        except Failure as failure:
+            app.note(f"pkn: {failure.message}")
+    app.note(f"to use it: {_naming(team)}")
+
+
+def confirm_removal(app: App, team: str, people: tuple[str, ...]) -> None:
+    """Ask before an admin is removed from a team with a mailbox."""
+    circle = app.client.call(CIRCLE.of(team))
+    if not (circle.mailbox and circle.admin):
+        return
+    admins = {member.id for member in (circle.owner, *circle.members) if member.admin}
+    if any(app.client.call(PERSON.of(person)).id in admins for person in people):
+        question = (
+            f"Take away their access to the mailbox's storage first. {ADMIN_COULD_HIDE} Remove them now?"
+        )
+        confirm(question, otherwise="nothing was changed")
+
+
+def print_mailbox(app: App, mailbox: Mailbox) -> None:
+    if not (mailbox.hint or mailbox.address):
+        app.say(f"{harmless(mailbox.circle)} has no mailbox")
+        app.note(f"an admin sets one up with: {_naming(mailbox.circle)}")
+        return
+    fields = {
+        "team": mailbox.circle,
+        "hint": mailbox.hint,
+        "place": mailbox.address or "none on this computer",
+    }
+    if mailbox.address:
+        fields["checked"] = ago(mailbox.last_round) if mailbox.last_round else "not yet"
+        fields["holds"] = f"{count(mailbox.files, 'file')}, {size(mailbox.size)}"
+        fields["last receipt"] = ago(mailbox.last_receipt) if mailbox.last_receipt else "none yet"
+        fields["problem"] = mailbox.problem
+    if mailbox.waits_until:
+        fields["waiting"] = f"for more files until {moment(mailbox.waits_until)}, since one removes an admin"
+    if mailbox.pending_removals:
+        why = (
+            "it vanished from the storage" if mailbox.removal_vanished else "no other member has confirmed it"
+        )
+        fields["pending"] = f"the removal of {', '.join(mailbox.pending_removals)}: {why}"
+    print_fields([(name, harmless(value or "")) for name, value in fields.items()])
+    if not mailbox.address:
+        app.note(f"to use it here: {_naming(mailbox.circle)}")
+    elif not mailbox.last_receipt:
+        app.note("each member needs access to the place, and names it on their own computer")
+
+
+def _naming(team: str) -> str:
+    return typed(f"team mailbox {system.shell_word(team)} PLACE")
+
+
+def _prompt(question: str) -> str:
+    return str(click.prompt(question, default="", show_default=False, err=True)).strip()

@@ -1,0 +1,94 @@
+"""Teams' mailboxes in the shapes of the control API, and the question to members for the place."""
+
+from __future__ import annotations
+
+from pkn_protocol.control.errors import ErrorCode
+from pkn_protocol.control.invitations import Joining, JoinRequest
+from pkn_protocol.control.mailboxes import Mailbox, MailboxPlace, MailboxRequest
+from pkn_protocol.control.status import Alert
+from pkn_protocol.control.steps import NextStep, Notice, Step
+from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
+from pknd.network.invitations.accepting import Joins
+from pknd.network.mailbox.state import MailboxState
+from pknd.network.mailboxes import Mailboxes
+from pknd.social.trust.view import CurrentView
+from pknd.storage.keys.logins import Login
+from pknd.storage.store.settings import MAILBOX_OFF
+from pknd.storage.store.store import Store
+
+
+@value_class
+class MailboxDesk:
+    store: Store
+    people: CurrentView
+    mailboxes: Mailboxes
+    joins: Joins
+
+    async def mailbox(self, team: str) -> Mailbox:
+        return await self._shape(await self.mailboxes.state(team))
+
+    async def use(self, team: str, request: MailboxRequest) -> Mailbox:
+        place = request.place or MailboxPlace((await self.mailboxes.state(team)).address or "")
+        if not place.address.strip():
+            raise DomainError(ErrorCode.BAD_REQUEST, "the mailbox needs a place", _naming(team))
+        used = await self.mailboxes.use(team, place.address, login=_login(place), hint=request.hint)
+        return await self._shape(used)
+
+    async def stop(self, team: str) -> Mailbox:
+        state = await self.mailboxes.off(team)
+        if (circle := state.circle) and (hint := state.hint):
+            await self.store.write(lambda db: MAILBOX_OFF.of(circle).put(db, hint))
+        return await self._shape(state)
+
+    async def end(self, team: str) -> Mailbox:
+        return await self._shape(await self.mailboxes.end(team))
+
+    async def join(self, request: JoinRequest) -> Joining:
+        """Accept an invitation, with a mailbox or without."""
+        if request.mailbox is None:
+            return await self.joins.join(request)
+        return await self.mailboxes.join(request, request.mailbox.address, login=_login(request.mailbox))
+
+    async def alerts(self) -> list[Alert]:
+        unnamed = [await self._shape(state) for state in await self.mailboxes.states() if not state.address]
+        return [
+            Alert(
+                "mailbox-unnamed",
+                f"{mailbox.circle} has a mailbox that this computer does not use yet: {mailbox.hint}",
+                _naming(mailbox.circle),
+            )
+            for mailbox in unnamed
+            if not mailbox.off
+        ]
+
+    async def _shape(self, state: MailboxState) -> Mailbox:
+        view, circle = self.people.view, state.circle or ""
+        is_unnamed = bool(state.hint) and not state.address
+        halted = (
+            f"{view.name(one)[0]}'s computer does not count this one as a member" for one in state.halted_by
+        )
+        return Mailbox(
+            circle=state.name,
+            hint=state.hint or None,
+            address=state.address,
+            off=is_unnamed and await self.store.read(MAILBOX_OFF.of(circle).get) == state.hint,
+            last_round=state.last_round,
+            last_receipt=state.last_receipt,
+            waits_until=state.waits_until,
+            files=state.files,
+            size=state.bytes,
+            problem=state.problem or next(halted, None),
+            pending_removals=tuple(sorted(view.name(person)[0] for person in state.pending_removals)),
+            removal_vanished=state.removal_vanished,
+        )
+
+
+def _naming(team: str) -> Notice:
+    return Notice("", NextStep(Step.NAME_MAILBOX, {"circle": team}))
+
+
+def _login(place: MailboxPlace) -> Login | None:
+    if place.password and not place.user:
+        raise DomainError(ErrorCode.BAD_REQUEST, "the password has no user name", "give both")
+    return Login(place.user, place.password) if place.user else None

@@ -1,0 +1,64 @@
+"""Shapes of a circle's mailbox."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from pkn_protocol.control.routes import NOTHING, Route
+
+GUEST_WAITS = "You get in when an admin's computer is next on."
+ADMIN_COULD_HIDE = "An admin who can still delete files there can hide their removal."
+
+
+@dataclass(frozen=True, slots=True)
+class MailboxPlace:
+    """`address` is an absolute folder, `https://…` for WebDAV, `s3://BUCKET/…` or `s3+https://HOST/BUCKET/…`.
+
+    For S3, `user` and `password` are the access key's id and its secret. No reply has them.
+    """
+
+    address: str
+    user: str = ""
+    password: str = field(default="", repr=False)
+
+
+@dataclass(frozen=True, slots=True)
+class MailboxRequest:
+    """An admin's `hint` tells members where the place is, in up to 200 bytes. Without `place` it stays."""
+
+    place: MailboxPlace | None = None
+    hint: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Mailbox:
+    """`hint` is null if the circle has no mailbox, and `address` if this machine has no place for it.
+
+    Times are in ms since 1970. `last_receipt` is that of another person. Until `waits_until` the daemon waits
+    for more files, since one removes an admin. No other member has confirmed the `pending_removals`.
+    """
+
+    circle: str
+    hint: str | None = None
+    address: str | None = None
+    off: bool = False
+    """The user has stopped it on this machine, and is not asked for the place."""
+    last_round: int | None = None
+    last_receipt: int | None = None
+    waits_until: int | None = None
+    files: int = 0
+    size: int = 0
+    problem: str | None = None
+    pending_removals: tuple[str, ...] = ()
+    removal_vanished: bool = False
+
+
+MAILBOX = Route("GET /v1/circles/{circle}/mailbox", NOTHING, Mailbox, "Show a circle's mailbox")
+USE_MAILBOX = Route(
+    "PUT /v1/circles/{circle}/mailbox",
+    MailboxRequest,
+    Mailbox,
+    "Name the mailbox's place; an unknown circle is restored from there",
+)
+STOP_MAILBOX = Route("DELETE /v1/circles/{circle}/mailbox", NOTHING, Mailbox, "Stop using it on this machine")
+END_MAILBOX = Route("POST /v1/circles/{circle}/mailbox/end", NOTHING, Mailbox, "End it for all members")

@@ -1,0 +1,139 @@
+"""The mailbox as its users meet it: commands and the browser."""
+
+from __future__ import annotations
+
+from contextlib import closing
+
+import pytest
+from playwright.sync_api import expect
+
+from tests.support.chromium import Visit
+from tests.support.chromium import chromium as chromium
+from tests.support.harness import running
+from tests.support.inside_node import InsideNode, settle
+from tests.support.storages import PASSWORD, USER, rclone_webdav
+from tests.support.writing import team_page
+
+pytestmark = pytest.mark.slow
+ROUND_SECONDS = 30
+"""Covers a member's wait for its turn to write."""
+
+
+@pytest.fixture
+def drive(tmp_path):
+    (tmp_path / "drive" / "Aero").mkdir(parents=True)
+    return tmp_path / "drive" / "Aero"
+
+
+@pytest.fixture
+def people(tmp_path):
+    anna, bruno = InsideNode("Anna", tmp_path), InsideNode("Bruno", tmp_path)
+    with running(anna, bruno):
+        yield anna, bruno
+
+
+def hand_over(awake, asleep):
+    awake.stop()
+    asleep.start()
+    settle(ROUND_SECONDS)
+
+
+def alerts(node):
+    return [alert["code"] for alert in node.pkn("status")["alerts"]]
+
+
+def test_a_guest_joins_and_a_page_arrives_while_one_computer_is_on(people, drive):
+    anna, bruno = people
+    bruno.stop()
+    anna.pkn("team", "new", "aero")
+    assert anna.run("team", "mailbox", "aero").stdout == "aero has no mailbox\n"
+    assert "give away your keys" in anna.run("team", "mailbox", "aero", str(anna.home)).stderr
+    assert str(drive) in anna.run("circle", "mailbox", "aero", str(drive)).stdout
+    invited = anna.run("invite", "--team", "aero")
+    assert "--mailbox PLACE" in invited.stderr
+    hand_over(anna, bruno)
+    assert "--mailbox PLACE" in bruno.run("join", invited.stdout).stderr
+    joined = bruno.run("join", invited.stdout, "--mailbox", str(drive))
+    assert (joined.returncode, joined.stdout) == (0, "You get in when an admin's computer is next on.\n")
+    assert "in the mailbox" in bruno.run("join").stdout
+    hand_over(bruno, anna)
+    assert "put into the mailbox" in anna.run("publish", "-", "--to", "aero", text="# Wings").stderr
+    assert "1 page for aero: put into the mailbox" in anna.run("status").stderr
+    hand_over(anna, bruno)
+    assert bruno.titles("wings") == ["Wings"] and "last heard: Anna" in bruno.run("status").stderr
+    hand_over(bruno, anna)
+    assert anna.pkn("status")["undelivered"] == [] and anna.control.mailbox("aero").last_receipt
+
+
+def test_members_are_asked_for_the_place_and_a_removal_is_pending(people, drive, tmp_path):
+    anna, bruno = people
+    with running(chiara := InsideNode("Chiara", tmp_path)):
+        team_page("# Wings", anna, bruno, chiara)
+    anna.control.use_mailbox("aero", str(drive))
+    anna.pkn("team", "mailbox", "aero", "--hint", "Our drive")
+    settle()
+    assert "does not use yet: Our drive" in bruno.run("status").stdout
+    assert bruno.pkn("team", "mailbox", "aero", "--off")["off"] and alerts(bruno) == []
+    assert bruno.run("team", "mailbox", "aero", "--end").returncode == 1
+    assert bruno.run("team", "mailbox", "aero", "--off", str(drive)).returncode == 2
+    bruno.stop()
+    assert "take away their access to the storage too" in anna.run("team", "remove", "aero", "Chiara").stderr
+    settle(ROUND_SECONDS)
+    assert "the removal of Chiara is pending" in anna.run("team", "show", "aero").stderr
+    assert anna.pkn("team", "mailbox", "aero", "--end")["hint"] is None
+
+
+@pytest.mark.needs("rclone")
+def test_a_servers_password_comes_from_the_environment_and_is_never_shown(people, tmp_path):
+    anna, _ = people
+    anna.pkn("team", "new", "aero")
+    with rclone_webdav(tmp_path / "server") as address:
+        naming = ("team", "mailbox", "aero", address.replace(f"{USER}:{PASSWORD}@", ""))
+        anna.environment |= {"PKN_MAILBOX_USER": USER, "PKN_MAILBOX_PASSWORD": "hunter2"}
+        refused = anna.run(*naming)
+        assert refused.returncode == 1 and "hunter2" not in refused.stderr
+        anna.environment["PKN_MAILBOX_PASSWORD"] = PASSWORD
+        state = anna.pkn(*naming)
+        assert state["files"] and PASSWORD not in str((state, anna.pkn("status")))
+
+
+def test_a_mailbox_is_never_imported(people, drive):
+    anna, _ = people
+    anna.pkn("team", "new", "aero")
+    anna.pkn("team", "mailbox", "aero", str(drive))
+    (drive / "wings.md").write_text("# Wings")
+    anna.pkn("import", "--all", "--yes", str(drive.parent))
+    for command in ("import", "follow"):
+        refused = anna.run(command, "--yes", str(drive / "pkn-mailbox"))
+        assert refused.returncode == 1 and "is a team's mailbox" in refused.stdout + refused.stderr
+    assert anna.pkn("follow")["folders"] == []
+    assert [item["title"] for item in anna.pkn("list")["items"]] == ["Wings"]
+
+
+@pytest.mark.needs("chromium")
+def test_setting_up_and_joining_in_the_browser(people, drive, chromium):
+    anna, bruno = people
+    anna.pkn("team", "new", "aero")
+    page = Visit(chromium, anna).page
+    page.get_by_role("link", name="People", exact=True).click()
+    page.get_by_role("link", name="Mailbox", exact=True).click()
+    page.get_by_label("Shared folder").fill("ftp://anna:hunter2@127.0.0.1/")
+    page.get_by_role("button", name="Set up the mailbox").click()
+    expect(page.locator("main").get_by_role("alert")).to_contain_text("no address of a mailbox")
+    assert "hunter2" not in page.content()
+    page.get_by_label("Shared folder").fill(str(drive))
+    page.get_by_role("button", name="Set up the mailbox").click()
+    page.get_by_role("button", name="Make an invitation link").click()
+    link = page.locator("code[data-copy]").inner_text()
+    page.close()
+    anna.stop()
+    with closing(Visit(chromium, bruno)) as visit:
+        page = visit.page
+        page.get_by_role("link", name="Start or join a team").first.click()
+        page.get_by_label("The link that you got").fill(link)
+        page.get_by_role("button", name="Join", exact=True).click()
+        page.get_by_label("Shared folder").fill(str(drive))
+        page.get_by_role("button", name="Join", exact=True).click()
+        expect(page.locator("main")).to_contain_text("You get in when an admin's computer is next on.")
+    hand_over(bruno, anna)
+    assert [member["name"] for member in anna.pkn("team", "show", "aero")["members"]] == ["Bruno"]
