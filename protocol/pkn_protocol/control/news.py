@@ -8,7 +8,7 @@ from enum import StrEnum
 from pkn_protocol.control.items import Comment, ShareBy
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.routes import NOTHING, Route, Stream, between
-from pkn_protocol.control.sign_offs import ReadRequest
+from pkn_protocol.control.sign_offs import SIGNATURES_TYPE, ReadRequest
 from pkn_protocol.control.stream import StreamEvent
 from pkn_protocol.control.summaries import Contributor, ItemSummary
 from pkn_protocol.control.verdicts import mark_note
@@ -135,6 +135,8 @@ class NewsLine:
         """The words between the name and the title, and a sentence after the title."""
         if self.event == KEPT and self.by is not None and self.by.own:
             return "deleted text that lacked your last edit, now in", EVENT_WORDS[KEPT][1]
+        if self.event == KEPT and self.item.media_type == SIGNATURES_TYPE:
+            return "deleted a signed text, now in", EVENT_WORDS[KEPT][1]
         return EVENT_WORDS.get(self.event, ("changed", ""))
 
     @property

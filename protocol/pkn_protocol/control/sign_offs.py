@@ -13,6 +13,8 @@ from pkn_protocol.control.summaries import Contributor
 
 PLEASE_READ, REQUEST_ENDED, READ, APPROVED = "please-read", "request-ended", "read", "approved"
 SIGNED, WAITING, SHUT_OUT = "signed", "waiting", "shut-out"
+SIGNATURES_TYPE = "application/vnd.pkn.signatures"
+"""Media type of a file of signatures."""
 CLAIMED_TIMES = "Each time is its signer's claim: it comes from the clock of their own machine."
 TABLE_REVEALS = "The table shows the title, and each asked member's name and key, and when they signed."
 FILE_REVEALS = (

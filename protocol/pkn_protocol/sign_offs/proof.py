@@ -25,7 +25,6 @@ from pkn_protocol.values import value_class
 
 FORMAT = "pkn signatures 1"
 SUFFIX = ".jsonl"
-MEDIA_TYPE = "application/vnd.pkn.signatures"
 MOST_CONTENT_BYTES = 32 * 1024 * 1024
 """The file is made and checked in memory."""
 MOST_FILE_BYTES = 8 * MOST_CONTENT_BYTES

@@ -162,7 +162,7 @@ def _lone_machine(
         return
     if len(devices_of(db, people.me)) < 2:
         yield (
-            f"{readers_in_words(people, section)} has only one machine, so this one will hold the only copy;"
+            "the section has only one machine, so this one will hold the only copy;"
             " make a new backup afterwards, or add a member or a second machine"
         )
 
@@ -177,7 +177,7 @@ def _annexes(
     remarks = [one for item, _ in found for one in shared_remarks(db, state_of(db, item.id), env.now())]
     losses = losses_of(db, remarks) + Losses(files=sum(len(one.carried) for _, one in found))
     if (what := losses.words()) and first.audience != PRIVATE:
-        yield f"{readers_in_words(people, first.audience)} gets a copy of {what}, listed below the page"
+        yield f"the section gets a copy of {what}, listed below the page"
     elif what and (first.new_readers or losses != Losses(comments=losses.comments)):
         yield f"you keep a private copy of {what}"
     if first.new_readers:

@@ -10,7 +10,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from hashlib import blake2b
 
-from pkn_protocol.control.sign_offs import APPROVED, READ
+from pkn_protocol.control.sign_offs import APPROVED, READ, SIGNATURES_TYPE
 from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
@@ -19,7 +19,7 @@ from pkn_protocol.records.model import Comment, Record
 from pkn_protocol.records.quotes import own_words
 from pkn_protocol.records.targets import HANDLE_BYTES
 from pkn_protocol.sign_offs.marks import SignOff, age, sign_off_of
-from pkn_protocol.sign_offs.proof import MEDIA_TYPE, SUFFIX
+from pkn_protocol.sign_offs.proof import SUFFIX
 from pkn_protocol.text.passages import squeezed
 from pknd.base.errors import DomainError
 from pknd.formats.capture.captured import Captured, ItemKind
@@ -42,7 +42,9 @@ from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import number_of
 
 _ACTS = {READ: "read", APPROVED: "approved"}
-_UNSIGNED = "This copy is not signed. Only a file of signatures proves who signed; `pkn verify` checks it.\n"
+_UNSIGNED = (
+    "This copy is not signed. For proof, download the file of signatures, and run `pkn verify` on it.\n"
+)
 
 
 def annexes_of(db: sqlite3.Connection, item: Cid) -> list[Held]:
@@ -142,7 +144,7 @@ def _proof(
         return []
     name = file_name(body_of(versions[0]).title, f"signatures{SUFFIX}")
     captured = Captured(
-        ItemKind.FILE, clipped(title, TITLE_BYTES), MEDIA_TYPE, data=data, size=len(data), name=name
+        ItemKind.FILE, clipped(title, TITLE_BYTES), SIGNATURES_TYPE, data=data, size=len(data), name=name
     )
     return [Draft(captured, PRIVATE, handle=_handle(b"file", (one.record for one in said)))]
 

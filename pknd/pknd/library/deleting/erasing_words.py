@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from pkn_protocol.control.items import EditRequest
 from pkn_protocol.control.losses import WordHit
+from pkn_protocol.control.sign_offs import SIGNATURES_TYPE
 from pkn_protocol.pages.history import body_of, merged_type
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid, cid_text
@@ -17,7 +18,7 @@ from pkn_protocol.records.places import KIND as PLACE
 from pkn_protocol.records.places import Placement, read_placement
 from pkn_protocol.records.suggestions import patch_of
 from pkn_protocol.search.believed import is_text
-from pkn_protocol.sign_offs.proof import MEDIA_TYPE, MOST_FILE_BYTES, BadProof, check_proof
+from pkn_protocol.sign_offs.proof import MOST_FILE_BYTES, BadProof, check_proof
 from pkn_protocol.values import value_class
 from pknd.library.deleting.erasing_quotes import quoting
 from pknd.library.deleting.gaps import GAP
@@ -278,7 +279,7 @@ def _text(db: sqlite3.Connection, files: BlockFiles, held: Held) -> str | None:
     payload = body_of(held.record).payload
     if payload is not None and is_text(payload):
         return read_text(db, files, held, most=_READ_BYTES)
-    if payload is not None and payload.type == MEDIA_TYPE and payload.size <= MOST_FILE_BYTES:
+    if payload is not None and payload.type == SIGNATURES_TYPE and payload.size <= MOST_FILE_BYTES:
         return _signed_text(db, files, payload) if is_complete(db, held.rowid) else None
     extracted = document_text(db, held.rowid)
     return "" if extracted is None else extracted.text

@@ -101,15 +101,17 @@ async def test_signatures_follow_into_a_section_stay_there_and_are_erased_with_t
             await library.readers.change(item, MOVE)
         done = await library.readers.change(item, MOVE)
         assert done.losses == Losses(1, comments=1, signatures=1, approvals=1, requests=1)
-        assert "board gets a copy of 1 comment, 1 signature and 1 approval" in done.plan[1]
+        assert "the section gets a copy of 1 comment, 1 signature and 1 approval" in done.plan[1]
         file, listing = await annexes(cy, item)
         assert await proven(cy, file.id) == (TEXT, 3)
         assert (
-            "Ann approved version 1" in (text := await text_of(cy.daemon, listing.id)) and "Mondays" in text
+            "Ann approved version 1" in (text := str(await text_of(cy.daemon, listing.id)))
+            and "Mondays" in text
         )
 
         async for _ in library.items.retract_all(RetractRequest(words="Mondays", circle="board")):
             pass
+        await library.items.edit(listing.id, EditRequest(text="Shortened.\n"))
         back = (await library.readers.change(item, replace(MOVE, audience=CIRCLE))).published
         assert back is not None
         assert (await annexes(cy, back.item), await annexes(ben, back.item)) == ([file, listing], [])
