@@ -7,7 +7,6 @@ from collections.abc import Collection, Iterator
 from dataclasses import replace
 
 from pkn_protocol.file_formats import NOTE_SUFFIXES
-from pkn_protocol.pages.history import body_of
 from pkn_protocol.pages.state import ItemState
 from pkn_protocol.records.ids import Cid
 from pkn_protocol.records.model import Item, Record
@@ -17,7 +16,7 @@ from pknd.social.trust.audiences import at_most, widens
 from pknd.social.trust.own_circles import PUBLIC
 from pknd.social.trust.view import PeopleView
 from pknd.storage.store.records.links import LINKING, linked_ids
-from pknd.storage.store.records.lookup import COLUMNS, Held, backlinks, get, held_of_row, versions
+from pknd.storage.store.records.lookup import COLUMNS, Held, backlinks, held_of_row, versions
 from pknd.storage.store.records.places import is_marked_attached, place_of
 from pknd.storage.store.records.states import state_of
 from pknd.storage.store.records.version_list import distinct_versions
@@ -100,12 +99,6 @@ def orphaned_attachments(db: sqlite3.Connection, dropped: Collection[Record]) ->
 def is_only_attached(db: sqlite3.Connection, state: ItemState) -> bool:
     """Tell whether a file was published only as an attachment, and so may be deleted without asking."""
     return state.is_attached and not is_standalone(db, state.item)
-
-
-def annexed_page(db: sqlite3.Connection, state: ItemState) -> Cid | None:
-    """Return the page whose earlier signatures or comments an item holds."""
-    lead = get(db, state.lead) if state.is_attached and state.lead else None
-    return None if lead is None else body_of(lead.record).annex
 
 
 def as_annex(body: Item, page: Cid | None) -> Item:

@@ -39,7 +39,7 @@ from pknd.library.links.tables import Targets, handle_of, next_targets, with_tar
 from pknd.library.links.targets import hrefs_of
 from pknd.library.links.titles import Origin
 from pknd.library.publishing.analysis import Analysed, analyse_items
-from pknd.library.publishing.attachments import annexed_page, as_annex
+from pknd.library.publishing.attachments import as_annex
 from pknd.library.publishing.drafts import item_body, wording_of
 from pknd.library.publishing.next_version import time_after, version_time, with_lasting
 from pknd.library.publishing.uploads import is_uploaded
@@ -468,7 +468,6 @@ class Publisher:
             time = version_time(db, state, draft.replaces, now)
             new = with_lasting(self._opened(body, draft, state.kind), state, time)
             new = replace(new, cleaned=draft.cleaned or level_of(db, state, draft.replaces) or None)
-            new = new if draft.ended else as_annex(new, annexed_page(db, state))
             if not draft.web_page_text and new.url is not None and draft.replaces:
                 new = with_web_page_of(db, new, draft.replaces[0])
             new, text = linked(db, replace(new, handle=handle_of(db, item)))
