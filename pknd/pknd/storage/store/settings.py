@@ -62,9 +62,6 @@ class Setting(NamedTuple, Generic[T]):
     def has_members(self, db: sqlite3.Connection) -> bool:
         return db.execute(f"SELECT 1 {_MEMBERS} LIMIT 1", (self.key,)).fetchone() is not None
 
-    def __str__(self) -> str:
-        return self.key
-
 
 # The home
 OWNER = Setting("owner", BYTES)  # the author whose home this is
@@ -102,6 +99,7 @@ MAILBOX_OFF = Setting("mailbox-off:", TEXT)  # by team: the hint of the mailbox 
 LOST_DEVICE = Setting("lost:", JSON)  # by device: the times of its loss and removal
 RETURNING = Setting("returning:", BYTES)  # by circle and person: the removal that they ask to undo
 READER_TAGS = Setting("reader:", BYTES)  # by circle and reader: the tags of earlier epochs
+CONFIRMED = Setting("confirmed:", BYTES)  # by a removal's change, empty: another member has it
 FORGOTTEN = Setting("forgotten:", TEXT)  # by a change that the user chose to forget: its circle
 STALE_REMOVALS = Setting("stale:", JSON)  # by author: their refused removals in all circles
 REFUSERS = Setting("refusers:", _flag(b"1"))  # by circle's bytes and person: they refused the last changes
@@ -129,11 +127,3 @@ FORMER_ADDRESSES = Setting("former-addresses", JSON)  # the web addresses of imp
 RESPELLED = Setting("sources-respelled", BYTES)  # empty: the sources of earlier programs are up to date
 CONVERTS_SINCE = Setting("converts-since:0.5", DIGITS)  # these converters' first import; rename with them
 MISREAD = Setting("misread", JSON)  # versions that an earlier program shared by mistake, with the faults
-
-
-def get_setting(db: sqlite3.Connection, key: object) -> bytes | None:
-    return Setting(str(key), BYTES).get(db)
-
-
-def put_setting(db: sqlite3.Connection, key: object, value: bytes) -> None:
-    Setting(str(key), BYTES).put(db, value)

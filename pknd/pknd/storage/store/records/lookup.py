@@ -15,7 +15,6 @@ from pkn_protocol.values import value_class
 from pknd.storage.store.records.audience_changes import earlier_items, notice_of
 from pknd.storage.store.records.links import LINKING
 from pknd.storage.store.rows import select_found
-from pknd.storage.store.settings import OWNER as OWNER
 from pknd.storage.store.settings import OWNER_SQL
 
 MOST_OF_SHORT = 4
