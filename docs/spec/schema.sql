@@ -579,6 +579,11 @@ CREATE INDEX payload_cid ON payload(cid);
 CREATE INDEX payload_missing ON payload(complete) WHERE NOT complete;
 CREATE TRIGGER document_file_went AFTER UPDATE OF complete ON payload WHEN NOT new.complete
 BEGIN DELETE FROM document_text WHERE doc = new.record; END;
+CREATE TRIGGER rendering_without_content AFTER UPDATE OF complete ON payload WHEN NOT new.complete BEGIN
+    DELETE FROM rendering WHERE item IN (
+        SELECT item FROM rendering_source WHERE source = (SELECT item FROM record WHERE rowid = new.record)
+    );
+END;
 CREATE TRIGGER state_text_changed AFTER UPDATE OF complete ON payload WHEN new.complete <> old.complete
 BEGIN
     INSERT INTO stale_item SELECT item, 0 FROM record CROSS JOIN item_state USING (item)
@@ -783,6 +788,9 @@ CREATE TRIGGER news_change_5 AFTER DELETE ON record WHEN EXISTS (SELECT 1 FROM n
 CREATE TRIGGER place_arrived AFTER INSERT ON record WHEN new.kind = 'place' AND new.item NOT NULL
     AND (new.sets_trash OR EXISTS (SELECT 1 FROM setting WHERE key > 'watched:' AND key < 'watched;'))
 BEGIN INSERT INTO arrival (record) VALUES (new.rowid); END;
+CREATE TRIGGER rendering_without_record AFTER DELETE ON record BEGIN
+    DELETE FROM rendering WHERE item IN (SELECT item FROM rendering_source WHERE source = old.item);
+END;
 CREATE TRIGGER roster_change_0 AFTER INSERT ON record WHEN new.kind = 'grant'
     BEGIN UPDATE roster_stamp SET stamp = randomblob(16); END;
 CREATE TRIGGER roster_change_1 AFTER DELETE ON record WHEN old.kind = 'grant'
@@ -815,6 +823,22 @@ CREATE TABLE remaining_record (
     PRIMARY KEY (id, retraction)
 ) WITHOUT ROWID;
 CREATE INDEX remaining_record_retraction ON remaining_record(retraction);
+
+CREATE TABLE rendering (
+    item BLOB NOT NULL UNIQUE,
+    inputs BLOB NOT NULL,
+    used INTEGER NOT NULL,
+    size INTEGER NOT NULL,
+    body BLOB NOT NULL
+);
+CREATE INDEX rendering_used ON rendering(used, size);
+
+CREATE TABLE rendering_source (
+    source BLOB NOT NULL,
+    item BLOB NOT NULL REFERENCES rendering(item) ON DELETE CASCADE,
+    PRIMARY KEY (source, item)
+) WITHOUT ROWID;
+CREATE INDEX rendering_source_item ON rendering_source(item);
 
 CREATE TABLE replaced (
     old BLOB NOT NULL,

@@ -6,13 +6,13 @@ import asyncio
 import os
 import shutil
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 from functools import cache
 from pathlib import Path
 from typing import Any
 
 import pytest
-from playwright.sync_api import Browser, Error, Page, expect, sync_playwright
+from playwright.sync_api import Browser, Error, Locator, Page, expect, sync_playwright
 
 from tests.support.harness import WAIT_SECONDS, AnyNode
 
@@ -32,6 +32,17 @@ PASTE = """(field, bytes) => {
     const options = { clipboardData: data, bubbles: true, cancelable: true };
     field.dispatchEvent(new ClipboardEvent("paste", options));
 }"""
+
+
+def _click(target: Locator, click: Any = Locator.click, **options: Any) -> None:
+    """Wait for the view that a link shows in place, as Playwright itself waits for a whole load."""
+    click(target, **options)
+    if not options.get("no_wait_after"):
+        with suppress(Error):
+            target.page.evaluate("() => navigation.transition?.finished")
+
+
+setattr(Locator, "click", _click)  # noqa: B010
 
 
 @pytest.fixture

@@ -68,6 +68,7 @@ from pknd.library.publishing.web_pages import WebPage, WebPageFetcher
 from pknd.library.reading.bookmarks import BookmarkList
 from pknd.library.reading.detail import detail_of
 from pknd.library.reading.read_marks import ReadMarks
+from pknd.library.reading.renderings import Renderings
 from pknd.library.reading.summaries import Holders, summary_of
 from pknd.library.reading.trash import list_trash
 from pknd.library.references import exact_ref, find_item, find_record, is_old_id
@@ -138,6 +139,7 @@ class Items:
         self.contents = ContentReader(env, fetcher, online=lambda: holders().online)
         self.memo = Memo(_MEMO_CHARS)
         self.read_marks = ReadMarks(env.store)
+        self.renderings = Renderings(env)
         self.links = Linking(env.store, people)
         self.mentions = Mentions(env, people)
         self.attaching = Attaching(env, publisher, self.contents)

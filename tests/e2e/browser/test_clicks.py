@@ -39,7 +39,6 @@ def write(anna: InsideNode, text: str) -> str:
 def open_page(page: Page, title: str) -> None:
     page.locator("#places").get_by_role("link", name=title, exact=True).click()
     expect(page.locator("h1")).to_have_text(title)
-    page.evaluate("() => navigation.transition?.finished")
 
 
 def test_a_click_keeps_the_document_and_the_habits(chromium: Browser, anna: InsideNode) -> None:

@@ -227,6 +227,7 @@ def test_each_table_is_taken_over_or_made_from_records(home: Path) -> None:
         "former_embedding",
         "news_change",
         "read_mark",  # without it, a page shows no changes since the last visit
+        *("rendering", "rendering_source"),
         "roster_stamp",
         *("item_state", "late_version", "stale_item", "folder_setting"),
         *("admin", "admin_record"),  # the daemon reads them from the circles again

@@ -50,7 +50,7 @@ from pknd.faces.web.compiled_templates import CompiledTemplates
 from pknd.faces.web.gate import Gate
 from pknd.faces.web.phone.access import PhoneAccess
 from pknd.faces.web.phone.allowed import is_offered
-from pknd.formats.html.renderer import Renderer
+from pknd.formats.html.renderer import Renderer, program_stamp
 from pknd.storage.store.changes import Changes, Topic
 
 COOKIE = web.RequestKey("cookie", str)
@@ -231,6 +231,7 @@ class Face:
     def prepare(self) -> None:
         """Load the static files and the templates of the first views; blocking."""
         static_files.version()
+        program_stamp()
         shared = ("base", "parts", "sidebar", "icons", "collection/parts", "collection/tree", "verdicts")
         for name in (*shared, "home", "news", "alerts", "search", "found"):
             self._templates.get_template(f"{name}.html")

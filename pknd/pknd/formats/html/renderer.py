@@ -6,9 +6,13 @@ import asyncio
 import json
 import math
 from concurrent.futures import ThreadPoolExecutor
+from functools import cache
+from importlib.util import find_spec
+from pathlib import Path
 
 from pknd.base import log
 from pknd.base.memo import Slot
+from pknd.base.version import VERSION
 from pknd.base.worker import Worker, WorkerFailed
 from pknd.formats.capture.syntax.html import without_hidden
 from pknd.formats.html.diagrams import Diagrams
@@ -20,6 +24,20 @@ _USUAL_CHARS, _MOST_PATIENCE = 50_000, 3
 _START_SECONDS = 30.0
 """A busy machine takes seconds to load the libraries. That is not the fault of the text."""
 _UNDRAWN = '<div class="diagram-source">'
+_LIBRARIES = "emoji latex2mathml linkify_it markdown_it mdit_py_plugins mmdr nh3 pygments"
+_FOLDERS = ("formats/html", "formats/capture/syntax", "library/links", "faces/web/pages", "faces/web/common")
+
+
+class Makeshift(str):
+    """HTML that may have lacked only time, and must not be kept."""
+
+
+@cache
+def program_stamp() -> tuple[str, int]:
+    """Tell this installation from any that may render or clean otherwise. The first call blocks."""
+    files = [file for folder in _FOLDERS for file in (Path(__file__).parents[2] / folder).glob("*.py")]
+    files += [Path(spec.origin) for spec in map(find_spec, _LIBRARIES.split()) if spec and spec.origin]
+    return VERSION, sum(about.st_mtime_ns + about.st_size for about in map(Path.stat, files))
 
 
 class Renderer:
@@ -68,8 +86,10 @@ class Renderer:
             markup = await asyncio.wrap_future(reply)
         except WorkerFailed as error:
             log.event("text.not_rendered", reason=str(error))
-            return await asyncio.to_thread(as_written, text, tasks)
-        return markup if slot is None or _UNDRAWN in markup else slot.keep(markup, len(text) + len(markup))
+            return Makeshift(await asyncio.to_thread(as_written, text, tasks))
+        if _UNDRAWN in markup:
+            return Makeshift(markup)
+        return markup if slot is None else slot.keep(markup, len(text) + len(markup))
 
     def _render(self, text: str, title: str, tasks: str) -> str:
         if self._worker.pid is None:

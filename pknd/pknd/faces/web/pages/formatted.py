@@ -1,18 +1,21 @@
 """An item's text as its reader sees it, and the differences between two such texts.
 
-The result is kept under all that it is made of. So a renamed target or a lost right leads to another entry.
+The result is kept, in memory and in the store, under all that it is made of.
+So a renamed target or a lost right leads to another entry.
 """
 
 from __future__ import annotations
 
 import asyncio
 from collections.abc import Hashable
+from hashlib import blake2b
 
 from markupsafe import Markup
 
 from pkn_protocol.control.items import ItemDetail
 from pkn_protocol.control.people import Trust
 from pkn_protocol.values import value_class
+from pknd.base.errors import DomainError
 from pknd.base.memo import Slot
 from pknd.faces.web.common.mentions import with_mentions
 from pknd.faces.web.editors.editing import may_tick
@@ -20,9 +23,11 @@ from pknd.faces.web.face import Face
 from pknd.faces.web.pages.linked_texts import clean, links_key, links_of_item, markup_of, with_embeds
 from pknd.formats.html.compared import compared, with_wordings_compared
 from pknd.formats.html.outline import contents
+from pknd.formats.html.renderer import Makeshift, program_stamp
 from pknd.formats.html.tasks import with_buttons
 from pknd.formats.html.wordings import FRAME, Version, with_choices, with_remark
 from pknd.library.links.embeds import Text, assembled
+from pknd.library.reading.renderings import Rendering
 from pknd.library.versions.unshown import unshown_in
 
 _FIRST_CONFLICT = Markup('<div class="callout-wordings" id="conflict">')
@@ -44,31 +49,68 @@ async def formatted(
     """Render an item's text. `buttons` are those of tasks and conflicts."""
     if (written := item.text) is None or written.strip() == item.title:
         return Formatted()
-    memo = face.services.items.memo
-    mark = face.task_mark if buttons and may_tick(item) else ""
-    markup = await markup_of(face, item, item.media_type, tasks=mark)
-    markup = markup if has_byline else with_remark(markup, unshown_in(item))
-    text, notes = Text(item.item, item.title, markup, links_of_item(item)), list[ItemDetail]()
-    text = await with_embeds(face, text, item.audience, notes=notes)
-    notes.append(item)
+    items, mark = face.services.items, face.task_mark if buttons and may_tick(item) else ""
+    remark = "" if has_byline else unshown_in(item)
     versions = await _versions(face, item) if mark and item.conflicts else ()
-    key = ("formatted", written, mark, buttons, versions, item.mentions, _key(text), *map(links_key, notes))
-    slot: Slot[Formatted] = memo.slot(key)
-    if slot.value is not None:
-        return slot.value
+    inputs = (_inputs(item), bool(mark), buttons, remark, versions, item.mentions)
+    slot: Slot[Rendering] = items.memo.slot(("formatted", inputs))
+    is_stored = buttons and item.id in item.heads
+    known = slot.value or (await items.renderings.find(item.item, _digest(inputs)) if is_stored else None)
+    if known is None or not await _has_same_embeds(face, known):
+        markup, read = await markup_of(face, item, item.media_type, tasks=mark), list[ItemDetail | None]()
+        text = Text(item.item, item.title, with_remark(markup, remark), links_of_item(item))
+        text = await with_embeds(face, text, item.audience, notes=read)
+        notes = [note for note in read if note is not None]
 
-    def finished() -> Formatted:
-        html = assembled(text, clean)
-        if mark:
-            html = with_choices(with_buttons(html, written, mark), written, mark, item.item, versions)
-        if item.conflicts and buttons:
-            # The byline leads to the first one.
-            html = with_wordings_compared(html).replace(Markup(FRAME), _FIRST_CONFLICT, 1)  # noqa: S704
-        html = with_mentions(html, item.mentions)
-        links = sum(len(one.linked) + len(one.targets) for one in notes)
-        return slot.keep(Formatted(html, contents(html)), len(written) + 2 * len(html) + _LINK_CHARS * links)
+        def finish() -> Rendering:
+            html = assembled(text, clean)
+            if mark:
+                html = with_choices(with_buttons(html, written, mark), written, mark, item.item, versions)
+            if item.conflicts and buttons:
+                # The byline leads to the first one.
+                html = with_wordings_compared(html).replace(Markup(FRAME), _FIRST_CONFLICT, 1)  # noqa: S704
+            html = with_mentions(html, item.mentions)
+            embedded = {note.item: _digest(_inputs(note)) for note in notes}
+            return Rendering(str(html), str(contents(html) or ""), embedded)
 
-    return await asyncio.to_thread(finished)
+        known = await asyncio.to_thread(finish)
+        if isinstance(markup, Makeshift) or len(notes) < len(read):
+            return _as_markup(known)
+        if is_stored:
+            await items.renderings.keep(_digest(inputs), known, item, notes)
+    size = len(written) + len(known.html) + _LINK_CHARS * (len(item.linked) + len(item.targets))
+    return _as_markup(slot.keep(known, size))
+
+
+def _as_markup(clean: Rendering) -> Formatted:
+    return Formatted(Markup(clean.html), Markup(clean.contents) or None)  # noqa: S704
+
+
+def _inputs(item: ItemDetail) -> Hashable:
+    """Return all of an item that its HTML depends on, by itself or embedded."""
+    return (
+        item.text,
+        item.title,
+        item.media_type,
+        item.audience,
+        item.text_state,
+        unshown_in(item),
+        links_key(item),
+    )
+
+
+def _digest(inputs: Hashable) -> bytes:
+    return blake2b(ascii((program_stamp(), inputs)).encode(), digest_size=16).digest()
+
+
+async def _has_same_embeds(face: Face, known: Rendering) -> bool:
+    for note, digest in known.embedded.items():
+        try:
+            if digest != _digest(_inputs(await face.services.items.show(note, fetch=False, timeout_s=0))):
+                return False
+        except DomainError:
+            return False
+    return True
 
 
 async def formatted_changes(face: Face, before: ItemDetail, after: ItemDetail) -> Markup | None:
@@ -87,7 +129,3 @@ async def _versions(face: Face, item: ItemDetail) -> tuple[Version, ...]:
         Version("yours" if one.trust is Trust.SELF else f"{one.author_name}’s", one.text or "")
         for one in shown
     )
-
-
-def _key(text: Text) -> Hashable:
-    return text.item, text.title, text.html, text.remark, text.part, tuple(map(_key, text.embedded))

@@ -18,6 +18,7 @@ from pkn_protocol.records.paths import path_problem, typed_path
 from pknd.base.errors import DomainError
 from pknd.faces.web.face import FACE, Face
 from pknd.formats.capture.syntax.code import without_code
+from pknd.formats.html.renderer import Makeshift
 from pknd.formats.html.texts import Find, cleaned
 from pknd.library.links.embeds import Embeds, Text
 from pknd.library.links.resolved import Links
@@ -105,16 +106,17 @@ async def markup_of(face: Face, item: ItemDetail, media_type: str | None, *, tas
 
 
 async def with_embeds(
-    face: Face, text: Text, audience: str, *, notes: list[ItemDetail] | None = None
+    face: Face, text: Text, audience: str, *, notes: list[ItemDetail | None] | None = None
 ) -> Text:
     """Add the embedded notes to a text for `audience`. Each reader sees only those on their own machine.
 
-    The list `notes` gets the notes that were read.
+    The list `notes` gets the notes that were read, and None for each that a later try may show better.
     """
     loop = asyncio.get_running_loop()
-    deadline = loop.time() + _FETCH_SECONDS
+    deadline, read = loop.time() + _FETCH_SECONDS, [] if notes is None else notes
 
     async def load(ref: str) -> Text | None:
+        read.append(None)
         left = deadline - loop.time()
         if left < -_RENDER_SECONDS:
             return None
@@ -123,10 +125,12 @@ async def with_embeds(
         except DomainError:
             # It was deleted just now. Its link says so.
             return None
-        if notes is not None:
-            notes.append(note)
         media_type = note.media_type if note.media_type == "text/markdown" else None
         markup = await markup_of(face, note, media_type) if note.text else ""
+        if not (
+            isinstance(markup, Makeshift) or note.text_state is TextState.UNREACHABLE or unshown_in(note)
+        ):
+            read[-1] = note
         remark = _REMARKS.get(note.text_state) or unshown_in(note)
         if audience != PRIVATE and note.audience not in (PUBLIC, audience):
             readers = {PRIVATE: "you", "me": "you", TRUSTED: "trusted people"}.get(

@@ -1,0 +1,117 @@
+"""Rendered texts in the store, so that a page that was read opens at once after a start.
+
+A row is found only by the digest of its inputs, so it is never out of date. Triggers delete it in
+the transaction that deletes any of its words, and the eraser then cleans the file and the backups.
+"""
+
+from __future__ import annotations
+
+import sqlite3
+import zlib
+from collections.abc import Callable, Sequence
+
+import cbor2
+
+from pkn_protocol.control.items import ItemDetail
+from pkn_protocol.records.ids import parse_cid
+from pkn_protocol.values import value_class
+from pknd.base import log
+from pknd.library.links.tables import current_items
+from pknd.storage.environment import Environment
+from pknd.storage.store.errors import DiskFull, StoreDamaged
+
+_SHARE = 20
+"""The texts take at most this part of the database: about 300 pages of a wiki of 1,000."""
+_LEAST_BYTES, _MOST_BYTES = 256 * 1024, 16 * 1024 * 1024
+_ROW_BYTES = 250
+_RENEWAL_MS = 3 * 24 * 3_600_000
+"""A use is noted only after this time, so that most views write nothing."""
+
+
+@value_class
+class Rendering:
+    """Clean HTML with its table of contents. `embedded` has the digest of each embedded item's inputs."""
+
+    html: str
+    contents: str
+    embedded: dict[str, bytes]
+
+
+class Renderings:
+    """The latest rendering of each item. The least recently used ones go first."""
+
+    def __init__(self, env: Environment) -> None:
+        self._env = env
+
+    async def find(self, item: str, inputs: bytes) -> Rendering | None:
+        cid, now = parse_cid(item), self._env.now()
+
+        def read(db: sqlite3.Connection) -> tuple[Rendering | None, int]:
+            query = "SELECT body, used FROM rendering WHERE item = ? AND inputs = ?"
+            for body, used in db.execute(query, (cid, inputs)).fetchall():
+                try:
+                    return Rendering(*cbor2.loads(zlib.decompress(body))), used
+                except zlib.error as error:
+                    log.failure("rendering.damaged", error)
+            return None, now
+
+        found, used = await self._env.store.read(read)
+        if abs(now - used) > _RENEWAL_MS:
+            await self._write(
+                lambda db: db.execute("UPDATE rendering SET used = ? WHERE item = ?", (now, cid)).close()
+            )
+        return found
+
+    async def keep(
+        self, inputs: bytes, made: Rendering, item: ItemDetail, embedded: Sequence[ItemDetail]
+    ) -> None:
+        cid, now = parse_cid(item.item), self._env.now()
+
+        def write(db: sqlite3.Connection) -> None:
+            db.execute("DELETE FROM rendering WHERE item = ?", (cid,))
+            body = zlib.compress(cbor2.dumps([made.html, made.contents, made.embedded]))
+            sources = _sources(db, [item, *embedded])
+            room, size = _room(db), len(body) + _ROW_BYTES * len(sources)
+            if not sources or size > room:
+                return
+            _shrink(db, room - size)
+            db.execute("INSERT INTO rendering VALUES (?, ?, ?, ?, ?)", (cid, inputs, now, size, body))
+            db.executemany("INSERT INTO rendering_source VALUES (?, ?)", [(one, cid) for one in sources])
+
+        await self._write(write)
+
+    async def _write(self, work: Callable[[sqlite3.Connection], None]) -> None:
+        try:
+            await self._env.store.write(work, quiet=True)
+        except (DiskFull, StoreDamaged) as error:
+            # Neither must keep the user from reading.
+            log.failure("rendering.not_kept", error)
+
+
+def _sources(db: sqlite3.Connection, texts: Sequence[ItemDetail]) -> set[bytes]:
+    """List the items whose words may stand in some texts, or nothing if any was erased meanwhile."""
+    query = (
+        "SELECT 1 FROM record LEFT JOIN payload ON payload.record = record.rowid"
+        " WHERE id = ? AND complete IS NOT 0"
+    )
+    versions = {version for text in texts for version in (text.id, *text.shown)}
+    if not all(db.execute(query, (parse_cid(version),)).fetchone() for version in versions):
+        return set()
+    titles = {(parse_cid(one.id), one.title) for text in texts for one in text.linked}
+    current = current_items(db, {cid for cid, _ in titles})
+    if any(cid not in current or current[cid].title != title for cid, title in titles):
+        return set()
+    return {*current, *(parse_cid(text.item) for text in texts)}
+
+
+def _room(db: sqlite3.Connection) -> int:
+    [(size,)] = db.execute("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size")
+    return min(max(int(size) // _SHARE, _LEAST_BYTES), _MOST_BYTES)
+
+
+def _shrink(db: sqlite3.Connection, most: int) -> None:
+    [(total,)] = db.execute("SELECT total(size) FROM rendering")
+    while total > most:
+        [(row, size)] = db.execute("SELECT rowid, size FROM rendering ORDER BY used LIMIT 1")
+        db.execute("DELETE FROM rendering WHERE rowid = ?", (row,))
+        total -= size
