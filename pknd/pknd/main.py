@@ -133,6 +133,7 @@ def load_daemon() -> Run:
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     # Modules are no garbage.
     gc.disable()
+    _load_aiohttp()
     # Here and not above: --help and wrong usage need none of what the daemon loads.
     from pknd.daemon import run
 
@@ -144,6 +145,21 @@ def load_daemon() -> Run:
     gc.set_threshold(10_000, 20, 20)
     gc.enable()
     return run
+
+
+def _load_aiohttp() -> None:
+    """Import aiohttp without the system's authorities, which it would read twice.
+
+    Its default TLS context then lacks them. Each of the daemon's clients brings its own.
+    """
+    usual = os.environ.get("SSL_CERT_FILE")
+    os.environ["SSL_CERT_FILE"] = os.devnull
+    try:
+        import aiohttp  # noqa: F401
+    finally:
+        del os.environ["SSL_CERT_FILE"]
+        if usual is not None:
+            os.environ["SSL_CERT_FILE"] = usual
 
 
 def argument_parser() -> argparse.ArgumentParser:

@@ -1,13 +1,27 @@
-"""Dataclasses for values, quick to define and to make."""
+"""Dataclasses that are quick to define.
+
+The standard decorator compiles up to six methods for each class. For pkn's 800 classes that took a quarter of
+the daemon's start. Here `__init__` is compiled at its first use, and most others need no compiler.
+"""
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field, fields
+from copy import copy
+from dataclasses import field, fields
 from operator import attrgetter
-from typing import Any, TypeVar, cast, dataclass_transform
+from typing import TYPE_CHECKING, Any, TypeVar, cast, dataclass_transform
 
 T = TypeVar("T")
+
+if TYPE_CHECKING:
+    from dataclasses import dataclass as dataclass
+else:
+
+    def dataclass(*, frozen: bool = False, slots: bool = False, eq: bool = True) -> Callable[[type], type]:
+        """Stand in for `dataclasses.dataclass`, with the options that pkn uses."""
+        return lambda cls: _define(cls, frozen=frozen, slots=slots, eq=eq, hashable=frozen)
 
 
 @dataclass_transform(frozen_default=True, field_specifiers=(field,))
@@ -15,10 +29,15 @@ def value_class(cls: type[T]) -> type[T]:
     """Make a hashable dataclass with slots that is frozen for the type checker only.
 
     With `frozen=True` each field is set through `object.__setattr__`, which takes several times as long.
-    A record passes through some hundred fields on its way to the disk. And `dataclass` would compile six
-    methods for each of some hundred classes at every start. Here it compiles only `__init__`.
+    A record passes through some hundred fields on its way to the disk.
     """
-    made: Any = dataclass(slots=True, eq=False, repr=False)(cls)
+    return _define(cls, frozen=False, slots=True, eq=True, hashable=True)
+
+
+def _define(cls: type[T], *, frozen: bool, slots: bool, eq: bool, hashable: bool) -> type[T]:
+    # Otherwise `dataclass` would inspect the class to write one.
+    cls.__doc__ = cls.__doc__ or f"{cls.__name__}(...)"
+    made: Any = dataclasses.dataclass(init=False, eq=False, repr=False, frozen=frozen, slots=slots)(cls)
     compared = _getter([one.name for one in fields(made) if one.compare])
 
     def equal(self: object, other: object) -> object:
@@ -27,10 +46,34 @@ def value_class(cls: type[T]) -> type[T]:
     def hashed(self: object) -> int:
         return hash(compared(self))
 
-    for name, method in (("__eq__", equal), ("__hash__", hashed), ("__repr__", _describe)):
+    methods: dict[str, object] = {"__init__": _LazyInit(made, frozen=frozen), "__repr__": _describe}
+    if eq:
+        methods |= {"__eq__": equal, "__hash__": hashed if hashable else None}
+    for name, method in methods.items():
         if name not in vars(cls):
             setattr(made, name, method)
+    # Libraries read there what a dataclass can do.
+    options = made.__dataclass_params__
+    options.init, options.repr, options.eq = True, True, eq
     return cast("type[T]", made)
+
+
+class _LazyInit:
+    """A descriptor that replaces itself by the `__init__` of a standard dataclass with the same fields."""
+
+    def __init__(self, cls: Any, *, frozen: bool) -> None:
+        self._cls, self._frozen = cls, frozen
+
+    def __get__(self, instance: object, owner: type | None = None) -> Any:
+        cls = self._cls
+        body: dict[str, object] = {one.name: copy(one) for one in fields(cls)}
+        body["__annotations__"] = {one.name: one.type for one in fields(cls)}
+        for name in ("__module__", "__qualname__", "__doc__", "__post_init__"):
+            if hasattr(cls, name):
+                body[name] = getattr(cls, name)
+        define = dataclasses.dataclass(eq=False, repr=False, frozen=self._frozen, slots=True)
+        cls.__init__ = init = vars(define(type(cls.__name__, (), body)))["__init__"]
+        return init.__get__(instance, owner)
 
 
 def _getter(names: Sequence[str]) -> Callable[[object], tuple[object, ...]]:

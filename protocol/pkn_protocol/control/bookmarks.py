@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.control.routes import Route, between
+from pkn_protocol.values import dataclass
 
 MOST_BOOKMARKS = 10_000
 """Addresses in one reply."""

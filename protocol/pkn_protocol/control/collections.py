@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.work import Work
 from pkn_protocol.records.paths import MOST_LEVELS, TOP
+from pkn_protocol.values import dataclass
 
 
 @dataclass(frozen=True, slots=True)

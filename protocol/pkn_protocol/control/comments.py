@@ -4,9 +4,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.control.routes import NOTHING, Route
+from pkn_protocol.values import dataclass
 
 PRESENT, CHANGED, GONE = "present", "changed", "gone"
 RESOLVED, REOPENED = "resolved", "reopened"

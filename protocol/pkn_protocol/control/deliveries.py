@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.amounts import count
+from pkn_protocol.values import dataclass
 
 LOCAL, OWN_DEVICES, MAILBOX = "local", "own-devices", "mailbox"
 STAGE_WORDS = {

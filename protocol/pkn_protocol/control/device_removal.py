@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.control.routes import Route
+from pkn_protocol.values import dataclass
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.control.invitations import Invitation
 from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.control.work import Work
+from pkn_protocol.values import dataclass
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.control.people import Trust
 from pkn_protocol.control.query import Suggestion
 from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.summaries import ItemSummary
+from pkn_protocol.values import dataclass
 
 DEFAULT_EXPERTS = 10
 MOST_EXPERTS = 100

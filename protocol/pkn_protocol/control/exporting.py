@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.work import FileNote, Work
+from pkn_protocol.values import dataclass
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,11 +3,10 @@ as feeds."""
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.control.work import Work
+from pkn_protocol.values import dataclass
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.control.work import (
     FailedFile,
@@ -14,6 +12,7 @@ from pkn_protocol.control.work import (
     LeftItem,
     Work,
 )
+from pkn_protocol.values import dataclass
 
 DEFAULT_REST_S = 60.0
 """Editors save while people think. Within a minute most people have finished the line."""

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import StrEnum
 
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.mailboxes import MailboxPlace
 from pkn_protocol.control.people import Person
 from pkn_protocol.control.routes import NOTHING, Route
+from pkn_protocol.values import dataclass
 
 
 class InvitationState(StrEnum):

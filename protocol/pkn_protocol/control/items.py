@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
+from dataclasses import field, replace
 from enum import StrEnum
 
 from pkn_protocol.control.comments import Comment as Comment
@@ -16,6 +16,7 @@ from pkn_protocol.control.summaries import Contributor as Contributor
 from pkn_protocol.control.summaries import ParentNote
 from pkn_protocol.control.verdicts import Verdict
 from pkn_protocol.control.work import RETRACTED, AttachmentOutcome, FormerReader, Work
+from pkn_protocol.values import dataclass
 
 MOST_COPIED_BYTES = 64 * 1024 * 1024
 MOST_RATINGS_BY = 100

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import astuple, dataclass
+from dataclasses import astuple
 
 from pkn_protocol.amounts import count
+from pkn_protocol.values import dataclass
 
 INSIDE_WORDS, ELSEWHERE, NOT_CLEANED = "inside-words", "elsewhere", "not-cleaned"
 

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.control.routes import NOTHING, Route
+from pkn_protocol.values import dataclass
 
 GUEST_WAITS = "You get in when an admin's computer is next on."
 ADMIN_COULD_HIDE = "An admin who can still delete files there can hide their removal."

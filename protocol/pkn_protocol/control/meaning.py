@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from pkn_protocol.values import dataclass
 
 OFF = "off"
 MODEL_BYTES = {"english": 91_335_478, "multilingual": 479_724_006}

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import StrEnum
 
 from pkn_protocol.control.items import Comment, ShareBy
@@ -12,6 +11,7 @@ from pkn_protocol.control.sign_offs import SIGNATURES_TYPE, ReadRequest
 from pkn_protocol.control.stream import StreamEvent
 from pkn_protocol.control.summaries import Contributor, ItemSummary
 from pkn_protocol.control.verdicts import mark_note
+from pkn_protocol.values import dataclass
 
 DEFAULT_LINES = 100
 MOST_LINES = 1_000

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from enum import StrEnum
 
 from pkn_protocol.control.kinds import Trust as Trust
 from pkn_protocol.control.reach import Reachability
 from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.control.status import Fetching
+from pkn_protocol.values import dataclass
 
 
 class PeerState(StrEnum):

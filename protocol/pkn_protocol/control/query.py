@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from enum import StrEnum
 
 from pkn_protocol.control.comments import Comment
@@ -11,6 +10,7 @@ from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.routes import Stream, between
 from pkn_protocol.control.stream import StreamEvent
 from pkn_protocol.control.summaries import ItemSummary, ParentNote
+from pkn_protocol.values import dataclass
 
 DEFAULT_HITS = 10
 MOST_HITS = 200

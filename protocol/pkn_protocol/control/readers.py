@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.control.collections import UnmovedItem
 from pkn_protocol.control.items import Published
 from pkn_protocol.control.kinds import Kind
 from pkn_protocol.control.losses import Losses
 from pkn_protocol.control.routes import Route
+from pkn_protocol.values import dataclass
 
 
 @dataclass(frozen=True, slots=True)

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.control.circles import Circle
 from pkn_protocol.control.routes import Route
+from pkn_protocol.values import dataclass
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,11 +5,10 @@ Each `time` is the claim of the person who signed, in ms since 1970.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from pkn_protocol.amounts import count
 from pkn_protocol.control.routes import NOTHING, Route
 from pkn_protocol.control.summaries import Contributor
+from pkn_protocol.values import dataclass
 
 PLEASE_READ, REQUEST_ENDED, READ, APPROVED = "please-read", "request-ended", "read", "approved"
 SIGNED, WAITING, SHUT_OUT = "signed", "waiting", "shut-out"

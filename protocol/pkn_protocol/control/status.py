@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from enum import StrEnum
 
 from pkn_protocol.control.deliveries import LastHeard, Undelivered
 from pkn_protocol.control.meaning import MeaningState
 from pkn_protocol.control.reach import Reachability
 from pkn_protocol.control.routes import NOTHING, Route, Stream, between
+from pkn_protocol.values import dataclass
 
 UPGRADE_FILE = "upgrading"
 """A file in the home with the progress of an upgrade in words. The daemon does not answer meanwhile."""

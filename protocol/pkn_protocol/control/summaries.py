@@ -6,11 +6,12 @@ milliseconds since the epoch, sizes bytes. `audience` is public, trusted, privat
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from pkn_protocol.control.kinds import Kind, Trust
 from pkn_protocol.control.routes import Route, between
 from pkn_protocol.control.verdicts import Verdict
+from pkn_protocol.values import dataclass
 
 
 @dataclass(frozen=True, slots=True)

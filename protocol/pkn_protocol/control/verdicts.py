@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from pkn_protocol.values import dataclass
 
 STILL_TRUE, OUT_OF_DATE, SOLVED = "still-true", "out-of-date", "solved"
 MARK_TEXTS = {STILL_TRUE: "Still true.", OUT_OF_DATE: "Out of date.", SOLVED: "This solved it."}

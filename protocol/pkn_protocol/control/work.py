@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from typing import Any
 
 from pkn_protocol.control.losses import Losses, WordHit, WordsLeft
 from pkn_protocol.control.routes import Request, Result, Stream
 from pkn_protocol.control.stream import StreamEvent
+from pkn_protocol.values import dataclass
 
 RETRACTED = "retracted"
 

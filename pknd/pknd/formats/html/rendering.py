@@ -15,7 +15,6 @@ from collections.abc import Sequence
 from itertools import pairwise
 from typing import Any
 
-from latex2mathml.converter import convert
 from markdown_it import MarkdownIt
 from markdown_it.renderer import RendererHTML
 from markdown_it.rules_block import StateBlock
@@ -303,6 +302,9 @@ def _block_formula(
 
 def _formula(content: str, options: dict[str, Any]) -> str:
     """A formula as MathML, which browsers draw by themselves; as it was written where it cannot be read."""
+    # Few texts have a formula, and the first page of a morning waits for this process.
+    from latex2mathml.converter import convert
+
     if len(content) <= _MOST_FORMULA_CHARS:
         try:
             display = "block" if options["display_mode"] else "inline"
